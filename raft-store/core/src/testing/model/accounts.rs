@@ -8,7 +8,7 @@ const LOGINS_MAX: usize = 16;
 const API_KEYS_MAX: usize = 16;
 const ROTATION_RETRY_MS: u64 = 10_000;
 
-/// The model uses small numbers as secrets.
+/// A login session. The model uses small numbers as secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
     pub number: u8,

@@ -54,7 +54,7 @@ struct Search<'a> {
 }
 
 /// Returns the best seats in order, or an error code and the number of seats that are available.
-pub(super) fn best(
+pub(super) fn best_seats(
     event: &Event,
     party: &Party,
     in_cart: &[u32],
@@ -63,7 +63,7 @@ pub(super) fn best(
     best_excluding(event, party, in_cart, channel, &[])
 }
 
-/// Like `best`, but in the categories `full` it only takes seats that are allocated to this channel.
+/// Like `best_seats`, but in the categories `full` it only takes seats that are allocated to this channel.
 pub(super) fn best_excluding(
     event: &Event,
     party: &Party,
@@ -211,17 +211,17 @@ impl Search<'_> {
         all
     }
 
-    fn sum(&self, seats: &[u32]) -> u64 {
+    fn total_distance(&self, seats: &[u32]) -> u64 {
         seats.iter().map(|&seat| self.distance(seat)).sum()
     }
 
     /// Counts the wheelchair places among the seats. A party that needs one should get as few as possible.
-    fn wheelchairs(&self, seats: &[u32]) -> usize {
+    fn count_wheelchair_places(&self, seats: &[u32]) -> usize {
         seats.iter().filter(|&&seat| self.info(seat).wheelchair).count()
     }
 
     fn meets_accessibility(&self, seats: &[u32]) -> bool {
-        !self.party.accessible || self.wheelchairs(seats) > 0
+        !self.party.accessible || self.count_wheelchair_places(seats) > 0
     }
 
     fn best_window(&self, size: usize) -> Option<Vec<u32>> {
@@ -235,9 +235,9 @@ impl Search<'_> {
             // A request for a wheelchair place may leave an orphan seat.
             let leaves_orphan = !self.party.accessible && orphans > 0;
             (
-                (info.kind, leaves_orphan, self.wheelchairs(&seats)),
+                (info.kind, leaves_orphan, self.count_wheelchair_places(&seats)),
                 self.rank(info.stretch),
-                (orphans, self.sum(&seats), seats[0]),
+                (orphans, self.total_distance(&seats), seats[0]),
                 seats,
             )
         });
@@ -271,7 +271,12 @@ impl Search<'_> {
             row.windows(size)
                 .filter(|window| self.meets_accessibility(window))
                 .min_by_key(|window| {
-                    (self.wheelchairs(window), gaps(window), self.sum(window), window[0])
+                    (
+                        self.count_wheelchair_places(window),
+                        gaps(window),
+                        self.total_distance(window),
+                        window[0],
+                    )
                 })
                 .map(<[u32]>::to_vec)
         })

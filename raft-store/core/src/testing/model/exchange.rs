@@ -12,7 +12,7 @@ use super::{
 };
 
 const EXCHANGES_PER_BOOKING_MAX: usize = 32;
-/// Includes the places that were removed.
+/// Maximum number of places of one booking, including those that were removed.
 const PLACES_PER_BOOKING_MAX: usize = 256;
 
 /// The exchanges of a booking.
@@ -40,12 +40,12 @@ pub struct Exchange {
     pub paid: Option<(Tender, u64, String)>,
 }
 
-fn bound(code: ErrorCode, bound: u64) -> Response {
+fn refuse_with_limit(code: ErrorCode, bound: u64) -> Response {
     Response::Refused(code, Vec::new(), bound)
 }
 
 fn refused<T>(code: ErrorCode, limit: u64) -> Result<T, Box<Response>> {
-    Err(Box::new(bound(code, limit)))
+    Err(Box::new(refuse_with_limit(code, limit)))
 }
 
 impl Exchange {
@@ -223,7 +223,10 @@ impl Model {
             return refuse(ErrorCode::BookingDisputed);
         }
         if booking.exchanges.history.len() == EXCHANGES_PER_BOOKING_MAX {
-            return bound(ErrorCode::ExchangeLimitReached, EXCHANGES_PER_BOOKING_MAX as u64);
+            return refuse_with_limit(
+                ErrorCode::ExchangeLimitReached,
+                EXCHANGES_PER_BOOKING_MAX as u64,
+            );
         }
         if (exchange.paid.is_some() || booking.is_complimentary()) && user != 0 {
             return refuse(ErrorCode::NotAllowed);
@@ -263,9 +266,11 @@ impl Model {
         let (old_total, new_total) = (booking.total(), after.total());
         let shortfall = if paid { new_total.saturating_sub(old_total) } else { 0 };
         match &exchange.paid {
-            None if shortfall > 0 => return bound(ErrorCode::ExchangeDearer, shortfall),
+            None if shortfall > 0 => {
+                return refuse_with_limit(ErrorCode::ExchangeDearer, shortfall);
+            }
             Some((_, amount, _)) if *amount != shortfall || shortfall == 0 => {
-                return bound(ErrorCode::AmountMismatch, shortfall);
+                return refuse_with_limit(ErrorCode::AmountMismatch, shortfall);
             }
             None | Some(_) => after.ledger.desk.extend(exchange.paid.clone()),
         }
@@ -285,7 +290,7 @@ impl Model {
                 && is_transferred(&number)
                 && price < booking.all_places()[number as usize].1
             {
-                return bound(ErrorCode::TicketPassedOn, number.into());
+                return refuse_with_limit(ErrorCode::TicketPassedOn, number.into());
             }
         }
         let mut return_fees = 0;
@@ -302,7 +307,7 @@ impl Model {
                 }
             }
             if let Some(number) = returned.iter().copied().find(is_transferred) {
-                return bound(ErrorCode::TicketPassedOn, number.into());
+                return refuse_with_limit(ErrorCode::TicketPassedOn, number.into());
             }
             let refund_policy =
                 match applicable_refund_policy(now, self.events[event_no].date_ms, &booking) {

@@ -17,7 +17,7 @@ pub enum Role {
     Door,
 }
 
-/// The model uses small numbers as secrets.
+/// An invitation to join an organisation. The model uses small numbers as secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invitation {
     pub number: u8,

@@ -4,7 +4,7 @@ use rowlock_proto::error_code::ErrorCode;
 
 use super::{BookingState, Model, Response, refuse};
 
-/// Most released or expired bookings that a user's list keeps.
+/// Maximum number of released or expired bookings that a user's list keeps.
 const FAILED_LISTINGS_MAX: usize = 20;
 
 /// Snapshot of one booking for one user.

@@ -141,7 +141,7 @@ impl WaitingRoom {
         drawn.into_iter().chain(self.drawn..self.entries.len()).collect()
     }
 
-    fn latest(&mut self, user: u64) -> Option<&mut (u64, EntryState)> {
+    fn latest_entry_of(&mut self, user: u64) -> Option<&mut (u64, EntryState)> {
         self.entries.iter_mut().rev().find(|(its_user, _)| *its_user == user)
     }
 
@@ -357,7 +357,7 @@ impl WaitingRoom {
                 Response::Done
             }
             WaitingRoomRequest::Join { user } => self.join(now, *user),
-            WaitingRoomRequest::Leave { user } => match self.latest(*user) {
+            WaitingRoomRequest::Leave { user } => match self.latest_entry_of(*user) {
                 None => refuse(ErrorCode::QueueNotJoined),
                 Some((_, state)) => {
                     *state = match *state {
@@ -403,7 +403,7 @@ impl WaitingRoom {
             return Response::Refused(ErrorCode::QueueNotOpen, Vec::new(), self.settings.from_ms);
         }
         let entering = self.stage == Stage::Entering;
-        match self.latest(user) {
+        match self.latest_entry_of(user) {
             Some((_, EntryState::Waiting | EntryState::Admitted(_))) => return Response::Done,
             Some((_, state)) if entering && *state == EntryState::Left => {
                 *state = EntryState::Waiting;

@@ -216,7 +216,7 @@ impl Event {
         self.bookings.push(Booking {
             terms,
             user: entry.user,
-            // No request of a user has this key.
+            // Count down from the maximum, so that the key can't collide with a user's request key.
             key: u64::MAX - at as u64,
             state: BookingState::Held,
             prices,

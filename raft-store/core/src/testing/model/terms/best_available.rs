@@ -17,7 +17,7 @@ impl Event {
     ) -> Result<Vec<u32>, Box<Response>> {
         let (seats, areas) = rest;
         let over_quota = |best: &[u32]| self.check_quotas(&[seats, best].concat(), areas, channel);
-        let first = match brute_force::best(self, party, seats, channel) {
+        let first = match brute_force::best_seats(self, party, seats, channel) {
             Err((code, max)) => Response::Refused(code, Vec::new(), max),
             Ok(best) => match over_quota(&best) {
                 None => return Ok(best),
@@ -60,7 +60,7 @@ impl Event {
                 self.left_for_channel(category, channel).map(|left| left.saturating_sub(own));
             let some = |size| {
                 let part = Party { size, categories: vec![category], ..party.clone() };
-                brute_force::best(self, &part, &taken, channel).ok()
+                brute_force::best_seats(self, &part, &taken, channel).ok()
             };
             let max = left.unwrap_or(missing).min(missing);
             found.extend((1..=max).rev().find_map(some).unwrap_or_default());

@@ -11,7 +11,7 @@ use crate::testing::model::{Event, Place, Response, refuse};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Capacity {
     pub name: String,
-    /// Most tickets that may be held or sold.
+    /// Maximum number of tickets that may be held or sold.
     pub max: u32,
     /// Ticket types that count towards the limit.
     pub ticket_types: Vec<String>,
@@ -125,8 +125,8 @@ impl Event {
         None
     }
 
-    /// Returns the ticket types that a waitlist offer of `size` places may use, in order of preference. The only name
-    /// is empty if the event has no types.
+    /// Returns the ticket types that a waitlist offer of `size` places may use, in order of preference. An event
+    /// without types gives a single empty name.
     pub(in crate::testing::model) fn waitlist_ticket_types(&self, size: u32) -> Vec<String> {
         let on_sale = &self.terms.types_on_sale;
         let fits = |name: &&String| {

@@ -31,7 +31,7 @@ pub struct Terms {
     pub ticket_types: Vec<TicketType>,
     pub types_on_sale: Vec<String>,
     pub capacities: Vec<Capacity>,
-    /// `None` if customers may not return places.
+    /// The policy for new bookings; `None` if customers may not return places.
     pub refund_policy: Option<RefundPolicy>,
     pub promotions: Vec<Promotion>,
     pub channels: Vec<Channel>,
@@ -44,7 +44,7 @@ pub struct Terms {
 pub enum Amount {
     PerPlace(u64),
     PerBooking(u64),
-    /// Hundredths of a percent.
+    /// A share of the price, in hundredths of a percent.
     Share(u64),
 }
 

@@ -13,7 +13,7 @@ pub struct TicketType {
     pub fixed: Vec<u64>,
     pub share: u64,
     pub max: u32,
-    /// For companions of wheelchair users.
+    /// True if the type is only for companions of wheelchair users.
     pub companion: bool,
 }
 

@@ -9,7 +9,7 @@ use super::ops::{op, with_time_steps};
 use super::*;
 use crate::testing::model::accounts::{Account, AccountAction, AccountRequest, Login, Proof};
 
-/// The ranges are small, so that requests often collide.
+/// There are few users, so that requests often collide.
 const USERS: u64 = 4;
 
 fn action() -> impl Strategy<Value = AccountAction> {

@@ -10,7 +10,7 @@ use crate::testing::model::consumers::{Consumer, ConsumerRequest};
 /// A consumer operation whose revision and lease are relative to the current state.
 #[derive(Clone, Debug)]
 pub(super) enum ConsumerOp {
-    /// Distance back from the newest revision; `None`: from now on.
+    /// Registers a consumer that starts `back` revisions before the newest one, or at the newest if `back` is `None`.
     Register {
         name: u8,
         back: Option<i64>,
@@ -20,7 +20,7 @@ pub(super) enum ConsumerOp {
         worker: u8,
         ttl_ms: u64,
     },
-    /// Usually names the latest lease and its holder, and sometimes a wrong one.
+    /// An acknowledgement. It usually names the latest lease and its holder, and sometimes a wrong one.
     Acknowledge {
         name: u8,
         worker: Option<u8>,
@@ -106,14 +106,14 @@ fn holder(worker: u8) -> String {
     format!("api-{worker}")
 }
 
-fn suffix_of(name: &str) -> u8 {
+fn number_in_name(name: &str) -> u8 {
     name.rsplit('-').next().unwrap().parse().unwrap()
 }
 
 pub(super) fn consumer(view: &ConsumerView) -> Consumer {
-    let lease = |lease: &Lease| (suffix_of(&lease.holder), lease.number, lease.until_ms);
+    let lease = |lease: &Lease| (number_in_name(&lease.holder), lease.number, lease.until_ms);
     let (position, lease) = (view.position, view.lease.as_ref().map(lease));
-    Consumer { name: suffix_of(&view.name), position, lease }
+    Consumer { name: number_in_name(&view.name), position, lease }
 }
 
 pub(super) fn command(request: ConsumerRequest) -> CommandKind {

@@ -15,7 +15,7 @@ pub(super) enum DoorOp {
         key: u64,
         place: u32,
     },
-    /// Key, pick, place, offset of the version, door, and how far the door's clock is behind.
+    /// Offline scans. Each has a key, a booking pick, a place, a version offset, a door, and its clock's lag.
     Merge {
         event_no: usize,
         scans: Vec<(u64, u8, u32, u32, bool, u64)>,
@@ -55,7 +55,7 @@ pub(super) fn resolve(model: &Model, op: DoorOp) -> DoorRequest {
                 let ticket = booking.and_then(|booking: &Booking| booking.tickets.get(&place));
                 let version = ticket.map_or(0, |ticket| ticket.1) + off_by;
                 let door = if south { "south" } else { "north" }.to_owned();
-                // Some clocks are ahead.
+                // Adding two seconds puts some doors' clocks ahead of the cluster's.
                 let seen_ms = (model.clock_ms + 2_000).saturating_sub(behind_ms).max(1);
                 (key, number, place, version, door, seen_ms)
             };

@@ -15,7 +15,7 @@ pub(super) struct ExchangeOp {
     /// A seat to give up by seat number: usually the booking's first, sometimes one that it does not own.
     give_seat: Option<u32>,
     cart: Cart,
-    /// Takes one of the booking's own seats again.
+    /// True if the exchange takes one of the booking's own seats again.
     retake: bool,
     paid: Option<(Tender, u64)>,
 }

@@ -8,7 +8,7 @@ use super::SeatKind;
 ///
 /// ```text
 /// S  A   0 1 2 3 | 4 5
-///    B   6 7 8 9           the last of another category
+///    B   6 7 8 9           seat 9 is in another category
 /// T  C   10 11 12 13 14    behind a pillar; then two wheelchair places and a companion
 /// ```
 ///

@@ -15,7 +15,7 @@ pub(super) fn runner(cases: u32, seed: u64) -> TestRunner {
 }
 
 /// Runs histories until `commands_min` commands were compared. A seed always gives the same histories.
-fn check(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
+fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
     let mut commands = 0;
     for round in 0.. {
         let counted = Cell::new(0);
@@ -40,60 +40,60 @@ const COMMANDS_MIN: u64 = 500_000;
 
 #[test]
 fn p1_p2_p4_p5_p6_p7_half_a_million_random_commands_match_the_model() {
-    check(0x5eed, COMMANDS_MIN, history);
+    compare_histories(0x5eed, COMMANDS_MIN, history);
 }
 
 #[test]
 fn p1_p2_p4_p5_p6_p7_another_half_million_commands_match_the_model() {
-    check(0xfeed_0000, COMMANDS_MIN, history);
+    compare_histories(0xfeed_0000, COMMANDS_MIN, history);
 }
 
 #[test]
 fn p8_random_waiting_rooms_match_the_model() {
-    check(0x11ee, 100_000, waiting_rooms::waiting_room_history);
+    compare_histories(0x11ee, 100_000, waiting_rooms::waiting_room_history);
 }
 
 #[test]
 fn random_consumers_match_the_model() {
-    check(0xc0_5e, 50_000, consumers::consumer_history);
+    compare_histories(0xc0_5e, 50_000, consumers::consumer_history);
 }
 
 #[test]
 fn random_user_lists_match_the_model() {
-    check(0x115_7ed, 50_000, user_lists::user_list_history);
+    compare_histories(0x115_7ed, 50_000, user_lists::user_list_history);
 }
 
 #[test]
 fn random_accounts_match_the_model() {
-    check(0xacc_0047, 50_000, accounts::account_history);
+    compare_histories(0xacc_0047, 50_000, accounts::account_history);
 }
 
 #[test]
 fn random_organisations_match_the_model() {
-    check(0x0f_f1ce, 50_000, organisations::organisation_history);
+    compare_histories(0x0f_f1ce, 50_000, organisations::organisation_history);
 }
 
 #[test]
 fn random_waitlists_match_the_model() {
-    check(0x3a17, 100_000, waitlists::waitlist_history);
+    compare_histories(0x3a17, 100_000, waitlists::waitlist_history);
 }
 
 #[test]
 fn p1_p4_p6_random_terms_match_the_model() {
-    check(0x7e45, 100_000, terms::terms_history);
-    check(0x9a47, 50_000, terms::group_promotion_history);
-    check(0x9e5a, 50_000, terms::presale_history);
-    check(0xda45, 50_000, terms::multi_day_history);
+    compare_histories(0x7e45, 100_000, terms::terms_history);
+    compare_histories(0x9a47, 50_000, terms::group_promotion_history);
+    compare_histories(0x9e5a, 50_000, terms::presale_history);
+    compare_histories(0xda45, 50_000, terms::multi_day_history);
 }
 
 #[test]
 fn p4_random_idempotent_requests_match_the_model() {
-    check(0x0_4de4, 50_000, idempotency::idempotency_history);
+    compare_histories(0x0_4de4, 50_000, idempotency::idempotency_history);
 }
 
 #[test]
 fn p4_p6_random_garbage_collections_match_the_model() {
-    check(0x0dd_ba11, 100_000, retention::retention_history);
+    compare_histories(0x0dd_ba11, 100_000, retention::retention_history);
 }
 
 /// The model would be useless if it did not notice bugs.
@@ -108,7 +108,7 @@ fn model_finds_each_injected_bug_of_the_second_half() {
     assert_all_found(RuleBug::ALL.iter().skip(1).step_by(2));
 }
 
-/// Most bugs show in the first histories, some in one of ten thousand.
+/// Maximum number of seeds to try for one bug. Most bugs show at once, but some only in one history of ten thousand.
 const SEEDS_MAX: u64 = 1_000;
 
 /// Returns the one kind of history that finds a rare bug. Searching all kinds would take minutes.

@@ -56,7 +56,7 @@ pub(super) fn idempotency_history() -> BoxedStrategy<Vec<(i64, Op)>> {
     ])
 }
 
-/// The random histories never fill the cache.
+/// This case needs its own test, because the random histories never fill the cache.
 #[test]
 fn p4_idempotency_cache_when_full_forgets_only_the_oldest_request() {
     let mut harness = Harness::new(None);

@@ -116,7 +116,7 @@ impl Harness {
         harness
     }
 
-    /// Encodes and decodes each command, as in a log entry.
+    /// Applies a command to the real inventory, after encoding and decoding it as a log entry.
     fn apply(&mut self, stamp_ms: u64, principal: UserId, key: u64, kind: CommandKind) -> Answer {
         self.index += 1;
         let command = Command { principal, by: None, key: RequestKey(key.into()), kind };
@@ -180,7 +180,7 @@ impl Harness {
         found.filter(|it| it.locator().seq() == number).unwrap_or(BookingId(99))
     }
 
-    /// Picks one of the latest bookings, sometimes one that does not exist.
+    /// Turns an action into a request on one of the latest bookings, or sometimes on one that does not exist.
     fn resolve(&self, event_no: usize, pick: u8, by: Actor, action: BookingAction) -> Request {
         let bookings = &self.model.events[event_no].bookings;
         let back = usize::from(pick % 6);

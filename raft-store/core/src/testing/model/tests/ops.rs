@@ -103,7 +103,7 @@ pub(super) fn intent() -> impl Strategy<Value = String> {
     prop_oneof![6 => Just("pi_1"), 2 => Just("pi_2")].prop_map(str::to_owned)
 }
 
-/// A few places of a booking; rarely one that it does not have.
+/// Generates a few place numbers, sometimes including one that the booking does not have.
 pub(super) fn places() -> impl Strategy<Value = Vec<u32>> {
     prop::collection::btree_set(0_u32..4, 1..3).prop_map(|set| set.into_iter().collect())
 }
@@ -180,7 +180,7 @@ pub(super) fn cart() -> impl Strategy<Value = Cart> {
     ]
 }
 
-/// Ticket types for the places in turn; usually none.
+/// Generates ticket type names to assign to a cart's places in turn. The list is usually empty.
 fn ticket_types() -> impl Strategy<Value = Vec<String>> {
     let ticket_type = prop_oneof![
         3 => Just("adult"), 3 => Just("child"), 2 => Just("carer"), 1 => Just("")
@@ -232,7 +232,7 @@ fn place_block() -> impl Strategy<Value = (u16, u32, String)> {
     (area, count, reason)
 }
 
-/// Usually a single change, and one that lets the sale go on.
+/// Generates an event update. Most change a single field, and keep the event on sale.
 fn event_update() -> impl Strategy<Value = EventUpdate> {
     let maybe = |weight| move |it: BoxedStrategy<u64>| prop::option::weighted(weight, it);
     let opens_ms = maybe(0.2)((0_u64..5_000).boxed());

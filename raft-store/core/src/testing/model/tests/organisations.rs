@@ -13,7 +13,7 @@ use crate::testing::model::organisations::{
     ApiKey, Invitation, Organisation, OrganisationAction, OrganisationRequest, Role,
 };
 
-/// The ranges are small, so that requests often collide.
+/// There are few users and organisations, so that requests often collide.
 const USERS: u64 = 4;
 const ORGANISATIONS: u64 = 3;
 

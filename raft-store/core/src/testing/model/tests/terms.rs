@@ -42,7 +42,7 @@ fn few_seats() -> impl Strategy<Value = Vec<u32>> {
     prop::collection::btree_set(0..=SEATS, 1..5).prop_map(|set| set.into_iter().collect())
 }
 
-/// Usually no limit, otherwise a small one.
+/// Generates a limit: usually 0 (no limit), otherwise a value below `end`.
 fn small_limit(end: u32) -> impl Strategy<Value = u32> {
     prop_oneof![3 => Just(0), 2 => 1..end]
 }

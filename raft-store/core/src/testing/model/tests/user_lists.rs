@@ -6,7 +6,7 @@ use super::ops::{op, with_time_steps};
 use super::*;
 use crate::testing::model::user_lists::{Listing, UserListRequest};
 
-/// The ranges are small, so that listings often collide. Many bookings end unpaid.
+/// There are few users and bookings, so that listings often collide. Many bookings end unpaid.
 const USERS: u64 = 4;
 const BOOKINGS: u64 = 60;
 
