@@ -68,7 +68,7 @@ fn flags_from_toml(
 }
 
 /// Returns the argument for a setting of the file. The file can't name another file.
-fn setting<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
+fn argument_for_setting<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let long = |arg: &&Arg| arg.get_long() == Some(name);
     command.get_arguments().find(long).filter(|arg| arg.get_long() != Some("config"))
 }
