@@ -64,6 +64,27 @@ fn reexported(source: &str) -> Vec<&str> {
     lists.flat_map(|list| list.split(',')).filter_map(|path| words(path).next_back()).collect()
 }
 
+/// Returns the members of the types that `source` re-exports from `shared`, by the names that it gives the types.
+/// Hidden members are for the core, and no part of the API.
+fn shared_members(source: &str, shared: &str) -> Vec<String> {
+    let lines = shared.lines().filter(|line| line.trim() != "#[must_use]");
+    let visible = lines.collect::<Vec<_>>().join("\n");
+    let visible =
+        visible.replace("#[doc(hidden)]\n    pub ", "").replace("#[doc(hidden)]\nimpl", "");
+    let members = defined(&visible);
+    let lists =
+        source.split("pub use rowlock_types").skip(1).map(|it| it.split(';').next().unwrap());
+    let mut found = Vec::new();
+    for path in lists.flat_map(|list| list.split(',')) {
+        let (original, alias) = path.split_once(" as ").unwrap_or((path, path));
+        let names = words(original).next_back().zip(words(alias).next_back());
+        let Some((original, alias)) = names else { continue };
+        let own = members.iter().filter_map(|it| it.strip_prefix(original)?.strip_prefix("::"));
+        found.extend(own.map(|name| item(alias, name)));
+    }
+    found
+}
+
 fn listed(list: &str) -> Vec<String> {
     const LISTS: [&str; 6] = ["aliases", "constants", "enums", "implements", "newtypes", "structs"];
     let (mut block, mut owner, mut items) = ("", "", Vec::new());
@@ -106,6 +127,24 @@ fn every_public_item_is_listed() {
     assert!(defined(&source).contains(&"Client::hold".to_owned()), "the sources were not read");
     let missing = missing(&source, &sources(Path::new("tests/it/public_api")));
     assert!(missing.is_empty(), "add these to tests/it/public_api: {missing:?}");
+}
+
+#[test]
+fn every_member_of_a_shared_type_is_listed() {
+    let shared = sources(Path::new("../proto/types/src"));
+    let mut missing = shared_members(&sources(Path::new("src")), &shared);
+    assert!(!missing.is_empty(), "the sources were not read");
+    let listed = listed(&sources(Path::new("tests/it/public_api")));
+    missing.retain(|it| !listed.contains(it));
+    assert!(missing.is_empty(), "add these to tests/it/public_api: {missing:?}");
+}
+
+#[test]
+fn shared_member_is_found_by_its_alias_unless_it_is_hidden() {
+    let source = "pub use rowlock_types::seats::{Row, SeatView as Seat};";
+    let shared = "impl SeatView {\n    pub fn new() {}\n    #[doc(hidden)]\n    pub fn check() {}\n}\n\
+        impl Internal {\n    pub fn new() {}\n}\n";
+    assert_eq!(shared_members(source, shared), ["Seat::new"]);
 }
 
 #[test]
