@@ -1,4 +1,4 @@
-//! Eviction and loading of events: the disk side of `inventory/cold.rs`.
+//! Eviction and loading of events: the disk side of the core's `state/eviction.rs`.
 //!
 //! ```text
 //! flush: records written ──> evict idle events until the cache is within its limit

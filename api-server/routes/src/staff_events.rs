@@ -76,8 +76,8 @@ async fn list_page(
     shares: Option<Vec<EventScope>>,
 ) -> Result<Response, Problem> {
     let status = query.get("status").map(parse_status).transpose()?;
-    let backstage = StaffSearch { scopes: shares, status, now_ms: time::now_ms() };
-    let search_query = SearchQuery::parse(query, 0)?.for_staff(backstage);
+    let staff = StaffSearch { scopes: shares, status, now_ms: time::now_ms() };
+    let search_query = SearchQuery::parse(query, 0)?.for_staff(staff);
     let found = run(app, search_query.clone()).await?;
     let view = |hit| Some(with_card(hit, &OwnEventView::of(hit)?));
     let events = found.hits.iter().filter_map(view).collect();

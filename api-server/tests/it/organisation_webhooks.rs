@@ -157,7 +157,7 @@ impl Hall {
         self.tell_news_by(&mut Dispatcher::new(self.server().app.clone())).await;
     }
 
-    /// Sends the new changes with a herald that has sent others before.
+    /// Sends the new changes with a dispatcher that has sent others before.
     async fn tell_news_by(&mut self, dispatcher: &mut Dispatcher) {
         let changes = self.news(self.told).await;
         dispatcher.changes(ShardId(0), &changes).await.unwrap();
@@ -263,7 +263,7 @@ async fn slow_endpoint_delays_others_once_and_is_then_served_separately() {
 async fn permanently_rejected_message_does_not_block_later_ones_for_ever() {
     let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
     hall.call(&receiver, json!(["booking.confirmed"])).await;
-    // Refuses the herald's call, eight retries, and one more.
+    // Refuses the dispatcher's call, eight retries, and one more.
     receiver.refuse_next(10);
     let (first, second) = (hall.sell(0).await, hall.sell(1).await);
     hall.tell_news().await;

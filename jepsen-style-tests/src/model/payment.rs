@@ -2,7 +2,7 @@
 //!
 //! Owns: two API servers that may die at any step, a provider and a cluster whose answers may get lost, a customer, a
 //! rival for the seat, and time. Must not: decide anything that the product decides. The shard is the inventory's own
-//! `State::apply`, and `payment::saga` decides which step follows which; only the loops around them are written again
+//! `State::apply`, and `api_payments::saga` decides which step follows which; only the loops around them are written again
 //! here, without their retries and pauses.
 //!
 //! ```text
