@@ -95,16 +95,21 @@ const JSON_CONTENT: &str = "/content/application~1json";
 /// They all use the same sample data.
 const EXAMPLES: &str = include_str!("examples.json");
 
+/// Returns the document as the attributes of all handlers describe it.
+fn derived_document() -> utoipa::openapi::OpenApi {
+    let mut document = Document::openapi();
+    for resource in RESOURCES.iter().chain([&RESOURCE]) {
+        document.merge((resource.document)());
+    }
+    document
+}
+
 /// The OpenAPI document.
 pub fn openapi() -> &'static Value {
     static DOCUMENT: OnceLock<Value> = OnceLock::new();
     DOCUMENT.get_or_init(|| {
-        let mut derived = Document::openapi();
-        for resource in RESOURCES.iter().chain([&RESOURCE]) {
-            derived.merge((resource.document)());
-        }
         // The default is never used: serialising the derived document can't fail.
-        let mut document = serde_json::to_value(derived).unwrap_or_default();
+        let mut document = serde_json::to_value(derived_document()).unwrap_or_default();
         schemas::complete(&mut document);
         let examples = serde_json::from_str(EXAMPLES).unwrap_or_default();
         complete_operations(&mut document, &examples);

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::{Document, openapi, schemas};
-use utoipa::OpenApi as _;
+use super::{derived_document, openapi, schemas};
 
 /// Longest summary, in characters.
 const SUMMARY_CHARS_MAX: usize = 80;
@@ -196,7 +195,7 @@ fn timestamps_have_date_time_format() {
 
 #[test]
 fn schema_names_are_unique_without_view_suffix() {
-    let derived = serde_json::to_value(Document::openapi()).unwrap();
+    let derived = serde_json::to_value(derived_document()).unwrap();
     let count = |document: &Value| document["components"]["schemas"].as_object().unwrap().len();
     assert_eq!(count(openapi()), count(&derived), "two are called the same without `View`");
 }
