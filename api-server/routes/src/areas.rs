@@ -19,7 +19,7 @@ const ECHOED_ID_CHARS_MAX: usize = 64;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct AreaRequest {
-    /// An area's index, the number of places wanted in it, and the ticket type name of each place.
+    /// An id from `areas` of `GET /events/{eventId}/seats`. Each area at most once.
     area_id: String,
     #[schema(minimum = 1, maximum = 100)]
     quantity: u32,
