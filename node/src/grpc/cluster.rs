@@ -64,6 +64,12 @@ impl Cluster for Service {
             replicas: self.groups.iter().map(|group| replica_status(&group)).collect(),
             clock_jump_us: reading.jump_us,
             refused_nodes: self.peers.refused(),
+            commit: String::new(),
+            cluster_version_max: 1,
+
+            alarms: Vec::new(),
+            disk_free_bytes: 0,
+            disk_total_bytes: 0,
         }))
     }
 
@@ -200,6 +206,7 @@ fn replica_status(group: &Group) -> v1::ReplicaStatus {
         log_time_ms: progress.clock_ms,
         queue_len: group.queue_len() as u64,
         fault,
+        cluster_version: 1,
     }
 }
 
