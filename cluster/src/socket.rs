@@ -62,6 +62,22 @@ impl Server {
     }
 }
 
+/// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.
+pub(crate) fn install_provider() {
+    // An error means that it is installed already.
+    drop(ring::default_provider().install_default());
+}
+
+/// Begins an HTTP client. It trusts the authorities that this machine trusts, and unlike the default of `reqwest` it
+/// can be built on a machine that has none.
+pub fn http() -> reqwest::ClientBuilder {
+    install_provider();
+    let roots = rustls_native_certs::load_native_certs().certs.into_iter();
+    let roots = roots.filter(|root| RootCertStore::empty().add(root.clone()).is_ok());
+    reqwest::Client::builder()
+        .tls_certs_only(roots.filter_map(|root| reqwest::Certificate::from_der(&root).ok()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -138,7 +138,7 @@ async fn long_csv_export_is_complete_or_aborted() {
     let url = format!("{}/api/v1{path}?format=csv", server.serve().await);
     let token = server.token("organiser", Role::Organiser);
     let download = async || {
-        let asked = reqwest::Client::new().get(&url).bearer_auth(&token).send().await?;
+        let asked = crate::http().build().unwrap().get(&url).bearer_auth(&token).send().await?;
         Ok::<_, reqwest::Error>((asked.status(), asked.text().await?))
     };
     let (status, text) = download().await.unwrap();

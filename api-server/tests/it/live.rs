@@ -22,7 +22,7 @@ impl Stream {
 
     /// Opens the stream at an address.
     pub(crate) async fn at(url: &str, last: &str) -> Self {
-        let mut request = reqwest::Client::new().get(url);
+        let mut request = crate::http().build().unwrap().get(url);
         if !last.is_empty() {
             request = request.header("last-event-id", last);
         }

@@ -41,7 +41,7 @@ impl Local {
         let port = tokio::time::timeout(START_TIME_MAX, lines.next_line()).await;
         let port = port.expect("localstripe in time").unwrap();
         let port = port.expect("localstripe could not be installed; is PyPI reachable?");
-        let http = reqwest::Client::builder().timeout(TIMEOUT).build().unwrap();
+        let http = crate::http().timeout(TIMEOUT).build().unwrap();
         let url = format!("http://127.0.0.1:{port}");
         Self { url, http, _process: process, _input: input }
     }

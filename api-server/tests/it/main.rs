@@ -91,3 +91,10 @@ mod whole_units;
 mod world;
 
 use api_testing::stripe_double as psp;
+
+/// Begins a client for plain HTTP. `reqwest` panics unless the process has chosen its cryptography.
+fn http() -> reqwest::ClientBuilder {
+    // An error means that it is installed already.
+    drop(rustls::crypto::ring::default_provider().install_default());
+    reqwest::Client::builder().tls_certs_only([])
+}

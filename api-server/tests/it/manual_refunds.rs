@@ -105,7 +105,7 @@ async fn p6_manual_partial_payment_of_owed_refund_is_not_paid_twice() {
 async fn earlier_refusal_does_not_block_remaining_refund() {
     let (psp, server, booking) = by_card().await;
     psp.refund_manually("pi_0", 5_000);
-    let http = reqwest::Client::new().post(format!("{}/v1/refunds", psp.url));
+    let http = crate::http().build().unwrap().post(format!("{}/v1/refunds", psp.url));
     let http = http.bearer_auth(API_KEY).header("idempotency-key", format!("{booking}:refund:0"));
     let refused = http.form(&[("payment_intent", "pi_0"), ("amount", "16000")]).send().await;
     assert_eq!(refused.unwrap().status(), 400);

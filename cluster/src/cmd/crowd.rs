@@ -178,7 +178,7 @@ fn caller(
     until_ms: u64,
 ) -> anyhow::Result<Caller> {
     let api = running.apis.get(number).context("there is no API server")?;
-    let http = reqwest::Client::builder().build()?;
+    let http = crate::socket::http().build()?;
     Ok(Caller { http, base: format!("http://{}/api/v1", api.http), token, until_ms })
 }
 
@@ -286,7 +286,7 @@ async fn collect(children: Vec<Child>) -> anyhow::Result<Vec<Seen>> {
 async fn people(part: &Part, key: &token::TokenKey, context: &Context) -> anyhow::Result<bool> {
     let (_, files) = getrlimit(Resource::RLIMIT_NOFILE)?;
     setrlimit(Resource::RLIMIT_NOFILE, files, files).context("raise the limit of open files")?;
-    let http = reqwest::Client::builder().build()?;
+    let http = crate::socket::http().build()?;
     let mut lives = Vec::new();
     for number in part.first..part.first + part.count {
         let api = &part.apis[number as usize % part.apis.len()];

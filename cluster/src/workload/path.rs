@@ -161,7 +161,7 @@ impl Caller {
 }
 
 pub fn http_client() -> anyhow::Result<reqwest::Client> {
-    Ok(reqwest::Client::builder().timeout(HTTP_TIMEOUT).build()?)
+    Ok(crate::socket::http().timeout(HTTP_TIMEOUT).build()?)
 }
 
 fn won_by(booking: Booking) -> Held {

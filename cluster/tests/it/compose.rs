@@ -93,7 +93,12 @@ async fn the_services_of_the_compose_file_sell_tickets_together() {
     let began = Instant::now();
     for port in [http, http + 1] {
         let ready = format!("http://127.0.0.1:{port}/readyz");
-        while !reqwest::get(&ready).await.is_ok_and(|reply| reply.status().is_success()) {
+        while !crate::http_client()
+            .get(&ready)
+            .send()
+            .await
+            .is_ok_and(|reply| reply.status().is_success())
+        {
             let log = || std::fs::read_to_string(dir.path().join("api1.log")).unwrap();
             assert!(began.elapsed() < PATIENCE, "{ready}: {}", log());
         }

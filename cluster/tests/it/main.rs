@@ -47,5 +47,5 @@ fn require_servers() {
 /// Returns a client that reuses no connection. Tests block their runtime while they run programs, so a pool would not
 /// notice that the server has closed an idle one.
 fn http_client() -> reqwest::Client {
-    reqwest::Client::builder().pool_max_idle_per_host(0).build().unwrap()
+    rowlock_cluster::socket::http().pool_max_idle_per_host(0).build().unwrap()
 }

@@ -117,7 +117,7 @@ async fn api(data: &Path, http: u16, grpc: u16, bank: &Bank) -> Child {
         .unwrap();
     let began = Instant::now();
     let ready = format!("http://127.0.0.1:{http}/readyz");
-    while !reqwest::get(&ready).await.is_ok_and(|reply| reply.status() == 200) {
+    while !crate::http_client().get(&ready).send().await.is_ok_and(|reply| reply.status() == 200) {
         assert!(child.try_wait().unwrap().is_none(), "the API server ended at once");
         assert!(began.elapsed() < PATIENCE, "the API server is not ready");
         tokio::time::sleep(PAUSE).await;

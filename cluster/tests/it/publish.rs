@@ -183,7 +183,8 @@ async fn events_survive_broker_downtime_and_oversized_ones_are_dead_lettered() {
     let broker = nats.start(1_000);
     caught_up(&client, "events-nats").await;
 
-    let counted = reqwest::get(format!("http://{metrics}/metrics")).await.unwrap();
+    let counted =
+        crate::http_client().get(format!("http://{metrics}/metrics")).send().await.unwrap();
     let counted = counted.text().await.unwrap();
     for line in ["rowlock_published_events_total 8\n", "rowlock_dead_letters_total 1\n"] {
         assert!(counted.contains(line), "{line} is not in {counted}");
