@@ -25,7 +25,7 @@ pub(crate) fn implement(conversion: &Conversion) -> Result<TokenStream> {
         Shape::Enumeration(variants) => return Ok(from(quote!(i32), enumeration(wire, variants))),
     };
     let present = from(wire.clone(), body);
-    // prost makes every message and oneof an `Option`. A field that is not one requires it.
+    // prost wraps every message and oneof in an `Option`. If the Rust field is not optional, it needs this conversion.
     let unwrap = if *or_default {
         quote!(unwrap_or_default())
     } else {

@@ -44,7 +44,8 @@ pub(crate) fn implement(Conversion { rust, wire, shape, .. }: &Conversion) -> Re
     Ok(quote!(#bare #in_option))
 }
 
-/// Returns a pattern for the struct or variant `path`, and the statements that make `__message` of its fields.
+/// Returns a pattern that binds the fields of the struct or variant `path`, and the statements that build `__message`
+/// from those fields.
 fn record(path: &TokenStream, record: &Record) -> (TokenStream, TokenStream) {
     let Record { message, fields, own, except } = record;
     let (mut bindings, mut statements) = (Vec::new(), TokenStream::new());

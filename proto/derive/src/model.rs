@@ -47,19 +47,19 @@ pub(crate) struct Variant {
 pub(crate) struct Record {
     pub(crate) message: TokenStream,
     pub(crate) fields: Vec<Field>,
-    /// The fields of the message that `fields` are converted from. Shared ones are not among them.
+    /// The message's fields that `fields` are converted from, excluding those declared as `shared`.
     pub(crate) own: Vec<Ident>,
     pub(crate) except: Vec<Ident>,
 }
 
 pub(crate) struct Field {
     pub(crate) member: Member,
-    /// The names of its fields in the message. Empty if it is flattened or skipped.
+    /// Names of the protobuf fields that this field is converted from. Empty if the field is flattened or skipped.
     pub(crate) names: Vec<Ident>,
     pub(crate) options: Options,
 }
 
-/// Everything that an attribute can say. The crate's header explains each.
+/// All options of a `#[wire(…)]` attribute. The crate's documentation explains each option.
 #[derive(Default)]
 pub(crate) struct Options {
     message: Option<Path>,
@@ -245,7 +245,7 @@ impl Field {
         Span::call_site().located_at(self.member.span())
     }
 
-    /// Returns the variables of its fields in the message, as one value or pattern.
+    /// Returns the variables that hold the corresponding protobuf fields, as one expression or pattern.
     pub(crate) fn variables(&self) -> TokenStream {
         match self.names.iter().map(variable).collect::<Vec<_>>().as_slice() {
             [] => quote!(__message),

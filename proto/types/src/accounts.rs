@@ -24,7 +24,8 @@ const SCOPES_MAX: usize = 16;
 pub enum AccountCommand {
     /// Starts a session. `passwords` is the version of the password that the user signed in with.
     StartSession { user: UserId, session: u128, secret: SecretHash, ttl_ms: u64, passwords: u32 },
-    /// Exchanges a session's secret for the next one. `keyed`: the request has a key that only its sender knows.
+    /// Replaces a session's secret with the next one. `keyed` is true if the request has an idempotency key that only
+    /// its sender knows.
     RotateSession {
         user: UserId,
         session: u128,
@@ -66,7 +67,7 @@ pub struct ApiKey {
     pub name: String,
     pub role: String,
     pub scopes: Vec<String>,
-    /// Time at which the key expires; 0: never.
+    /// Time at which the key expires, or 0 if it never expires.
     pub until_ms: u64,
 }
 
@@ -179,7 +180,7 @@ impl ApiKey {
     }
 }
 
-/// The SHA-256 of a secret, which is stored in its place.
+/// The SHA-256 hash of a secret. Only the hash is stored, never the secret.
 pub type SecretHash = [u8; 32];
 
 /// An account as readers see it: without hashes of secrets, except those of API keys, which servers compare.
@@ -188,7 +189,7 @@ pub type SecretHash = [u8; 32];
 pub struct Account {
     /// Number of password changes.
     pub passwords: u32,
-    /// Time since which the address is verified; 0: it is not.
+    /// Time at which the email address was verified, or 0 if it is not verified.
     pub verified_ms: u64,
     /// True if the user was deleted. The ID is never reused.
     pub deleted: bool,

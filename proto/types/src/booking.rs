@@ -17,7 +17,8 @@ pub struct BookingTerms {
     /// Number of the access code that was used for the channel.
     pub code: u32,
     pub promotion: u16,
-    /// Held at the desk for a customer. `user` is the clerk, so the booking counts towards no limit of theirs.
+    /// True if the booking was held at the desk for a customer. Its user is then the clerk, so it does not count
+    /// towards that user's limits.
     pub desk: bool,
 }
 
@@ -47,7 +48,7 @@ pub struct Refund {
     pub taxes: Vec<TaxLine>,
 }
 
-/// A ticket that was passed on, or used at the door.
+/// A ticket that was transferred, or scanned at the door.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
 #[wire(message = Ticket, except(place))]
 pub struct Ticket {

@@ -46,7 +46,7 @@ pub enum ChangeKind {
         expires_ms: u64,
     },
     SeatsReturned(SeatsReturned),
-    /// Several holds that fell due together.
+    /// Several holds that expired together.
     HoldsExpired {
         holds: Vec<SeatsReturned>,
     },
@@ -88,7 +88,7 @@ pub enum ChangeKind {
         map: SeatMapHash,
         seats: u32,
     },
-    /// Places in areas were held, sold or given back: `state` is what their booking became.
+    /// Places in areas were held, sold or returned. `state` is the new state of their booking.
     PlacesChanged {
         event: EventId,
         booking: BookingId,
@@ -108,7 +108,7 @@ pub enum ChangeKind {
         event: EventId,
         seats: Vec<u32>,
     },
-    /// Sold places were taken back; the money is owed under `refund`.
+    /// Sold places were refunded. `refund` is the number of the refund that is now owed to the customer.
     PlacesRefunded {
         booking: BookingId,
         refund: u32,
@@ -229,7 +229,7 @@ pub enum TermsChange {
     },
 }
 
-/// Changes to the consumers that the feed is kept for.
+/// Changes to the registered consumers of the change feed.
 // The order of the variants and of their fields is the stored format.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum ConsumerChange {
@@ -274,7 +274,7 @@ pub struct SeatsReturned {
 /// Events that a change is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum About<'a> {
-    /// The change concerns no event, but the shard, a venue, a user, an organisation or a seat map.
+    /// The change concerns the shard, a venue, a user, an organisation or a seat map, and not an event.
     Nothing,
     Event(EventId),
     /// The event of the booking.

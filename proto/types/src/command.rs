@@ -1,7 +1,7 @@
 //! Commands of the inventory, and the checks that need no state.
 //!
-//! Commands are verbs. [`CommandKind::check`] checks input once, where it enters. `apply` still handles every command,
-//! since an entry in a log stays there.
+//! Commands are named with verbs. [`CommandKind::check`] validates a command once, when a node receives it. `apply`
+//! must still handle invalid commands, since an entry can't be removed from the log.
 
 use bincode::{Decode, Encode};
 use rowlock_proto::error_code::ErrorCode;
@@ -36,7 +36,7 @@ pub const NAME_BYTES_MAX: usize = 255;
 pub const DESCRIPTION_BYTES_MAX: usize = 16_384;
 /// Longest URL, payment intent, reason or password hash, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1_024;
-/// Highest price of a seat, in minor units: the sum of a hundred such prices still fits everywhere.
+/// Highest price of a seat, in minor units. The sum of a hundred such prices still can't overflow.
 pub const PRICE_MAX: u64 = 100_000_000_000;
 pub const HOLD_TTL_MS_MIN: u64 = 1_000;
 pub const HOLD_TTL_MS_MAX: u64 = 2 * 60 * 60 * 1_000;
@@ -52,13 +52,13 @@ pub const CLUSTER_RECORD_BYTES_MAX: usize = 1 << 20;
 const _: () = assert!(seat_map::BYTES_MAX <= MAP_PART_BYTES_MAX * MAP_PARTS_MAX as usize);
 const _: () = assert!(PRICE_MAX as u128 * (SEATS_PER_HOLD_MAX as u128) < u64::MAX as u128);
 
-/// The principal of commands that no user gave.
+/// The principal of commands that the cluster itself sends, rather than a user.
 pub const SYSTEM: UserId = UserId(0);
 
 /// Content of one log entry: commands that a leader proposed together, with one timestamp.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Batch {
-    /// The leader's checked clock, milliseconds since 1970.
+    /// The leader's time in milliseconds since 1970, from a clock that was checked against a majority.
     pub stamp_ms: u64,
     pub commands: Vec<Command>,
 }
@@ -151,7 +151,7 @@ pub enum CommandKind {
         #[wire(flatten)]
         cart: Box<Cart>,
     },
-    /// Restarts the full time of a hold from now; possible only once.
+    /// Extends a hold to its full duration, counted from now. A hold can be extended only once.
     ExtendHold {
         booking: BookingId,
     },
@@ -170,7 +170,7 @@ pub enum CommandKind {
         event: EventId,
         seats: Vec<u32>,
     },
-    /// Sets the number of an area's places that are blocked for this reason; 0: puts them back on sale.
+    /// Sets the number of an area's places that are blocked for this reason. A count of 0 puts them back on sale.
     BlockPlaces {
         event: EventId,
         #[wire(invalid)]
@@ -178,7 +178,7 @@ pub enum CommandKind {
         count: u32,
         reason: String,
     },
-    /// Takes sold places back and owes their price; all that are left if `places` is empty.
+    /// Frees sold places and records a refund of their price. If no places are named, all remaining ones are refunded.
     RefundPlaces {
         booking: BookingId,
         #[wire(flatten)]
@@ -210,7 +210,7 @@ pub enum CommandKind {
         booking: BookingId,
         place: u32,
     },
-    /// Sets the buyer of a booking that belongs to somebody else; `None` deletes it.
+    /// Sets the buyer's contact details on a booking that another user owns, as in a desk sale. `None` deletes them.
     SetBuyer {
         booking: BookingId,
         buyer: Option<Box<Buyer>>,
@@ -332,7 +332,7 @@ pub fn prices(prices: &[u64]) -> Result<(), Refusal> {
 /// The event that a command or a query needs in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// Only the part of the event that stays in memory until it is archived.
+    /// The command needs only the event's summary, which stays in memory until the event is archived.
     EventAlone(EventId),
     Event(EventId),
     /// The event that the booking belongs to.
@@ -340,8 +340,8 @@ pub enum Subject {
 }
 
 impl CommandKind {
-    /// Returns the event that the command needs in memory. `None`: it needs none, or only events with places on hold,
-    /// which are always in memory.
+    /// Returns the event that the command needs in memory. Returns `None` if it needs no event, or only events with
+    /// live holds, which are always in memory.
     pub const fn subject(&self) -> Option<Subject> {
         match self {
             Self::CreateEvent { event, .. }
@@ -399,7 +399,7 @@ impl CommandKind {
         }
     }
 
-    /// Refuses a command that is wrong whatever the state is.
+    /// Refuses a command that is invalid regardless of the state.
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::PutSeatMapPart { part, parts, data, .. } => {
@@ -543,7 +543,7 @@ fn check_seat_count(count: usize, most: usize) -> Result<(), Refusal> {
 
 /// Returns the duplicates in a list: in order of appearance if the list is short, otherwise sorted.
 pub fn repeated(list: &[u32]) -> Vec<u32> {
-    // A hold names a few seats: looking through them is quicker than sorting.
+    // A hold has only a few seats, so a linear search is quicker than sorting.
     if list.len() <= SEATS_PER_HOLD_MAX {
         let mut repeated: Vec<u32> = Vec::new();
         let mut rest = list;

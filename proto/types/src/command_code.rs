@@ -241,8 +241,8 @@ commands! {
         262 "judge-order" 2 => Judge { booking, fine },
     }
 
-    // The core's `codec/legacy` has the layouts of these. Each line reserves its tags: those of the command or its
-    // group, and those within the group.
+    // The layouts of these commands are in the core's `codec/legacy`. Each line reserves a pair of tags: the tag of the
+    // command or its group, and the tag within the group.
     legacy {
         9 "put-venue" (8 | 36 | 41, _) => Self::PutVenue { .. },
         10 "create-event" (9 | 37 | 42, _) => Self::CreateEvent { .. },

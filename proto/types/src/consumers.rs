@@ -16,10 +16,11 @@ pub const LEASE_MS_MAX: u64 = 10 * 60 * 1_000;
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = ConsumerCommand, shared(name))]
 pub enum ConsumerCommand {
-    /// Registers a consumer, for which the feed is kept after revision `after`. `None`: from the next change on.
+    /// Registers a consumer, so that changes after revision `after` are retained for it. If `after` is `None`, the
+    /// consumer starts at the next change.
     #[wire(message = RegisterConsumer)]
     Register { name: String, after: Option<u64> },
-    /// Takes the lease, or renews the holder's own.
+    /// Acquires the lease, or renews it if `holder` already has it.
     #[wire(message = LeaseConsumer)]
     Lease { name: String, holder: String, ttl_ms: u64 },
     /// Acknowledges all changes up to `revision`.
@@ -28,7 +29,7 @@ pub enum ConsumerCommand {
     /// Gives up the lease before it expires.
     #[wire(message = YieldConsumer)]
     Yield { name: String, holder: String, lease: u64 },
-    /// Removes a consumer: the feed is no longer kept for it.
+    /// Removes a consumer, so that changes are no longer retained for it.
     Unregister { name: String },
 }
 
@@ -84,7 +85,8 @@ impl ConsumerCommand {
 pub struct Lease {
     pub holder: String,
     pub number: u64,
-    /// End of the lease as told to the holder. The shard itself waits for twice the clock bound more.
+    /// Expiry time of the lease, as reported to the holder. The shard waits twice the clock bound longer before it
+    /// grants the lease to another holder.
     pub until_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Descriptions of venues, events and users: data that the core keeps and mostly does not read.
+//! Descriptions of venues, events and users. The core stores this data, but its rules use little of it.
 
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{OrganisationId, SeatMapHash, VenueId};
@@ -18,9 +18,9 @@ pub struct Venue {
     pub position_e6: Option<(i64, i64)>,
     pub map: SeatMapHash,
     pub capacity: u32,
-    /// Local time zone, as a name of the IANA time zone database. Empty: UTC.
+    /// Local time zone, as a name in the IANA time zone database. An empty name means UTC.
     pub time_zone: String,
-    /// Organisation that owns it; never changes.
+    /// The organisation that owns the venue. It never changes.
     pub organisation: Option<OrganisationId>,
 }
 
@@ -50,11 +50,11 @@ pub struct EventSpec {
     /// Most places that one user may hold or own; 0 means no limit.
     pub max_seats_per_user: u32,
     pub map: SeatMapHash,
-    /// Organisation that sells it; never changes.
+    /// The organisation that sells the event. It never changes.
     pub organisation: Option<OrganisationId>,
 }
 
-/// Fields that are `None` stay as they are, and so do empty `prices`.
+/// An update of an event. Fields that are `None` are left unchanged, and so are the prices if `prices` is empty.
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire, IntoWire)]
 #[wire(message = UpdateEvent, except(event))]
 pub struct EventPatch {
@@ -97,7 +97,7 @@ pub struct User {
     pub created_ms: u64,
 }
 
-// Accounts hold personal data, which belongs in no log.
+// Hides the personal data, which must not appear in logs.
 impl std::fmt::Debug for User {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("User").field("created_ms", &self.created_ms).finish_non_exhaustive()

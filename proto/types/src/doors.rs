@@ -23,7 +23,7 @@ pub enum DoorCommand {
     Merge { event: EventId, scans: Vec<Scan> },
 }
 
-/// One scan, as the door saw it.
+/// One scan of a ticket, as the door recorded it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Scan)]
 pub struct Scan {

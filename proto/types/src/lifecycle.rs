@@ -10,7 +10,7 @@ use crate::wire::FromWire;
 /// booking of a cancelled event.
 pub const TEND_MAX: u32 = 256;
 
-/// The longest event, and the longest time that doors are open before it.
+/// Limit on the duration of an event, and on how long before its start the doors may open.
 const LASTS_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1_000;
 /// Most bookings that one `Collect` scans, so that it blocks the shard only briefly.
 pub const COLLECT_MAX: u32 = 4_096;
@@ -23,20 +23,20 @@ pub enum LifeCommand {
     Pause { event: EventId, reason: String },
     #[wire(name = ResumeSales)]
     Resume { event: EventId },
-    /// Ends the sale permanently; payments that were begun may finish.
+    /// Ends the sale permanently. Payments that have already started may still complete.
     #[wire(name = EndSales)]
     End { event: EventId },
-    /// Sets the time at which the sale ends; 0: none.
+    /// Sets the time at which the sale ends. A time of 0 removes the scheduled end.
     #[wire(name = SetSaleEnd)]
     SetEnd { event: EventId, ends_ms: u64 },
     /// Sets how long before the start the doors open, and how long the event lasts; 0 means not set. Both are relative
     /// to the event's date.
     #[wire(name = SetEventTimes)]
     SetTimes { event: EventId, doors_before_ms: u64, lasts_ms: u64 },
-    /// Does the work that is due by time or after cancellations, in at most `max` steps.
+    /// Ends sales whose end time has passed and refunds the bookings of cancelled events, in at most `max` steps.
     #[wire(name = TendEvents)]
     Tend { max: u32 },
-    /// Deletes data that the event no longer needs, looking at no more than `max` of its bookings.
+    /// Deletes data that the event no longer needs. Scans at most `max` of its bookings.
     #[wire(skip)]
     Collect { event: EventId, max: u32 },
 }

@@ -10,7 +10,7 @@ use crate::command::{
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// The most that one booking costs.
+/// Highest possible price of one booking.
 const AMOUNT_MAX: u64 = PRICE_MAX * SEATS_PER_HOLD_MAX as u64;
 
 pub const PAPER_BYTES_MAX: usize = 64 << 10;
@@ -24,7 +24,7 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         sale: Box<DirectSale>,
     },
-    /// The provider has authorised the attempt, and is about to be asked to capture it.
+    /// Records that the provider has authorised the payment attempt. The server requests the capture next.
     CommitAuthorized { booking: BookingId, attempt: u32, intent: String },
     /// Exchanges some places of a hold, or of a sold booking, for others: all or nothing.
     Exchange {
@@ -32,7 +32,7 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         order: Box<ExchangeOrder>,
     },
-    /// The customer gives sold places back, by the refund policy that they were sold under.
+    /// Returns sold places at the customer's request, under the refund policy that applied at the sale.
     ReturnPlaces {
         booking: BookingId,
         #[wire(flatten)]
@@ -66,20 +66,20 @@ pub struct ChargebackOrder {
     pub reference: String,
     pub amount: u64,
     pub reason: String,
-    /// True: no ticket of the booking is valid while the chargeback stands.
+    /// If true, the booking's tickets are invalid until the chargeback is reversed.
     pub void: bool,
 }
 
-/// Places to give up, and the cart to take for them.
+/// The places that an exchange gives up, and the cart of new places that replace them.
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
 #[wire(message = ExchangePlaces)]
 pub struct ExchangeOrder {
-    /// Places to give up, by number and by seat; both empty: all that are left. Tickets that were passed on move to
-    /// the new places in the same order: the first to the first, and so on.
+    /// Places to give up, by number and by seat. If both lists are empty, all remaining places are given up.
+    /// Transferred tickets move to the new places in order: the first old place to the first new one, and so on.
     pub give: Vec<u32>,
     pub give_seats: Vec<u32>,
     pub take: Cart,
-    /// Payment at the desk of the difference, if the new places cost more.
+    /// Payment of the price difference at the desk, if the new places cost more.
     pub paid: Option<Box<DirectSale>>,
 }
 
@@ -223,10 +223,10 @@ pub struct Chargeback {
     pub reference: String,
     pub amount: u64,
     pub reason: String,
-    /// True: no ticket is valid while the chargeback stands.
+    /// If true, the booking's tickets are invalid until the chargeback is reversed.
     pub void: bool,
     pub at_ms: u64,
-    /// Time at which the money came back; `None`: the chargeback stands.
+    /// Time at which the chargeback was reversed, or `None` if it was not reversed.
     pub reversed_ms: Option<u64>,
 }
 
@@ -256,27 +256,27 @@ pub enum MoneyChange {
         #[wire(flatten)]
         reference: String,
     },
-    /// A refund that was still owed was reduced by a chargeback: only this amount is left of it.
+    /// A chargeback reduced a refund that was still owed. `amount` is the part of the refund that remains.
     #[wire(message = RefundPart)]
     RefundCut { booking: BookingId, refund: u32, amount: u64 },
-    /// Places of a booking were exchanged for others, all by their numbers in it. Changes about the seats come before
-    /// this one; the change about money owed, if any, comes after it.
+    /// Places of a booking were exchanged. `gone` and `came` are the numbers of the old and the new places. In the
+    /// feed, the changes to the seats precede this change, and the change for a refund, if any, follows it.
     PlacesExchanged {
         booking: BookingId,
         gone: Vec<u32>,
         came: Vec<u32>,
-        /// Amount paid on top, at the desk.
+        /// Additional amount that the customer paid at the desk.
         amount: u64,
     },
 }
 
-/// A receipt or a credit note as it was first issued. Its content is up to the caller.
+/// A receipt or a credit note as it was first issued. The caller defines the format of its content.
 #[derive(Clone, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Paper)]
 pub struct Paper {
     /// Position among the booking's receipts, chosen by the API servers.
     pub place: u32,
-    /// At most 64 KiB.
+    /// The opaque content of the receipt, at most 64 KiB.
     pub content: Vec<u8>,
 }
 

@@ -66,7 +66,7 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         report: Box<Report>,
     },
-    /// Tells the shard of a user about a membership, so that users find their organisations.
+    /// Records a membership in the user's shard, so that the user's organisations can be listed.
     #[wire(from = crate::wire::membership_note)]
     Note(Membership),
     SetLegal {
@@ -80,9 +80,9 @@ pub enum OrganisationCommand {
         #[wire(flatten)]
         language: String,
     },
-    /// Gives a receipt the next running number of a year. Only the cluster itself may do so.
+    /// Assigns the year's next sequential number to a receipt. Only the cluster itself may send this command.
     NumberPaper {
-        /// The seller; 0: no organisation.
+        /// The seller, or 0 for an event without an organisation.
         organisation: OrganisationId,
         booking: BookingId,
         /// Position of the receipt among those of the booking.
@@ -101,7 +101,7 @@ pub enum OrganisationCommand {
     CloseShift {
         organisation: OrganisationId,
         shift: RequestKey,
-        /// Sums of the clerk's tills in all shards.
+        /// Totals of the clerk's tills in all shards when the shift is closed.
         after: Box<Till>,
         counted: u64,
     },
@@ -147,7 +147,7 @@ impl std::fmt::Debug for Invite {
     }
 }
 
-/// Membership of a user, or its absence, at a revision of the organisation's shard.
+/// Records whether a user was a member of an organisation at a revision of the organisation's shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Membership {
     pub user: UserId,
@@ -220,7 +220,7 @@ impl std::fmt::Debug for Invitation {
 }
 
 impl Invitation {
-    /// Returns true if it was neither used nor withdrawn.
+    /// Returns true if the invitation was neither used nor withdrawn.
     pub const fn is_open(&self) -> bool {
         !self.email.is_empty()
     }

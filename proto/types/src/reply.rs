@@ -25,7 +25,7 @@ pub type Answer = Result<Reply, Refusal>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
     pub answer: Answer,
-    /// Log index at which this answer was first given, if it repeats an earlier one; otherwise 0.
+    /// If the command is a retry, the log index at which this answer was first given. Otherwise 0.
     pub first_index: u64,
     /// The shard's revision after the command.
     pub revision: u64,
@@ -40,9 +40,9 @@ pub enum Reply {
         booking: Box<BookingView>,
         attempt: u32,
     },
-    /// The payment succeeded and its seats are gone: the money must go back.
+    /// The payment succeeded, but the booking has lost its seats, so the payment must be refunded.
     RefundDue(#[wire(name = booking)] Box<BookingView>),
-    /// Money is refunded to the customer: the booking, and the number of the refund.
+    /// A refund to the customer was recorded. `refund` is its number within the booking.
     #[wire(message = RefundDecided)]
     Refund {
         booking: Box<BookingView>,
@@ -65,7 +65,7 @@ pub enum Reply {
     Consumer(Box<ConsumerView>),
     /// An entry of a waitlist.
     Waiter(Box<WaiterView>),
-    /// State of a session: alive, or ended.
+    /// The result of rotating a session's secret. `alive` is false if the session has ended.
     #[wire(message = SessionAnswer)]
     Session {
         alive: bool,
@@ -76,18 +76,18 @@ pub enum Reply {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScanOutcome {
     Taken,
-    /// The scan was known already, and changed nothing.
+    /// The scan is a duplicate of an earlier one, and changed nothing.
     Repeat,
-    /// The ticket was used before: at which door, and when.
+    /// The ticket was already admitted, at this door and time.
     Conflict {
         door: String,
         at_ms: u64,
     },
     /// The ticket was transferred, and this is its old code.
     Replaced,
-    /// Not paid, given back, refunded, or voided.
+    /// The ticket is invalid, because its place is unpaid, returned or refunded, or the ticket was voided.
     Void,
-    /// There is no such ticket of this event.
+    /// The event has no such ticket.
     Unknown,
 }
 
@@ -100,8 +100,8 @@ pub struct DoorCounts {
     pub doors: Vec<(String, u32)>,
 }
 
-/// Reason why a command was refused. A refused command still retires the due holds that it met, and a refused hold is
-/// remembered for retries.
+/// The reason why a command was refused. A refused command can still change the state: it ends the expired holds that
+/// it encountered, and the refusal of a hold is stored to answer retries.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]
 #[wire(message = Refusal)]
 pub struct Refusal {
@@ -142,7 +142,7 @@ pub struct BookingView {
     pub total: u64,
     pub currency: [u8; 3],
     pub created_ms: u64,
-    /// End of the hold as told to the customer.
+    /// Expiry time of the hold, as shown to the customer.
     pub expires_ms: u64,
     pub payment_deadline_ms: u64,
     pub attempt: u32,
@@ -151,10 +151,10 @@ pub struct BookingView {
     pub decline_reason: String,
     /// Places in areas, without those that were given back.
     pub areas: Vec<AreaLine>,
-    /// Numbers of the places that were given back while the rest stayed.
+    /// Numbers of the places that were removed from the booking while it kept the others.
     pub gone: Vec<u32>,
-    /// Numbers of the places: first of the seats, then of the places in areas, in the order listed here. If empty,
-    /// they are counted from 0, skipping those in `gone`.
+    /// The number of each place: first those of `seats`, then those of `areas`. If the list is empty, the places are
+    /// numbered from 0, skipping the numbers in `gone`.
     pub numbers: Vec<u32>,
     /// Ticket type of each place, in the order of `numbers`; empty if no place has a type.
     pub types: Vec<String>,
@@ -168,7 +168,7 @@ pub struct BookingView {
     pub money: Option<Box<MoneyView>>,
     /// Waitlist entry to which this booking was offered.
     pub waiter: Option<u32>,
-    /// Discount of the promotion, and fees on top of the places: both are in `total`.
+    /// The promotion's discount and the booking's fees. `total` already includes both.
     pub discount: u64,
     pub fees: u64,
     /// Tax in `total`, by rate.
@@ -177,7 +177,7 @@ pub struct BookingView {
     pub promotion: String,
     /// The channel that the booking was made through; empty if there was none.
     pub channel: String,
-    /// Policy for places that the customer gives back; `None`: not allowed.
+    /// The refund policy for places that the customer returns. `None` means that returns are not allowed.
     pub refund_policy: Option<RefundPolicy>,
     /// Amount that a payment provider charged, before any refunds and chargebacks.
     pub charged: u64,
@@ -187,7 +187,7 @@ pub struct BookingView {
     pub risk: Option<Box<RiskNote>>,
 }
 
-/// A booking's money as readers see it, besides its one payment.
+/// A booking's desk payments, chargebacks and return fees, as readers see them.
 #[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
 #[wire(message = BookingMoney)]
 pub struct MoneyView {
@@ -267,13 +267,13 @@ pub struct EventLife {
     pub pause_reason: String,
     /// Time at which the sale ends; 0 if none is set.
     pub sale_ends_ms: u64,
-    /// The event is on sale, but only places that are allocated to channels are free.
+    /// True if the event is on sale, but all its free places are allocated to channels.
     pub sold_out: bool,
-    /// The event was cancelled, and not all refunds are decided yet.
+    /// True if the event was cancelled, and some of its refunds are not recorded yet.
     pub refunding: bool,
     /// When the event was archived, which removes it from all lists; 0 if it is not archived.
     pub archived_ms: u64,
-    /// Time from the opening of doors to the beginning, and duration of the event; 0: not set.
+    /// How long before the start the doors open, and how long the event lasts. Each is 0 if it is not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
 }

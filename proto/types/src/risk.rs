@@ -15,7 +15,8 @@ pub const REASONS_MAX: usize = 16;
 pub enum RiskCommand {
     #[wire(message = SetRiskLimits)]
     SetLimits { event: EventId, limits: RiskLimits },
-    /// Notes the risk of a hold that is about to be paid for, or of a paid booking when the provider has assessed it.
+    /// Records a risk assessment: for a hold before its payment, or for a paid booking once the provider has assessed
+    /// it.
     #[wire(message = NoteRisk)]
     Note {
         booking: BookingId,

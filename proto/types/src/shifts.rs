@@ -8,7 +8,7 @@ use crate::money::Tender;
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Sums of what a clerk took at the desk, in minor units.
+/// Totals of the money that a clerk received and refunded at the desk, in minor units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Till, or_default)]
 pub struct Till {
@@ -100,12 +100,12 @@ pub struct Shift {
     pub clerk: UserId,
     pub currency: [u8; 3],
     pub opened_ms: u64,
-    /// Cash in the drawer at the beginning.
+    /// Cash in the drawer at the start of the shift.
     #[wire(name = float_amount)]
     pub float: u64,
-    /// Sums of the clerk's tills in all shards at the beginning.
+    /// Totals of the clerk's tills in all shards at the start of the shift.
     pub before: Till,
-    /// `None` while the shift is open.
+    /// The data recorded when the shift was closed, or `None` while it is open.
     pub end: Option<ShiftEnd>,
 }
 

@@ -25,7 +25,7 @@ pub enum UserListCommand {
     },
 }
 
-/// A booking in the list of one of its users: the buyer, or somebody who has or had tickets of it.
+/// A booking in a user's list. The user is its buyer, or a current or former holder of one of its tickets.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Listing)]
 pub struct Listing {
@@ -42,7 +42,7 @@ pub struct Listing {
     /// Price of the booking in minor units; 0 for everybody but the buyer.
     pub total: u64,
     pub currency: [u8; 3],
-    /// Numbers of the places whose tickets the user has; in order.
+    /// Sorted numbers of the places whose tickets the user holds.
     pub tickets: Vec<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! The waiting room of an event. Its changes suffice to compute the order of its draw from the feed alone.
+//! The waiting room of an event. Anybody can recompute the order of its draw from the change feed alone.
 
 use bincode::{Decode, Encode};
 use rowlock_proto::error_code::ErrorCode;
@@ -10,14 +10,13 @@ use crate::wire::{FromWire, IntoWire};
 
 /// Most entries in one event's waiting room.
 pub const ENTRIES_MAX: u32 = 10_000_000;
-/// Limit of entries of one user. Users who leave and come back more often are refused, or the queue could be grown
-/// without end.
+/// Most entries of one user. Without this limit, leaving and rejoining could grow the waiting room without end.
 pub const ENTRIES_PER_USER_MAX: u8 = 16;
 /// Most users that one command admits, and most passes that it ends, so that it blocks the shard only briefly.
 pub const ADMIT_MAX: u32 = 1_000;
-/// Most positions that one command looks up for entries that left before the draw.
+/// Most positions that one command computes for entries whose users left before the draw.
 pub const PLACE_MAX: u32 = 2_000;
-/// Unused admissions accumulate for at most this long, so that a change of leader loses none.
+/// Unused admissions accumulate for at most this long. That is long enough that none are lost during a leader change.
 pub const BURST_MS: u64 = 5_000;
 /// Longest public value, and longest description of its source, in bytes.
 pub const PUBLIC_VALUE_BYTES_MAX: usize = 256;
@@ -39,21 +38,21 @@ pub struct QueueRules {
     pub reveal_by_ms: u64,
     /// SHA-256 of the secret, which has 32 bytes.
     pub commitment: [u8; 32],
-    /// Source of the public value, such as a round of a public randomness beacon: named beforehand, so that it can't
-    /// be picked afterwards.
+    /// Source of the public value, such as a round of a public randomness beacon. It is named in advance, so that the
+    /// organiser can't choose a favourable value later.
     pub public_source: String,
     /// Lifetime of the token that a server gives to a waiting user.
     pub token_ms: u64,
     pub admission: Admission,
 }
 
-/// Rules for admitting users. May change at any time, for those who are not admitted yet.
+/// Rules for admitting users. They may change at any time, which affects only users who are not admitted yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Admission)]
 pub struct Admission {
     /// Users admitted per minute; 0 means that only `shopping_max` limits admission.
     pub rate_per_minute: u32,
-    /// Limit of users who shop at once; 0: any number.
+    /// Most users who may shop at the same time; 0 means no limit.
     pub shopping_max: u32,
     pub pass_ms: u64,
     pub paused: bool,
@@ -95,7 +94,8 @@ pub enum QueueCommand {
         #[wire(flatten)]
         secret: [u8; 32],
     },
-    /// Does what is due: closes the draw, ends passes, admits. Proposed by a leader.
+    /// Does the work that is due: closes the draw, ends expired passes and admits users. The leader proposes this
+    /// command.
     #[wire(skip)]
     Step { event: EventId },
     /// Closes the waiting room: holds need no pass any more, and entries are dropped.
@@ -155,7 +155,7 @@ impl QueueCommand {
         }
     }
 
-    /// Refuses a command that is wrong whatever the state is.
+    /// Refuses a command that is invalid regardless of the state.
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::Open { rules, .. } => rules.check(),
@@ -188,7 +188,7 @@ pub enum QueueChange {
         #[wire(flatten)]
         admission: Admission,
     },
-    /// A new entry, or one that left before the draw and is back.
+    /// A user joined, either with a new entry or with the entry that they left before the draw.
     #[wire(message = QueueEntry)]
     Joined {
         user: UserId,
@@ -200,7 +200,7 @@ pub enum QueueChange {
         user: UserId,
         entry: u32,
     },
-    /// Entries 0 to `entries` are drawn; later ones come behind them.
+    /// The first `entries` entries take part in the draw. Later entries queue behind them.
     EntriesClosed {
         #[wire(flatten)]
         entries: u32,
@@ -209,7 +209,7 @@ pub enum QueueChange {
         #[wire(flatten)]
         value: Vec<u8>,
     },
-    /// The order is final. If there is no secret, it was not revealed in time.
+    /// The draw was made, so the order is final. `secret` is `None` if the secret was not revealed in time.
     #[wire(message = QueueDrawn)]
     Drawn {
         secret: Option<[u8; 32]>,
@@ -260,7 +260,7 @@ pub enum Phase {
 
 stored_as_number!(Phase { Entering = 1, Drawing = 2, Admitting = 3, Closed = 4 });
 
-/// Data of a draw, as far as it is known.
+/// The inputs and the seed of a draw. Each field is filled in when it becomes available.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
 #[wire(message = Queue, except(event, rules, phase, entries, waiting, shopping, admitted))]
 pub struct Drawn {
@@ -302,7 +302,7 @@ pub struct QueuePlace {
     pub ahead: u32,
     /// Estimated wait at the current pace; `None` if there is no estimate.
     pub wait_ms: Option<u64>,
-    /// End of the pass as told to the user; 0: not admitted.
+    /// Expiry time of the pass as shown to the user, or 0 if the user is not admitted.
     pub admitted_until_ms: u64,
 }
 

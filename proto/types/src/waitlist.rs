@@ -14,7 +14,7 @@ pub const QUANTITY_MAX: u32 = 32;
 pub const ENTRIES_MAX: u32 = 1_000_000;
 /// Most entries of one user. Without this limit, leaving and rejoining could grow the list without end.
 pub const ENTRIES_PER_USER_MAX: usize = 32;
-/// Most distinct wishes on one waitlist, since each is checked whenever places are freed.
+/// Most distinct wishes on one waitlist. The limit is needed because every wish is checked whenever places are freed.
 pub const WISHES_MAX: usize = 512;
 /// Most offers made at one time, so that a command blocks the shard only briefly.
 pub const OFFERS_MAX: u32 = 64;
@@ -59,7 +59,7 @@ pub enum WaitlistCommand {
         #[wire(flatten)]
         entry: u32,
     },
-    /// Extends an offer, once, by giving it the duration of a hold from now on.
+    /// Accepts an offer, which extends it to at least the duration of a normal hold from now. It is extended only once.
     Accept {
         event: EventId,
         #[wire(flatten)]
@@ -77,7 +77,7 @@ impl WaitlistCommand {
         }
     }
 
-    /// Refuses a command that is invalid whatever the state is.
+    /// Refuses a command that is invalid regardless of the state.
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::Set { rules, .. } => {
@@ -114,7 +114,7 @@ pub enum WaitlistChange {
     /// The booking is held for the user until `until_ms`.
     #[wire(message = WaitlistOffer)]
     Offered { event: EventId, user: UserId, entry: u32, booking: BookingId, until_ms: u64 },
-    /// The entry's turn came, but its user may have no more places.
+    /// The entry was skipped when its turn came, because its user had reached a limit.
     PassedOver { event: EventId, user: UserId, entry: u32 },
 }
 
@@ -136,21 +136,21 @@ impl WaitlistChange {
 pub enum WaitStanding {
     #[wire(name = StillWaiting)]
     Waiting,
-    /// Its places are held, and can be paid for.
+    /// Places are held for the entry, and its user can pay for them.
     Offered,
     #[wire(name = OfferBought)]
     Bought,
-    /// The offer was given back.
+    /// The user declined the offer.
     #[wire(name = OfferDeclined)]
     Declined,
-    /// The offer was not taken in time.
+    /// The offer expired before the user paid.
     #[wire(name = OfferRanOut)]
     RanOut,
-    /// The entry's turn came, but its user may have no more places.
+    /// The entry was skipped when its turn came, because its user had reached a limit.
     PassedOver,
     #[wire(name = LeftWaitlist)]
     Left,
-    /// The event was over before its turn came.
+    /// The event's sale ended before the entry got an offer.
     #[wire(name = EventOver)]
     Closed,
 }
@@ -164,11 +164,11 @@ pub struct WaiterView {
     pub wish: Wish,
     pub joined_ms: u64,
     pub standing: WaitStanding,
-    /// Position among all waiting entries, from 1; 0 if it does not wait.
+    /// Position among all waiting entries, counted from 1. It is 0 if the entry is no longer waiting.
     pub position: u32,
-    /// The booking that it was offered.
+    /// The booking that was offered to this entry.
     pub booking: Option<BookingId>,
-    /// End of the offer, as the customer was told; 0 if there is none.
+    /// Expiry time of the offer as shown to the customer, or 0 if there is no offer.
     pub until_ms: u64,
 }
 
@@ -196,7 +196,7 @@ pub struct Wish {
     pub quantity: u32,
     /// Sorted indexes into the map's categories; empty means any category.
     pub categories: Vec<u8>,
-    /// True: side by side, or in one area. False: as near to each other as possible.
+    /// If true, the places must be side by side, or in one area. Otherwise they are as close together as possible.
     pub adjacent: bool,
     /// At least one wheelchair place, and companion seats for the others.
     pub accessible: bool,
@@ -210,7 +210,8 @@ impl Wish {
         Ok(())
     }
 
-    /// Returns the wish in its canonical form, for a map with this many categories.
+    /// Returns the wish with its categories sorted and deduplicated. `categories` is the number of categories in the
+    /// seat map. A list that names all of them becomes empty.
     pub fn plain(&self, categories: usize) -> Result<Self, Refusal> {
         let mut wish = self.clone();
         wish.categories.sort_unstable();

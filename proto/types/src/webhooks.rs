@@ -8,7 +8,7 @@ use crate::command::invalid;
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
 
-/// Limit of deliveries that are remembered of each endpoint, and that one report may have.
+/// Most deliveries that are stored for each endpoint, and most that one report may contain.
 pub const DELIVERIES_MAX: usize = 32;
 /// Most signing secrets that one endpoint can have at a time.
 pub const SECRETS_MAX: usize = 4;
@@ -64,7 +64,7 @@ pub struct Late {
     pub tries: u32,
 }
 
-/// One message to an endpoint, and its result. Shard and revision name the message.
+/// One message to an endpoint, and its result. `shard` and `revision` identify the message.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = WebhookDelivery)]
 pub struct Delivery {
@@ -72,7 +72,7 @@ pub struct Delivery {
     pub revision: u64,
     pub kind: String,
     pub at_ms: u64,
-    /// HTTP status of the answer; 0: there was none.
+    /// HTTP status of the response, or 0 if the endpoint did not respond.
     pub status: u32,
 }
 
@@ -99,7 +99,7 @@ pub enum Progress {
     Taken,
     /// The revisions from `after` (exclusive) to `until` (inclusive) are still to be delivered.
     Missed { after: u64, until: u64 },
-    /// No missed change up to revision `to` remains to be delivered.
+    /// All missed changes up to revision `to` have now been delivered or skipped.
     CaughtUp { to: u64 },
 }
 
@@ -134,7 +134,7 @@ impl Report {
 }
 
 impl Webhook {
-    /// Returns the tombstone of a removed webhook: only tombstones have no address.
+    /// Returns the tombstone of a removed webhook. Only tombstones have an empty URL.
     pub const fn gone(now_ms: u64) -> Self {
         Self {
             endpoint: Endpoint {
@@ -154,7 +154,7 @@ impl Webhook {
         self.endpoint.url.is_empty()
     }
 
-    /// Replaces the endpoint. The new one is tried at once, and has the full time before it counts as failing.
+    /// Replaces the endpoint's settings. Pending deliveries are retried at once, and their failure timers restart.
     pub fn set(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.endpoint = endpoint.clone();
         if !endpoint.enabled {

@@ -1,5 +1,5 @@
-//! The protobuf conversions that can't be derived, each because its type and its message differ in shape or because
-//! it checks a value. All others are derived where the types are defined.
+//! The protobuf conversions that can't be derived, either because the Rust type and its message differ in shape, or
+//! because a value must be validated. All other conversions are derived where the types are defined.
 
 use bytes::Bytes;
 use rowlock_proto::wire::Error;
@@ -147,7 +147,7 @@ impl IntoWire<v1::ConsumerChanged> for ConsumerChange {
     }
 }
 
-/// The variant depends on whether the message names a user.
+/// The message has no oneof: a change is `MemberSet` if the message names a user, and `Changed` otherwise.
 #[doc(hidden)]
 impl IntoWire<v1::OrganisationChanged> for OrganisationChange {
     fn into_wire(self) -> v1::OrganisationChanged {

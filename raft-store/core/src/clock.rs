@@ -16,7 +16,7 @@ impl Default for Config {
 /// The replicated clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Clock {
-    /// The greatest stamp seen, in milliseconds since 1970. It never goes back.
+    /// The greatest timestamp of any applied entry, in milliseconds since 1970. It never decreases.
     pub now_ms: u64,
     pub config: Config,
 }

@@ -14,8 +14,8 @@ pub(crate) struct Dirty {
     shard: bool,
     /// The block of bookings that was touched last.
     bookings: Option<(EventNo, u32)>,
-    /// Cached blocks of seats that are in the set, indexed by block number. A block stays until another one takes its
-    /// index.
+    /// A direct-mapped cache of the seat blocks that are already in `keys`. The index is the block number modulo
+    /// `BLOCKS`, and a block stays cached until another block replaces it.
     seats: Box<[Option<(EventNo, u32)>]>,
     keys: BTreeSet<RecordKey>,
 }

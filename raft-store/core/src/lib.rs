@@ -1,8 +1,9 @@
 //! The seat inventory: one deterministic state machine per shard.
 //!
-//! Owns: what a seat is and who has it. `apply(stamp, index, command) -> answer`, and the changes and
-//! records that follow from it. Must not: do I/O, wait, read a clock, be random, use floats or
-//! unordered maps, log, or fail: a refusal is an answer.
+//! Owns: seats and their owners. The entry point is `apply(stamp, index, command) -> answer`, which also produces
+//! changes and dirty records.
+//! Must not: do I/O, wait, read a clock, use randomness, floats or unordered maps, log, or fail. A refusal is an
+//! ordinary answer.
 //!
 //! A module imports from, and calls, only the modules below it:
 //!

@@ -8,8 +8,8 @@ use crate::dirty::Dirty;
 use crate::fault_injection::hooks;
 use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
 
-/// State and output of the apply in progress. It is separate from all other state, so that a rule can record a change
-/// while it borrows what it changes.
+/// The state and output of the command that is being applied. It is a separate struct, so that a rule can record a
+/// change while it mutably borrows another part of the state.
 #[derive(Clone, Debug)]
 pub(crate) struct Outbox {
     pub clock: Clock,
@@ -53,10 +53,9 @@ impl Default for Outbox {
 }
 
 impl Outbox {
-    /// Begins a command of the entry at `index`, stamped `stamp_ms`.
+    /// Prepares to apply a command of the log entry at `index`, whose timestamp is `stamp_ms`.
     pub(crate) fn begin(&mut self, stamp_ms: u64, index: u64, command: &Command) {
-        // P5: the clock is the greatest stamp seen, so that a leader whose clock is behind can't
-        // bring a hold back to life.
+        // P5: the clock never goes back, so that a leader whose clock is behind can't revive an expired hold.
         self.clock.now_ms = self.clock.now_ms.max(stamp_ms);
         if self.index != index {
             (self.index, self.spent) = (index, Spent::default());

@@ -1,7 +1,7 @@
-//! The records that the state is kept in on disk, and their keys.
+//! The keys of the records in which the state is stored on disk.
 //!
-//! Many bookings and many seats share a record, so that many holds cost one row. Keys are ordered so that a load in
-//! key order has already read all that a record refers to: maps before events, events before their blocks.
+//! Many bookings and many seats share a record, so that many holds cost one row. Keys sort so that each record is
+//! loaded after the records that it refers to: maps before events, and events before their blocks.
 //!
 //! ```text
 //! 0                                     clock, revision, event counters
@@ -102,7 +102,8 @@ pub enum RecordKey {
 pub const EVENT_TAGS: [u8; 22] =
     [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 40];
 
-/// Tags of the records that stay on disk only while an event is cold: all but its `Event` and `Retention` records.
+/// Tags of the records that are not in memory while an event is cold. These are all its records except `Event` and
+/// `Retention`.
 pub const BODY_TAGS: &[u8] =
     &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 40];
 
@@ -279,7 +280,7 @@ impl RecordKey {
         out
     }
 
-    /// Parses a key; `None` if `bytes` are not one.
+    /// Parses a key. Returns `None` if `bytes` is not a valid key.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (&tag, rest) = bytes.split_first()?;
         let event = |rest: &[u8]| -> Option<EventNo> {

@@ -26,7 +26,7 @@ pub(crate) fn reject(refusal: Refusal) -> Result<(), Refusal> {
     if hooks::skips_check(refusal.code) { Ok(()) } else { Err(refusal) }
 }
 
-/// Returns a hash of a request's content, to tell a repeat from another request with the same key.
+/// Returns a hash of a request's content, to distinguish a retry from a different request with the same key.
 pub(crate) fn fingerprint(tag: u8, numbers: impl Iterator<Item = u64>) -> u64 {
     numbers.fold(hash64(&[tag]), |hash, number| {
         rowlock_proto::shard::mix64(hash ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))

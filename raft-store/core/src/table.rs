@@ -1,14 +1,14 @@
 //! A hash map for lookups by key only: nothing iterates over it.
 //!
-//! It holds data that every hold looks up and no answer lists: who used a key, what a user has. A lookup reads one
-//! place in memory, where a sorted map walks down a tree. The order of the entries never shows in an answer, so
-//! replicas agree even if their tables are ordered differently.
+//! It holds data that every hold looks up but no answer lists, such as idempotency keys and per-user counts. A lookup
+//! reads one memory location, whereas a sorted map walks down a tree. The order of the entries never affects an answer,
+//! so replicas agree even if their tables are ordered differently.
 //!
-//! Invariants: at most three quarters of the buckets are taken; there is no free bucket between the one that an entry's
-//! hash names and the entry.
+//! Invariants: at most three quarters of the buckets are occupied. There is no empty bucket between an entry's home
+//! bucket and the bucket that stores it (linear probing).
 //!
-//! A user who searches for colliding keys makes lookups in an event longer, by one step for each booking that they
-//! have there. Limits of users bound that.
+//! A user who crafts colliding keys slows down an event's lookups by one probe for each of their bookings. The per-user
+//! limits bound that cost.
 
 use std::collections::BTreeMap;
 
@@ -93,7 +93,7 @@ impl<K: Key, V: Copy> Table<K, V> {
         }
     }
 
-    /// Adds a key that is not there, at the bucket where [`Self::seek`] ended.
+    /// Inserts a key that is not in the table yet. `at` is the empty bucket that [`Self::seek`] returned.
     fn add(&mut self, mut at: usize, key: K, value: V) {
         self.len += 1;
         if self.len * 4 > self.buckets.len() * 3 {

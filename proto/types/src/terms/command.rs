@@ -106,7 +106,7 @@ pub enum TermsCommand {
         event: EventId,
         promotion: Box<Promotion>,
     },
-    /// Closes a promotion for new bookings; those that have it keep it.
+    /// Closes a promotion to new bookings. Bookings that already use the promotion keep their discount.
     ClosePromotion {
         event: EventId,
         code: String,
@@ -123,14 +123,14 @@ pub enum TermsCommand {
         cart: Box<Cart>,
         code: String,
     },
-    /// Holds places for a customer at the desk. The hold belongs to the seller, without counting towards a user's
-    /// limits. Only for the cluster itself, which has checked that the seller may sell.
+    /// Holds places for a customer at the desk. The hold belongs to the seller, and counts towards no user's limits.
+    /// Only the cluster itself may send this command, after it has checked the seller's permission.
     #[wire(from = crate::wire::hold_at_desk)]
     HoldAtDesk {
         event: EventId,
         seller: UserId,
         cart: Box<Cart>,
-        /// Access code to a channel; empty: none.
+        /// Access code of a channel, or empty for the general sale.
         code: String,
     },
 }
@@ -313,7 +313,7 @@ impl TermsCommand {
         }
     }
 
-    /// Refuses a command that is invalid whatever the state is.
+    /// Refuses a command that is invalid regardless of the state.
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::SetLimits { .. } => Ok(()),

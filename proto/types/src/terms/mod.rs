@@ -21,14 +21,14 @@ pub struct Capacity<Type> {
     pub name: String,
     /// Tickets that may be held or sold at one time.
     pub places: u32,
-    /// Ticket types that count towards it: by name in requests and views, by number in the state.
+    /// Ticket types that count towards this capacity. Requests and views use their names, and the state their numbers.
     #[wire(name = ticket_types)]
     pub types: Vec<Type>,
-    /// Period in which these tickets are valid; `None`: not limited by this capacity.
+    /// Period in which these tickets are valid. `None` means that this capacity does not restrict their validity.
     pub day: Option<Day>,
 }
 
-/// Start and end of the time in which a ticket admits once.
+/// A period in which a ticket can be admitted once, such as one day of a festival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Day)]
 pub struct Day {
@@ -37,7 +37,8 @@ pub struct Day {
 }
 
 impl Channel {
-    /// Returns true if its closing time has passed; without one it sells for as long as the event does.
+    /// Returns true if the channel's closing time has passed. A channel without a closing time stays open for as long
+    /// as the event is on sale.
     pub const fn has_closed(&self, clock_ms: u64) -> bool {
         self.closes_ms != 0 && self.closes_ms <= clock_ms
     }
@@ -51,9 +52,9 @@ pub struct Limits {
     pub places_per_order_max: u32,
     /// Places that one user may have on hold at one time, including those in payment.
     pub held_places_max: u32,
-    /// Holds of one user that may end unpaid; after that, new ones are refused.
+    /// Number of unpaid, ended holds after which a user's new holds are refused.
     pub lapsed_holds_max: u32,
-    /// Refuses named seats that would leave a single free seat, if that can be avoided.
+    /// If true, a hold of specific seats is refused if it would leave an avoidable orphan (single free) seat.
     pub no_single_seats: bool,
 }
 
@@ -76,7 +77,7 @@ pub struct Fee {
 pub enum FeeKind {
     /// Minor units for each place.
     PerPlace(u64),
-    /// Minor units, once for a booking with any such place.
+    /// An amount in minor units, charged once if the booking has any place that the fee applies to.
     PerBooking(u64),
     /// Hundredths of a percent of what the places cost after the discount, rounded half up.
     Share(u32),
@@ -98,7 +99,7 @@ pub struct Promotion {
     pub uses_per_user_max: u32,
     /// Fewest places that a booking needs to qualify.
     pub places_min: u32,
-    /// Start and end of the time in which it may be applied; 0: no limit.
+    /// Start and end of the period in which the promotion may be applied. A time of 0 means no limit.
     pub from_ms: u64,
     pub until_ms: u64,
     #[wire(output_only)]
@@ -116,17 +117,17 @@ impl Promotion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(oneof = promotion::Discount)]
 pub enum Discount {
-    /// Hundredths of a percent of the places that it is for, rounded down.
+    /// A share of the price of the eligible places, in hundredths of a percent. The discount is rounded down.
     Share(u32),
     /// Minor units off each place, at most its price.
     PerPlace(u64),
     /// Minor units off all eligible places together, at most their price.
     PerBooking(u64),
-    /// Like `Share`, but rounded so that what is left of their price can be charged in the currency.
+    /// Like `Share`, but rounded so that the discounted price can be charged in the currency.
     RoundedShare(u32),
 }
 
-/// A way to buy: a presale, a sponsor, the box office.
+/// A sales channel, such as a presale, a sponsor's allocation or the box office.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Channel, or_default)]
 pub struct Channel {
@@ -135,9 +136,9 @@ pub struct Channel {
     pub opens_ms: u64,
     /// End of sale through this channel, when its allocated places open to all buyers; 0 means the event's date.
     pub closes_ms: u64,
-    /// Places that may be held or sold through it at one time; 0: any number.
+    /// Most places that may be held or sold through the channel at one time; 0 means no limit.
     pub places_max: u32,
-    /// Places that are allocated to it: category and count.
+    /// Places that are allocated to the channel, as (category, count) pairs.
     pub quotas: Vec<(u8, u32)>,
     /// True if the channel was closed and its allocated places were opened to all buyers.
     #[wire(output_only)]
@@ -172,14 +173,14 @@ pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = RefundPolicy)]
 pub struct RefundPolicy {
-    /// How long before the event's date refunds end.
+    /// Returns are accepted until this long before the event's date.
     pub notice_ms: u64,
     /// Fee for each return of places, capped at their price.
     pub fee: FeeKind,
 }
 
 impl RefundPolicy {
-    /// Returns the fee for giving back so many places that cost `price` together, in this currency.
+    /// Returns the fee for returning `places` places whose total price is `price`.
     #[doc(hidden)]
     pub fn fee_of(&self, price: u64, places: usize, currency: [u8; 3]) -> u64 {
         let fee = match self.fee {
@@ -192,7 +193,7 @@ impl RefundPolicy {
     }
 }
 
-/// A tax rate, and what it applies to. If several fit, the first one counts.
+/// A tax rate, and the places and fees that it applies to. If several taxes match, only the first is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Tax)]
 pub struct Tax {
@@ -201,7 +202,8 @@ pub struct Tax {
     pub rate: u32,
     /// True if prices and fees include the tax; otherwise it comes on top.
     pub included: bool,
-    /// Categories of places, and names of fees, that are taxed. If both are empty, everything is.
+    /// The categories of places and the names of fees that are taxed. If both lists are empty, the tax applies to all
+    /// places and fees.
     pub categories: Vec<u8>,
     pub fees: Vec<String>,
 }
@@ -214,7 +216,8 @@ pub struct TaxLine {
     /// Thousandths of a percent.
     pub rate: u32,
     pub included: bool,
-    /// Minor units, including the tax. Negative if an exchange brought dearer places at this rate.
+    /// Amount in minor units, including the tax. It is negative if an exchange added more expensive places at this
+    /// rate.
     pub gross: i64,
     pub tax: i64,
 }
@@ -275,6 +278,7 @@ pub enum TypePrice {
     /// Minor units, for each category of the map.
     #[wire(message = PriceList)]
     Fixed(#[wire(name = prices)] Vec<u64>),
-    /// Hundredths of a percent of the category's price, rounded half up to what can be charged.
+    /// A share of the category's price, in hundredths of a percent. It is rounded half up to an amount that can be
+    /// charged in the currency.
     Share(u32),
 }

@@ -3,12 +3,12 @@
 use super::{AccessCode, Capacity, Channel, Fee, Limits, Promotion, RefundPolicy, Tax, TicketType};
 use crate::wire::IntoWire;
 
-/// Free places that a buyer without an access code can't have.
+/// Free places that only buyers with an access code can buy.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct KeptPlaces {
     /// Seats and places in areas together.
     pub total: u32,
-    /// Allocated places of each area, whatever is bought elsewhere; empty if no area has any.
+    /// For each area, the free places that stay allocated regardless of sales elsewhere. Empty if no area has any.
     pub areas: Vec<u32>,
 }
 

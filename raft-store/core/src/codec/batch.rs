@@ -13,7 +13,7 @@ use super::{Error, FORMAT_VERSION, body, decode_front, encode_onto, legacy};
 /// Bytes of an average command: a two-seat hold.
 const COMMAND_BYTES: usize = 64;
 
-/// Joins the table of commands with the legacy layouts.
+/// A wrapper whose encoding uses the table of commands, and falls back to the legacy layouts.
 struct Kind<T>(T);
 
 impl Encode for Kind<&CommandKind> {
@@ -28,8 +28,8 @@ impl Decode<()> for Kind<CommandKind> {
     }
 }
 
-/// Version of a batch in which some commands name the user who asked. All other batches keep version 1, which older
-/// nodes can read.
+/// Format version of a batch in which some commands are sent on behalf of a user. All other batches keep version 1,
+/// which older nodes can read.
 const NAMED_VERSION: u8 = 2;
 
 /// Encodes a batch as `version:u8 stamp_ms count`, followed by the commands. If any command has a `by`, the version is
@@ -63,7 +63,7 @@ pub fn decode_batch(bytes: &[u8]) -> Result<Batch, Error> {
     let mut rest = if named { bytes.get(1..).unwrap_or_default() } else { body(bytes)? };
     let stamp_ms = decode_front(&mut rest)?;
     let count: u64 = decode_front(&mut rest)?;
-    // A count greater than the number of bytes is damaged, and must not allocate.
+    // A count greater than the number of remaining bytes means that the batch is damaged. Reject it before allocating.
     let count = usize::try_from(count).ok().filter(|&count| count <= rest.len());
     let mut commands = Vec::with_capacity(count.ok_or(Error::Meaning)?);
     while commands.len() < commands.capacity() && !rest.is_empty() {
@@ -79,7 +79,7 @@ pub fn decode_batch(bytes: &[u8]) -> Result<Batch, Error> {
     Ok(Batch { stamp_ms, commands })
 }
 
-/// Sets the users who asked for commands. The list must be sorted, without duplicates and not empty, so that each
+/// Sets the `by` field of the listed commands. The list must be sorted, free of duplicates and not empty, so that each
 /// batch has only one encoding.
 fn set_requesters(commands: &mut [Command], named: Vec<(u64, UserId)>) -> Result<(), Error> {
     let ordered = named.is_sorted_by(|(one, _), (next, _)| one < next);

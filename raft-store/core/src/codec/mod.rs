@@ -33,8 +33,8 @@ const VALUE_BYTES_MAX: usize = 64 << 20;
 const CONFIG: Configuration<LittleEndian, Varint, Limit<VALUE_BYTES_MAX>> =
     bincode::config::standard().with_limit();
 
-/// The bytes are not a value of the kind that was expected: they were damaged, or written by a version
-/// that is not known here. A fault, never a refusal.
+/// A decoding error: the bytes are damaged, or were written in a format version that this build does not support. This
+/// is a fault of the node, and is never returned as a refusal.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("format version {0} is not known")]
@@ -73,7 +73,7 @@ fn body(bytes: &[u8]) -> Result<&[u8], Error> {
 
 fn decode_front<T: Decode<()>>(bytes: &mut &[u8]) -> Result<T, Error> {
     let (value, used) = bincode::decode_from_slice(bytes, CONFIG).map_err(|error| {
-        // Only our own impls return `Other`: for a number that is no state or error code.
+        // Only our own `Decode` impls return `Other`. They do so for a number that is not a valid state or error code.
         if matches!(error, DecodeError::Other(_)) { Error::Meaning } else { Error::Decode(error) }
     })?;
     *bytes = bytes.get(used..).ok_or(Error::Meaning)?;

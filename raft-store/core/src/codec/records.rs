@@ -48,7 +48,7 @@ records! {
     /// Fraud thresholds of an event.
     RiskLimitsRecord: RiskLimits => RiskLimits, 12;
     UserRecord: &User => User, 256;
-    /// Organisations that a user may be a member of, and as of which revision.
+    /// The organisations that a user may be a member of, each with the revision at which that was recorded.
     MembershipsRecord: &BTreeMap<OrganisationId, u64> => BTreeMap<OrganisationId, u64>, 64;
     /// Running number of a receipt or credit note.
     ReceiptNumberRecord: RunningNumber => RunningNumber, 8;
@@ -228,7 +228,8 @@ pub struct BlockOfLeft;
 
 impl BlockOfLeft {
     pub fn encode(words: &[u64]) -> Vec<u8> {
-        // Words have a fixed length of eight bytes: most are full, or the record would not be there.
+        // Each word is stored as eight bytes, not as a varint: where this record exists, most words use all their
+        // bytes.
         let words: Vec<[u8; 8]> = words.iter().map(|word| word.to_le_bytes()).collect();
         encode(&words, words.len() * 8 + 8)
     }

@@ -1,6 +1,6 @@
 //! Users, accounts and organisations, with their webhooks, receipt numbers, shifts and lists of bookings.
 //!
-//! Must not: know of events, seats or bookings beyond their IDs. Its rules get the outbox as an argument.
+//! Must not: depend on events, seats or bookings beyond their IDs. The rules here get the outbox as an argument.
 
 pub mod accounts;
 pub mod organisations;
@@ -29,7 +29,7 @@ pub(crate) struct Directory {
     /// Index from this shard's users to their organisations, each with the revision of the organisation's shard. It may
     /// be stale.
     pub memberships: BTreeMap<UserId, BTreeMap<OrganisationId, u64>>,
-    /// Receipt numbers, by seller; 0: no organisation.
+    /// Receipt numbers, by seller. Receipts without an organisation are stored under ID 0.
     pub series: BTreeMap<OrganisationId, Series>,
     pub tills: Tills,
     pub shifts: BTreeMap<OrganisationId, Shifts>,

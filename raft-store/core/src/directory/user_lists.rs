@@ -13,9 +13,9 @@
 //!   which it was read, and only a newer listing replaces it.
 //! - A ticket is transferred: its previous holder keeps a hidden row, so that a stale listing can't bring the ticket
 //!   back.
-//! - A user makes and releases holds without end: only the newest bookings that ended unpaid are kept. An unpaid
-//!   booking that is older than a dropped one is not listed again.
-//! - A user is forgotten: nothing is listed for them any more.
+//! - A user keeps making and releasing holds: only the newest bookings that ended unpaid are stored. An unpaid booking
+//!   that is older than a dropped one is not listed again.
+//! - A user's list is deleted: later listings for that user are ignored.
 //!
 //! Invariants:
 //! - `order` has exactly the rows that are shown, `ended` those of bookings that ended unpaid.
@@ -48,7 +48,7 @@ pub type RowKey = (UserId, BookingId);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UserList {
     pub rows: BTreeMap<BookingId, Row>,
-    /// The newest booking that ended unpaid and was dropped.
+    /// Sort key of the newest unpaid booking that was dropped from the list.
     pub dropped: Option<Age>,
     pub forgotten: bool,
     order: BTreeSet<Age>,
@@ -145,7 +145,7 @@ impl UserList {
         }
     }
 
-    /// Returns true if a listing is newer than what the list has.
+    /// Returns true if `listing` is newer than the stored data about its booking, and so should be applied.
     fn is_newer(&self, source: u32, listing: &Listing) -> bool {
         if self.forgotten {
             return false;

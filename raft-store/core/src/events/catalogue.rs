@@ -61,7 +61,7 @@ impl Context<'_> {
             if limit_changes {
                 self.event.refresh_blocked_users();
             }
-            // Nobody has been told the date of a draft yet.
+            // The date of a draft is not public, so moving it needs no notification.
             if from_ms != to_ms && self.event.state != EventState::Draft {
                 let change = TermsChange::DateMoved { from_ms, to_ms };
                 self.outbox.note(ChangeKind::Terms { event: self.event.id, change });
@@ -86,8 +86,8 @@ impl Context<'_> {
         }
     }
 
-    /// Cancels an event, which ends its sale and its holds. Later commands refund the sold bookings, and end any holds
-    /// beyond one command's limit.
+    /// Cancels an event, which ends its sale and its holds. Later `Tend` commands refund the sold bookings, and end the
+    /// remaining holds if there were too many for this command.
     pub(crate) fn cancel_event(&mut self) -> Answer {
         if self.event.state == EventState::Cancelled {
             return Ok(Reply::Done);
@@ -95,7 +95,7 @@ impl Context<'_> {
         self.event.state = EventState::Cancelled;
         // Its bookings must be refunded, so the event can't stay archived.
         self.leave_archive();
-        // Iterates over the deadlines, which only live holds have, since there are far more bookings.
+        // Find the live holds through their deadlines, since scanning all bookings would take far longer.
         let held = self.indexes.deadlines.of(self.event.id).take(EXPIRE_MAX as usize);
         let held: BTreeSet<u32> = held.map(|deadline| deadline.seq).collect();
         let holds: Vec<_> = held

@@ -15,7 +15,7 @@ use crate::directory::organisations::shifts::Tills;
 use crate::outbox::Outbox;
 use crate::seats::booking::{Booking, Extras, Places, RequestFingerprint};
 
-/// One event, with what a rule needs of its shard.
+/// One event, together with the parts of its shard that a rule needs.
 #[derive(Debug)]
 pub(crate) struct Context<'a> {
     pub event: &'a mut Event,
@@ -45,8 +45,8 @@ pub(crate) struct Indexes {
 }
 
 impl Context<'_> {
-    /// Changes the state of a booking, and updates its deadline. Returns the places that moved, and true if that
-    /// unblocked its user on the waitlist.
+    /// Changes the state of a booking, and updates its deadline. Returns the places that moved, and whether the change
+    /// unblocked the booking's user on the waitlist.
     pub(crate) fn transition(&mut self, seq: u32, to: BookingState) -> (Places, bool) {
         let booking = self.event.booking(seq).expect("the caller has found the booking");
         let (from, deadline) = (booking.state(), self.deadline_of(booking));
@@ -122,8 +122,8 @@ impl Context<'_> {
         Deadline { at_ms, event: self.event.id, seq: booking.seq() }
     }
 
-    /// Runs `work` as the system. Its changes name no request, since they don't concern the user whose command
-    /// triggered them.
+    /// Runs `work` as the system. The changes that it makes carry no user or request key, since they don't concern the
+    /// user whose command triggered them.
     pub(crate) fn as_system<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
         let asked = self.outbox.act_as_system();
         let done = work(self);

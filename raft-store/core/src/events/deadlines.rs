@@ -1,11 +1,11 @@
 //! Deadlines of holds, in order: of all events together, and of each event.
 //!
-//! Ten thousand holds of one event may be due at once. Reads for another event must not pay for them, so each event
-//! has a sorted set of its own, and the common set has only the first deadline of each.
+//! Ten thousand holds of one event may be due at once, and that must not slow down reads of other events. So each event
+//! has its own sorted set, and the shared set contains only each event's earliest deadline.
 //!
-//! Invariants: `first` has the earliest deadline of each event that has any; no event has an empty set;
-//! `first_watched` has those of `first` whose events are watched, so that what is due in them is found
-//! without looking at others.
+//! Invariants: `first` contains the earliest deadline of each event that has one. No event has an empty set.
+//! `first_watched` is the subset of `first` for watched events (those with a waitlist), so that their due holds are
+//! found without scanning other events.
 
 use std::collections::{BTreeMap, BTreeSet, btree_set};
 
@@ -53,7 +53,7 @@ impl Deadlines {
         }
     }
 
-    /// Sets whether `first_watched` finds due holds of the event.
+    /// Adds the event to, or removes it from, the events that [`Self::first_watched`] considers.
     pub(crate) fn watch(&mut self, event: EventId, on: bool) {
         if on == self.watched.contains(&event) {
             return;
@@ -72,7 +72,7 @@ impl Deadlines {
         self.watched.contains(&event)
     }
 
-    /// The watched event with the earliest deadline, if that is due at `now_ms`.
+    /// Returns the watched event with the earliest deadline, if that deadline is due at `now_ms`.
     pub(crate) fn first_watched(&self, now_ms: u64) -> Option<EventId> {
         let first = self.first_watched.first().copied();
         first.filter(|&(at_ms, _)| at_ms <= now_ms).map(|(_, event)| event)
@@ -114,7 +114,7 @@ impl Deadlines {
         self.of(event).take_while(move |deadline| deadline.at_ms <= now_ms)
     }
 
-    /// Returns all deadlines in order. An event's own set is read only once the reader gets to it.
+    /// Returns all deadlines in order. Each event's set is read lazily, when the iterator reaches its first deadline.
     pub(crate) fn iter(&self) -> Iter<'_> {
         Iter { all: self, events: self.first.iter(), begun: BTreeMap::new() }
     }
@@ -136,7 +136,7 @@ pub(crate) struct Iter<'a> {
     all: &'a Deadlines,
     /// Events of which no deadline was returned yet, the earliest first.
     events: btree_set::Iter<'a, (u64, EventId)>,
-    /// For each event already begun: its next deadline, and an iterator over the later ones.
+    /// For each event that the iterator has reached: its next deadline, and an iterator over its later deadlines.
     begun: BTreeMap<Deadline, btree_set::Iter<'a, (u64, u32)>>,
 }
 

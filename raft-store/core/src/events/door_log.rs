@@ -1,7 +1,7 @@
 //! Door records of an event.
 //!
-//! Invariants: a note is there only for a ticket that something happened to at a door; the counts are
-//! derived from the tickets, are never 0, and are not stored.
+//! Invariants: a ticket has a note only if it was voided, scanned offline or had a redemption undone. The counts per
+//! door are derived from the tickets, are never 0, and are not stored.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ impl Note {
     }
 }
 
-/// A note, and the ticket that it is on: number of the booking, and place in it.
+/// A note, keyed by its ticket: the number of the booking, and the number of the place in that booking.
 pub(crate) type Noted = ((u32, u32), Note);
 
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

@@ -1,6 +1,6 @@
 //! One event: its seats and bookings, all other data about it, and the counts that are derived from them.
 //!
-//! Every change of ownership passes through this file, which keeps the counts outside `seats/` in step.
+//! Every change of ownership passes through this file, which keeps the counts outside `seats/` up to date.
 //!
 //! Invariants:
 //! - `by_key` has one entry for each booking. `per_user` counts the places that each user owns, except desk sales.
@@ -52,7 +52,7 @@ pub const REFUSALS_PER_BLOCK: u64 = 64;
 #[derive(Clone, Debug)]
 pub struct Event {
     pub id: EventId,
-    /// Slot of the ID. It is a hash, and every command needs it, so it is cached.
+    /// The slot of the event's ID. It is cached, because computing it takes a hash and every command needs it.
     pub slot: Slot,
     pub event_no: u32,
     pub spec: EventSpec,
@@ -63,7 +63,7 @@ pub struct Event {
     pub layout: Arc<Layout>,
     /// Other layers read it through [`Self::seats`], and change it through the methods here.
     pub(super) seats: Seats,
-    /// Records of the seats that were loaded, until [`Self::rebuild`] has checked them.
+    /// Seat records that were read from disk. They stay here until [`Self::rebuild`] has validated them.
     pub(crate) loading: Option<Box<StoredSeats>>,
     /// Contact details of buyers who don't own their booking.
     pub buyers: Buyers,
@@ -81,21 +81,21 @@ pub struct Event {
     pub doors: DoorLog,
     /// The waitlist, if there ever was one.
     pub waitlist: Option<Box<Waitlist>>,
-    /// Terms on which it is sold, if any were ever set.
+    /// The event's terms of sale, if any were ever set.
     pub terms: Option<Box<Terms>>,
 
     // Derived; rebuilt after a load.
     pub revenue: Revenue,
     pub by_key: Table<(UserId, RequestKey), KeyOwner>,
     pub per_user: Table<UserId, UserCounts>,
-    /// The places allocated to channels, while the event is cold. Otherwise they are in its terms.
+    /// Counts of the places allocated to channels. Set only while the event is cold, when `terms` is not in memory.
     pub allocated: Option<Box<KeptPlaces>>,
 
     /// Whether the event is in memory on this replica, and its size there. Not replicated.
     pub residency: Residency,
 }
 
-/// Booking or refusal that a key was used for.
+/// The booking or the refusal that answered the request with a given idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyOwner {
     Booking(u32),
@@ -204,7 +204,7 @@ impl Event {
         booking.ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
     }
 
-    /// Returns the booking if `principal` may act on it. Another user's booking is answered as if there were none.
+    /// Returns the booking if `principal` may act on it. Another user's booking is reported as not found.
     pub(crate) fn owned_booking(
         &self,
         principal: UserId,
@@ -224,8 +224,8 @@ impl Event {
         moved.places
     }
 
-    /// Changes the state of a booking from `from` to `to`. Returns the places that moved, and true if that unblocked
-    /// its user on the waitlist. Rules call `Context::transition`.
+    /// Changes the state of a booking from `from` to `to`. Returns the places that moved, and whether the change
+    /// unblocked the booking's user on the waitlist. Rules must call `Context::transition` instead.
     pub(super) fn transition(
         &mut self,
         seq: u32,
@@ -325,8 +325,8 @@ impl Event {
         })
     }
 
-    /// Increments the user's count of bookings that ended unpaid if `more`. Otherwise decrements it, because such a
-    /// booking was paid or collected.
+    /// Increments the user's count of bookings that ended unpaid if `more` is true. Otherwise decrements the count,
+    /// which happens when such a booking is paid late or garbage-collected.
     pub(super) fn count_lapsed(&mut self, user: UserId, terms: BookingTerms, more: bool) {
         self.count_user(user, terms, |counts| {
             counts.lapsed = if more { counts.lapsed + 1 } else { counts.lapsed - 1 };
@@ -362,8 +362,8 @@ impl Event {
         let gone = first..self.refusals_from;
         let number = self.refusals_from + self.refusals.len() as u64;
         let refused = self.per_user.get(remembered.user).unwrap_or_default().refusals;
-        // Beyond the limit, a retry is evaluated again. It can succeed only if seats were freed meanwhile, and then
-        // only once, since grants are remembered.
+        // Beyond the limit, the refusal is not stored, so a retry is evaluated again. That is safe: the retry succeeds
+        // only if seats were freed meanwhile, and at most once, since granted holds are always stored.
         if refused >= REFUSALS_PER_USER_MAX {
             return (gone, None);
         }
@@ -373,7 +373,7 @@ impl Event {
         (gone, Some(number))
     }
 
-    /// Drops refusals that are too old to be repeated, and returns their numbers.
+    /// Drops the refusals that are older than `REFUSAL_MEMORY_MS`, and returns their numbers.
     pub fn forget_refusals(&mut self, now_ms: u64) -> Range<u64> {
         self.assert_whole();
         let first = self.refusals_from;
@@ -404,7 +404,7 @@ impl Event {
         self.days_changed();
         self.by_key.clear();
         self.per_user.clear();
-        // Refusals first: a key that was refused, forgotten and then granted belongs to its booking.
+        // Index the refusals first. If a key was refused and later granted, the booking then overwrites the refusal.
         for (number, remembered) in (self.refusals_from..).zip(&self.refusals) {
             let key = (remembered.user, remembered.key);
             self.by_key.insert(key, KeyOwner::Refusal(number));

@@ -4,9 +4,9 @@
 //! whole --evicted: quiet, and all of it is on disk--> cold --wanted: its records are read--> whole
 //! ```
 //!
-//! A cold event keeps in memory what is shown of it without its seats: its details, state and counts. The owner of the
-//! state reads the rest back before a command or a reader needs it, so that being cold never changes an answer.
-//! Nothing here is replicated: each replica has its own cold events.
+//! A cold event keeps only its summary in memory: its details, state and counts. The owner of the state loads the rest
+//! from disk before a command or a reader needs it, so eviction never changes an answer. Eviction is not replicated:
+//! each replica chooses its own cold events.
 //!
 //! Invariants:
 //! - An event with timed work is never cold: one with a place held or in payment, an open waiting room, a waitlist to
@@ -37,7 +37,7 @@ use crate::seats::booking::{Booking, Extras, Payment};
 use crate::seats::ownership::StoredSeats;
 use crate::table::Table;
 
-/// Events whose sale begins this soon stay in memory, and are read ahead.
+/// An event whose sale starts within this time stays in memory, or is loaded in advance.
 pub const SALE_AHEAD_MS: u64 = 10 * 60 * 1_000;
 /// Bytes of an index entry besides its content.
 const ENTRY_BYTES: usize = 48;
@@ -62,7 +62,7 @@ pub struct Residency {
     pub(crate) used: u64,
     /// Last estimate of the size of its seats and bookings.
     pub(crate) bytes: u64,
-    /// Number of bookings that a cold event has on disk; `None`: the event is whole.
+    /// The number of bookings on disk while the event is cold. `None` means that the event is fully in memory.
     pub(crate) left: Option<u32>,
     /// Start of the next presale, while the event is cold.
     pub(crate) presale_ms: Option<u64>,
@@ -81,7 +81,8 @@ impl Event {
         self.residency.left.unwrap_or_else(here)
     }
 
-    /// Estimates the memory of seats, bookings and indexes. Uses counts, since it is called often.
+    /// Estimates the memory used by seats, bookings and indexes. It is called often, so it uses counts instead of a
+    /// scan.
     pub(crate) fn body_bytes(&self) -> u64 {
         let owned = self.counts().held.saturating_add(self.counts().sold) as usize;
         let bookings = self.bookings().len();
@@ -139,7 +140,7 @@ impl Event {
     }
 }
 
-/// Evicted parts of an event, as memory that is yet to be freed.
+/// The evicted parts of an event. Dropping this value frees their memory.
 #[derive(Debug)]
 pub struct Left {
     _seats: StoredSeats,

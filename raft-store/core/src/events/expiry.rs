@@ -1,8 +1,7 @@
 //! Expiry of holds. To *retire* a due hold is to mark it as expired and free its places.
 //!
-//! P5: expiry reads the replicated clock, never a node's. The sweeper that proposes `ExpireDue` only
-//! bounds how long dead holds stay in the records; a command that touches their seats does not wait
-//! for it.
+//! P5: expiry reads the replicated clock, never a node's clock. The sweeper that proposes `ExpireDue` only limits how
+//! long expired holds stay in the records. A command that needs their seats retires them itself.
 //!
 //! Ten thousand holds that expire together must not stall a shard, so one log entry retires a bounded number. In
 //! addition, a command retires the holds on the seats that it names, and those of its user. If a command could only
@@ -19,12 +18,13 @@ use super::deadlines::Deadline;
 use crate::outbox::Outbox;
 use crate::seats::booking::Places;
 
-/// Most due holds that one log entry retires. An entry has about as many commands, so each of them can find places.
+/// Most due holds that one log entry retires. An entry has at most about this many commands, so each command can retire
+/// a hold to find places.
 pub const RETIRED_PER_ENTRY_MAX: u32 = 2 * EXPIRE_MAX;
-/// Limit of due holds that one log entry scans to find those of its users.
+/// Most due holds that one log entry scans when it searches for the holds of particular users.
 const SCANNED_PER_ENTRY_MAX: u32 = 500 * EXPIRE_MAX;
 
-/// Refusal while too many holds that ended together are still to be retired.
+/// Returns the refusal that is given while a backlog of expired holds is still being retired.
 fn too_many_due() -> Refusal {
     let detail = "many holds ended at the same time; try again in a moment".to_owned();
     Refusal { detail, ..Refusal::of(ErrorCode::Overloaded) }
@@ -46,7 +46,7 @@ const fn may_be_caused_by_due_holds(code: ErrorCode) -> bool {
 }
 
 impl Context<'_> {
-    /// Returns true if any hold of the shard is due: most commands ask this first, and need not look further.
+    /// Returns true if any hold in the shard is due. This cheap check lets most commands skip the search for due holds.
     pub(crate) fn is_any_due(&self) -> bool {
         self.indexes
             .deadlines
@@ -64,8 +64,8 @@ impl Context<'_> {
         self.retire_first_of(max.min(self.outbox.retire_budget()))
     }
 
-    /// Retires some due holds of this event only: a command must not pay for those of other events. Returns false if
-    /// none was due, or if the entry has reached its limit.
+    /// Retires a batch of this event's due holds. Other events are left alone, so that they don't slow the command
+    /// down. Returns false if no hold was due, or if the log entry has reached its limit.
     pub(crate) fn retire_some_due(&mut self) -> bool {
         self.retire_due_of(EXPIRE_MAX) > 0
     }
@@ -87,8 +87,7 @@ impl Context<'_> {
         self.retire(&due)
     }
 
-    /// Retires the due holds of one user in one event. Refuses if the entry has looked at too many others to find
-    /// them.
+    /// Retires one user's due holds in this event. Refuses as overloaded if the log entry reaches its scan limit first.
     pub(crate) fn retire_due_of_user(&mut self, user: UserId) -> Result<(), Refusal> {
         if self.event.per_user.get(user).is_none_or(|counts| counts.held == 0) {
             return Ok(());
@@ -147,7 +146,7 @@ impl Context<'_> {
         Some(SeatsReturned { event, booking, seats, state: into })
     }
 
-    /// Ends one hold, and adds a change for it. If the hold expired, the change names no request.
+    /// Ends one hold, and adds a change to the feed. An expiry is attributed to the system, not to the current request.
     pub(crate) fn end_single_hold(&mut self, seq: u32, into: BookingState) {
         let end = |context: &mut Self| {
             if let Some(returned) = context.end_hold(seq, into) {
@@ -183,7 +182,7 @@ impl Outbox {
         RETIRED_PER_ENTRY_MAX.saturating_sub(self.spent.retired)
     }
 
-    /// Records retired holds in one change that names no request, and returns their number.
+    /// Records the retired holds in one change, which is attributed to the system. Returns the number of holds.
     pub(crate) fn note_expired(&mut self, holds: Vec<SeatsReturned>) -> u32 {
         let retired = u32::try_from(holds.len()).unwrap_or(u32::MAX);
         self.spent.retired = self.spent.retired.saturating_add(retired);

@@ -1,4 +1,4 @@
-//! The lifecycle of an event once it is published: paused, resumed, ended, and what a cancelled one owes.
+//! The lifecycle of a published event: pausing, resuming, ending, and the refunds after a cancellation.
 //!
 //! ```text
 //! Draft --publish--> Published <--pause, resume--> Paused
@@ -11,7 +11,7 @@
 //!   processed it. The end can't be moved after that.
 //! - In a cancelled event, every confirmed booking is either ahead of the refund scan or in the list of late sales, so
 //!   each gets its refund. Its tickets are void from the cancellation on.
-//! - `Indexes::lifecycle_due` names every event that has something to be done, and when.
+//! - `Indexes::lifecycle_due` lists every event that has scheduled work, with the time at which that work is due.
 //!
 //! The code handles these failures:
 //! - The request to publish is repeated after a pause: it succeeds, and does not resume the sale.
@@ -37,14 +37,14 @@ pub struct Lifecycle {
     pub pause_reason: String,
     /// Time at which the sale ends; 0 if none is set.
     pub sale_ends_ms: u64,
-    /// Time from the opening of the doors to the beginning, and duration of the event; 0: not set.
+    /// How long before the start the doors open, and how long the event lasts. Each is 0 if it is not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
     /// Number of bookings of the cancelled event that were checked for refunds.
     pub refunds_seen: u32,
     /// Derived: bookings that were confirmed only after the refund scan had passed them.
     pub late: BTreeSet<u32>,
-    /// Derived: the event's time in `Indexes::lifecycle_due`.
+    /// Derived: the time under which the event is listed in `Indexes::lifecycle_due`.
     pub due_ms: Option<u64>,
 }
 
@@ -142,7 +142,7 @@ impl Context<'_> {
     pub(crate) fn set_end(&mut self, ends_ms: u64) -> Answer {
         let same = self.event.lifecycle.sale_ends_ms == ends_ms;
         match self.event.state_at(self.outbox.clock.now_ms) {
-            // A repeated request may come after the end that it set.
+            // A retry succeeds, even if it arrives after the end time that the original request set.
             _ if same => Ok(Reply::Done),
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             state @ (EventState::Draft | EventState::Published | EventState::Paused) => {

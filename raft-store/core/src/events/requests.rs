@@ -1,14 +1,14 @@
 //! Recent requests of organisers to an event, remembered so that each has one effect (P4).
 //!
-//! Such a request sets a state: seats are blocked, the sale is paused, a price is changed. Repeating it at once
-//! changes nothing, but a copy that a slow network delivers after somebody undid it would do it again. So the event
-//! remembers each request's user, key, content and answer.
+//! These requests set a state, for example by blocking seats, pausing the sale or changing a price. An immediate retry
+//! is harmless. But a delayed duplicate could arrive after somebody has undone the request, and would apply it again.
+//! So the event stores each request's user, key, fingerprint and answer.
 //!
 //! The code handles these failures:
-//! - Another request comes under the same key: refused, as with holds. Keys are each user's own.
+//! - A different request reuses the key: it is refused, as with holds. Keys are scoped to their user.
 //! - A request was refused, and the cause is gone when its retry arrives: the retry gets the same refusal, for as long
 //!   as that of a hold is remembered. A refusal as overloaded is not remembered.
-//! - There is no event yet: nothing is remembered, and a copy that finds one is checked again.
+//! - The event does not exist yet: nothing is stored, so a retry is evaluated again.
 //! - There are more than [`REQUESTS_MAX`] requests: the oldest are dropped.
 //! - A replica restarts, or installs a snapshot: the requests are in a stored record.
 //! - The event is cold: the command names the event, so it is read back first.
@@ -16,7 +16,7 @@
 //! - Requests accumulate: those older than a day are dropped by the next request, or by garbage collection, which
 //!   always runs before archiving.
 //!
-//! Not covered: creating, publishing and cancelling an event. These can't be undone, so a copy finds them done.
+//! Creating, publishing and cancelling an event are not covered. They can't be undone, so a duplicate has no effect.
 //!
 //! Invariants: requests are in the order of their times; no user has two with the same key; there are at most
 //! [`REQUESTS_MAX`].
@@ -70,7 +70,7 @@ impl Answered {
 }
 
 impl Context<'_> {
-    /// Runs `rule`, unless the request with this key and fingerprint was answered before: a repeat gets that answer.
+    /// Runs `rule`, unless a request with this key and fingerprint was answered before. A retry gets the stored answer.
     pub(crate) fn run_once(
         &mut self,
         fingerprint: u64,
@@ -109,7 +109,7 @@ impl Context<'_> {
         self.outbox.touch(RecordKey::Requests(self.event.no()));
     }
 
-    /// Forgets requests that are too old to be repeated.
+    /// Drops the stored requests whose retention time has passed.
     pub(crate) fn forget_requests(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let before = self.event.requests.len();

@@ -44,7 +44,7 @@ pub const ARCHIVE_AFTER_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Progress of collecting an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Retention {
-    /// Bookings that the current collection has looked at; 0 if none is running.
+    /// Number of bookings that the current garbage collection has scanned; 0 if none is running.
     pub swept: u32,
     /// Start of the last collection; 0 if there was none.
     pub swept_ms: u64,
@@ -67,7 +67,7 @@ impl Retention {
 }
 
 impl Booking {
-    /// Returns true if the booking ended unpaid, and no provider was ever asked for a payment.
+    /// Returns true if the booking ended unpaid, and no payment was ever started for it.
     fn is_collectable(&self) -> bool {
         let over = match self.state() {
             BookingState::Released | BookingState::Expired => true,
@@ -102,7 +102,7 @@ impl Event {
         self.spec.date_ms.max(self.created_ms).saturating_add(ARCHIVE_AFTER_MS)
     }
 
-    /// Returns when there is something to collect next.
+    /// Returns the time at which the event is next due for garbage collection.
     pub(crate) fn collect_at(&self) -> Option<u64> {
         let of = &self.retention;
         if of.is_archived() {
@@ -136,7 +136,7 @@ impl Event {
 }
 
 impl Context<'_> {
-    /// Counts a booking that ended unpaid, so that it is collected.
+    /// Schedules garbage collection for a booking that ended unpaid.
     pub(crate) fn schedule_cleanup(&mut self, seq: u32) {
         if self.event.is_collectable(seq) {
             self.event.retention.lapsed += 1;
@@ -146,7 +146,7 @@ impl Context<'_> {
         }
     }
 
-    /// Marks the records of forgotten refusals, and of one that was kept, as dirty.
+    /// Marks records as dirty: those of the dropped refusals `gone`, and that of the newly stored refusal `kept`.
     pub(crate) fn touch_refusals(&mut self, gone: Range<u64>, kept: Option<u64>) {
         let no = self.event.no();
         if !gone.is_empty() {
@@ -170,7 +170,7 @@ impl Context<'_> {
         }
     }
 
-    /// Updates the event's time in `collecting`.
+    /// Updates the time under which the event is listed in `Indexes::collecting`.
     pub(crate) fn schedule_collection(&mut self) {
         let at = self.event.collect_at();
         let before = std::mem::replace(&mut self.event.retention.due_ms, at);

@@ -15,7 +15,7 @@ pub struct Revenue {
     pub cash: u128,
     pub card: u128,
     pub invoice: u128,
-    /// Refunds that were decided, paid or not.
+    /// Total of all recorded refunds, whether or not they have been paid.
     pub refunded: u128,
     /// Refunds that are not paid yet.
     pub owed: u128,
@@ -36,7 +36,7 @@ impl Revenue {
         }
         revenue.provider = booking.charged_by_provider(total).into();
         if booking.state() == BookingState::RefundDue {
-            // The payment came too late, and all of it goes back.
+            // The payment succeeded after the seats were lost, so it is refunded in full.
             revenue.refunded = revenue.provider;
             revenue.owed = if booking.owes_late_refund() { revenue.provider } else { 0 };
             return revenue;
@@ -105,7 +105,8 @@ impl Booking {
         u64::try_from(revenue.charged().saturating_sub(gone)).unwrap_or(u64::MAX)
     }
 
-    /// Returns true if the money that came in equals the money that went out plus the price of what is owned.
+    /// Returns true if the amount charged equals the price of the owned places, plus refunds, return fees and the
+    /// chargebacks that were set off against returned places.
     pub fn is_balanced(&self, total: u64) -> bool {
         let revenue = Revenue::of(self, total);
         let money = self.money.as_deref();

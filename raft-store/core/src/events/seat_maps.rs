@@ -1,7 +1,7 @@
 //! Seat maps: uploaded in parts, sealed by their hash.
 //!
-//! A map is sealed when all its parts are there and their SHA-256 is its name; until then nothing can refer to it. If
-//! the hash is wrong, all parts are dropped, so that a broken upload can be repeated.
+//! A map is sealed once all its parts have arrived and their SHA-256 hash equals the map's ID. Nothing can refer to an
+//! unsealed map. If the hash is wrong, all parts are dropped, so that the upload can be retried.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(crate) struct StoredMap {
     pub sealed: Option<Sealed>,
 }
 
-/// Layout of a complete map: all that the inventory needs of it.
+/// A complete, verified seat map. The inventory needs only its layout.
 #[derive(Clone, Debug)]
 pub(crate) struct Sealed {
     pub layout: Arc<Layout>,

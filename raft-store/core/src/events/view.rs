@@ -48,8 +48,8 @@ impl Event {
         view
     }
 
-    /// Returns the event's counts as readers see them: places of due holds are available, unless they are for the
-    /// waitlist.
+    /// Returns the event's counts as readers see them. Seats of due holds count as available, unless they are reserved
+    /// for the waitlist.
     pub(crate) fn counts_now(&self, deadlines: &Deadlines, clock: Clock) -> SeatCounts {
         let mut counts = self.counts();
         if self.reserves_for_waitlist(clock.now_ms) {
@@ -90,7 +90,7 @@ impl Event {
     }
 }
 
-/// Returns the booking as it was granted, which answers a repeat of its request (P4).
+/// Returns the booking as it was when it was granted. This is the answer to a retry of its request (P4).
 pub(crate) fn granted(event: &Event, booking: &Booking) -> BookingView {
     let price = event.first_price(booking);
     let mut view = BookingView {
@@ -193,7 +193,8 @@ fn first_expiry(booking: &Booking) -> u64 {
     if extended == 0 { booking.expires_ms } else { extended }
 }
 
-/// Returns a booking's money as readers see it; `None` if there is nothing besides its one provider payment.
+/// Returns a booking's desk payments, chargebacks and return fees for its view. Returns `None` if it has only an
+/// ordinary provider payment.
 fn money_view(booking: &Booking) -> Option<Box<MoneyView>> {
     let money = booking.money.as_deref().filter(|money| !money.has_only_documents())?;
     Some(Box::new(MoneyView {

@@ -48,9 +48,9 @@ pub enum Bug {
     HoldsRenewed,
     /// A snapshot lacks the keys of granted requests.
     SnapshotKeysLost,
-    /// Any store with a replica's id is taken for that replica, even one with an empty disk.
+    /// A store that has a replica's ID is accepted as that replica, even if its disk was wiped.
     StrangerTrusted,
-    /// A follower that is silent counts as having the entries, so answers leave before a majority has them.
+    /// A follower that does not respond counts as having the entries, so replies are sent before a majority has them.
     SilenceCounted,
 }
 

@@ -51,7 +51,7 @@ pub enum RuleBug {
     DrawSkipped,
     /// A user who left the waiting room still counts as ahead of others.
     LeaverCountedAhead,
-    /// A user who leaves before the draw and comes back has another entry in it.
+    /// A user who leaves before the draw and rejoins gets a second entry in the draw.
     RejoinAddsDrawEntry,
     /// An event with a waiting room sells to users without a pass.
     PassUnchecked,
@@ -129,7 +129,7 @@ pub enum RuleBug {
     OrphanSeatAllowed,
     /// Places are returned after the refund policy's deadline.
     ReturnDeadlineIgnored,
-    /// The fee kept for places that were given back is not on record.
+    /// The fee that the seller kept for returned places is not recorded.
     ReturnFeeForgotten,
     /// A delayed listing replaces a newer one.
     StaleListingAccepted,

@@ -13,8 +13,7 @@
 //! - A holder acknowledges after its lease expired, and nobody took over: the acknowledgement is accepted.
 //! - A clock is ahead: a lease is given to another only twice the clock bound after its end, so that it
 //!   has ended in real time too (P5 has the same rule for holds).
-//! - A command arrives twice: to register, renew, acknowledge, yield or unregister again changes
-//!   nothing but the end of one's own lease.
+//! - A command arrives twice: every command is idempotent, except that a repeated renewal extends the lease.
 //! - A consumer is unregistered and registered anew: numbers of leases are never used again.
 //!
 //! Leases and acknowledgements add no changes to the feed: otherwise a consumer's own progress would give it more to
@@ -44,7 +43,7 @@ pub const CONSUMERS_MAX: usize = 64;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Consumers {
     pub by_name: BTreeMap<String, Consumer>,
-    /// Number of leases given so far, which is also the number of the latest one.
+    /// Number of leases granted so far, which is also the number of the latest lease.
     pub leases: u64,
 }
 
@@ -159,8 +158,8 @@ impl Consumers {
         self.answer(name)
     }
 
-    /// Returns the consumer if this is its latest lease. An expired lease is accepted too, since no other holder has
-    /// taken over.
+    /// Returns the consumer if `holder` and `number` match its latest lease. An expired lease is accepted too, as long
+    /// as no other holder has taken over.
     fn leased_by(
         &mut self,
         name: &str,

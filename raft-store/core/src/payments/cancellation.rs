@@ -39,12 +39,12 @@ impl Context<'_> {
             seen += 1;
         }
         self.schedule_lifecycle();
-        // Always reports progress, whatever the records say, so that the caller's loop ends.
+        // Report at least one step, even if no booking was found, so that the caller's loop terminates.
         seen.max(1)
     }
 
-    /// Records the refund of all that is left of a sold booking, even of tickets that were admitted, since the event is
-    /// cancelled.
+    /// Records a refund for all remaining places of a sold booking. The event is cancelled, so tickets that were
+    /// already admitted are refunded too.
     fn refund_all(&mut self, seq: u32) {
         let Some(booking) = self.event.booking(seq) else { return };
         let (of, price) = (booking.id, self.event.price_of(booking));
@@ -81,7 +81,8 @@ pub(crate) fn refund_lines(event: &Event, booking: &Booking, owed_only: bool) ->
     if booking.owes_late_refund() {
         return vec![line(None, event.total_of(booking), 0, LATE_REASON, "")];
     }
-    // Stays true after the refund is paid, so that the line keeps its identity.
+    // The booking stays `RefundDue` after the refund is paid, so the refund is listed without a number both before and
+    // after.
     let came_late = booking.state() == BookingState::RefundDue;
     let refunds = booking.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
     (0..)

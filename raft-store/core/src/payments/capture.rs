@@ -41,7 +41,7 @@ impl Context<'_> {
             BookingState::Capturing | BookingState::Confirmed | BookingState::Refunded => {
                 return self.booking_answer(id);
             }
-            // The payment was given up: an authorisation that comes late is not captured.
+            // The payment attempt was abandoned, so an authorisation that arrives late must not be captured.
             BookingState::Held
             | BookingState::Released
             | BookingState::Expired

@@ -1,4 +1,4 @@
-//! Chargebacks: money that a bank takes back from the seller, and the part that is returned later.
+//! Chargebacks, in which a bank takes money back from the seller, and their reversal.
 //!
 //! The code handles these failures:
 //! - A refund is decided after the bank has paid the customer: only what was not charged back is owed.
@@ -152,7 +152,7 @@ fn is_same_chargeback(known: &Chargeback, order: &ChargebackOrder) -> bool {
         == (order.amount, order.reason.as_str(), order.void)
 }
 
-/// Refuses unless there is money that a bank could take back.
+/// Refuses unless the booking was sold, since only then can its payment be charged back.
 fn check_paid(booking: &Booking) -> Result<(), Refusal> {
     if booking.state().was_sold() {
         return Ok(());

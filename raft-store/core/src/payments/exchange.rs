@@ -43,7 +43,7 @@ const EXCHANGES_MAX: usize = 32;
 const PLACES_EVER_MAX: u32 = 256;
 const EXCHANGED_REASON: &str = "exchanged";
 
-/// An exchange before its new places are known.
+/// The validated part of an exchange that is known before the new places are chosen.
 struct Swap {
     seq: u32,
     user: UserId,
@@ -59,7 +59,8 @@ struct Swap {
 }
 
 impl Swap {
-    /// Returns the places that are given up and not taken again, and the users to whom their tickets were transferred.
+    /// Returns the old places that are not among the new ones. Each comes with the user to whom its ticket was
+    /// transferred, if any.
     fn places_given_up(
         &self,
         booking: &Booking,
@@ -79,8 +80,8 @@ impl Swap {
         given.filter(|&(number, _)| !comes_again(number)).collect()
     }
 
-    /// Returns a place whose ticket was transferred, and whose holder would get a cheaper place. New places replace old
-    /// ones in the order in which both are named.
+    /// Finds a transferred ticket whose holder would get a cheaper place, and returns the number of its place. Old and
+    /// new places are paired in the order of the request.
     fn downgraded_transfer(&self, booking: &Booking, added: &[(Place, u64)]) -> Option<u32> {
         let cost = |no: u32| booking.all_places().find(|it| it.0 == no).map_or(0, |it| it.2);
         let mut pairs = self.given.iter().zip(&self.holders).zip(added);
@@ -148,7 +149,7 @@ impl Context<'_> {
         }
     }
 
-    /// Refuses unless the booking may give these places up for others.
+    /// Refuses unless the booking may exchange the places that `order` gives up.
     fn check_swap(
         &self,
         principal: UserId,
@@ -392,7 +393,7 @@ impl Context<'_> {
             return;
         }
         self.outbox.note(if sold {
-            // `amount` is only the extra payment: the feed reported the rest with the original sale.
+            // `amount` is only the extra payment, since the original sale already reported the rest in the feed.
             ChangeKind::SeatsSold {
                 event: self.event.id,
                 booking,
@@ -407,7 +408,8 @@ impl Context<'_> {
     }
 }
 
-/// Returns the places of `here` that `give` names by number or `give_seats` by seat; all if both lists are empty.
+/// Selects from `here` the places that `give` lists by number or `give_seats` lists by seat. Selects all places if both
+/// lists are empty.
 pub(crate) fn resolve_given_places(
     here: &[(u32, Place)],
     give: &[u32],
@@ -435,8 +437,8 @@ pub(crate) fn resolve_given_places(
     }
 }
 
-/// Refuses unless the tickets of these places may be exchanged for `comes` others. Returns, for each place, the user to
-/// whom its ticket was transferred.
+/// Refuses unless the tickets of the `given` places may be exchanged for `comes` new places. Returns, for each given
+/// place, the user to whom its ticket was transferred.
 pub(super) fn check_tickets(
     event: &Event,
     booking: &Booking,

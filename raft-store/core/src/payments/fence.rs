@@ -30,7 +30,7 @@ use crate::events::revenue::Revenue;
 use crate::request::{refuse, require};
 use crate::seats::booking::{Booking, Payment, Places, Request};
 
-/// How long after its hold's end a booking may stay in payment before the provider is asked about it.
+/// How long a booking may stay in payment after its hold has expired, before the reconciler queries the provider.
 const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 
 /// P6: refuses every payment attempt but the booking's latest.
@@ -160,7 +160,7 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
         check_attempt(booking, attempt)?;
-        // P6: an intent that is not in the log was never charged, and an empty string means that none is attached.
+        // P6: only the intent in the log can have been charged. An empty string means that no intent is attached.
         let known = booking
             .payment
             .as_ref()
@@ -176,7 +176,7 @@ impl Context<'_> {
                     // Continue as for an expired hold: the waitlist may have first claim on the places.
                     return self.confirm_payment(principal, id, attempt, intent);
                 }
-                // The provider reports a success after all, and the seats are still here.
+                // The payment succeeded although the attempt was recorded as failed. The booking still holds its seats.
                 self.sell(seq, intent);
             }
             BookingState::Released | BookingState::Expired => {
@@ -237,7 +237,7 @@ impl Context<'_> {
         self.record_late_sale(seq);
     }
 
-    /// Takes the places again for a payment that succeeded late. Returns false unless all are free.
+    /// Reclaims the places of an ended hold whose payment succeeded late. Returns false unless all are still available.
     fn retake_places(&mut self, seq: u32, intent: &str) -> bool {
         let Some(places) = self.event.booking(seq).map(Booking::places) else { return false };
         if self.serve_waitlist_first().is_err() {

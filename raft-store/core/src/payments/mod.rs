@@ -71,8 +71,9 @@ impl Context<'_> {
         }
     }
 
-    /// Records a refund, less the amount that was charged back. `left_at_provider` is the value from before the places
-    /// were given up. Returns the number of the first refund, and the amount.
+    /// Records a refund, reduced by the amount that was already charged back. `left_at_provider` must be computed
+    /// before the places are given up. A refund may be split in two, so this returns the number of the first part, and
+    /// the total amount.
     pub(crate) fn record_refund_owed(
         &mut self,
         seq: u32,

@@ -3,7 +3,7 @@
 //!
 //! Receipts have names and addresses, so neither the changes of the feed nor the audit chains contain them. The code
 //! handles these failures:
-//! - The event is moved, the buyer's name corrected, a place refunded: the receipt stays what it was.
+//! - The event is moved, the buyer's name is corrected, or a place is refunded: the stored receipt does not change.
 //! - Two servers issue the same receipt at once: the first copy is kept, and both servers read it.
 //! - A server crashes between storing a receipt and numbering it (`receipt_numbers.rs`): the receipt is stored first,
 //!   so no number lacks a receipt, and the next request numbers it.
@@ -16,7 +16,7 @@ use rowlock_types::{Answer, Reply, invalid};
 use crate::events::context::Context;
 use crate::request::{check_seller, refuse};
 
-/// Limit of receipts of one booking. It is above the possible number of payments and refunds.
+/// Most receipts of one booking. The limit is higher than the number of payments and refunds that a booking can have.
 const DOCUMENTS_MAX: usize = 512;
 
 impl Context<'_> {

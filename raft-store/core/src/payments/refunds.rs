@@ -39,7 +39,8 @@ pub(crate) struct RefundedPlaces {
 }
 
 impl Event {
-    /// Returns the places of a booking with these numbers and seats; all that are left if both lists are empty.
+    /// Selects the places to refund by number and by seat, and prices them. Selects all remaining places if both lists
+    /// are empty.
     pub(crate) fn places_to_refund(
         &self,
         booking: &Booking,
@@ -51,7 +52,8 @@ impl Event {
         let going = resolve_given_places(&here, places, seats)?;
         let numbers: Vec<u32> = going.into_iter().map(|(number, _)| number).collect();
         let is_all = numbers.len() == here.len();
-        // The refund is the whole price less that of the rest: discounts and fees go with their places.
+        // The refund is the whole price minus the price of the remaining places, so it includes the discounts and fees
+        // of the refunded places.
         let whole = self.price_of(booking);
         let rest = if is_all { Price::default() } else { self.price_without(booking, &numbers) };
         let price = whole.total().saturating_sub(rest.total());
@@ -79,8 +81,8 @@ fn late_refund(amount: u64, decided_ms: u64) -> Refund {
     Refund { key: RequestKey(0), amount, decided_ms, reason, reference, taxes }
 }
 
-/// Splits a desk refund by the tenders that the booking was paid with, the last payment first. Empty if a provider pays
-/// it.
+/// Splits a desk refund among the payment methods of the booking, starting with the latest payment. Returns an empty
+/// list if a provider pays the refund.
 fn desk_refund_tenders(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
     let Some(money) = booking.money.as_deref() else { return Vec::new() };
     let refunds = booking.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
@@ -105,7 +107,7 @@ fn desk_refund_tenders(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
 }
 
 impl RequestFingerprint {
-    /// Returns the fingerprint of a request to refund places, whoever sends it.
+    /// Returns the fingerprint of a request to refund places. It does not depend on the sender.
     pub(crate) fn of_refund(key: RequestKey, order: &RefundOrder) -> Self {
         let RefundOrder { places, seats, reason, block } = order;
         let named = places.iter().chain(seats).map(|&it| u64::from(it));
@@ -160,8 +162,8 @@ impl Context<'_> {
         self.refund_answer(id, refund)
     }
 
-    /// Takes sold places back, all that are left if `whole`, and records the refund. Returns the places, the number of
-    /// the refund, and its amount.
+    /// Frees sold places and records their refund. `whole` means that the booking keeps no place. Returns the freed
+    /// places, the number of the refund, and its amount.
     pub(crate) fn refund_and_free(
         &mut self,
         seq: u32,
@@ -175,7 +177,7 @@ impl Context<'_> {
         let left_at_provider = booking.map_or(0, |booking| booking.left_at_provider(charged));
         let returned = if whole {
             self.remove_late_sale(seq);
-            // The booking stays on record with the places that it had.
+            // A fully refunded booking still lists the places that it had, although it no longer owns them.
             let (places, _) = self.transition(seq, BookingState::Refunded);
             self.mark_waitlist_dirty();
             places
@@ -213,7 +215,8 @@ impl Context<'_> {
             None if late.is_some() => {}
             None => return refuse(ErrorCode::RefundNotFound),
             Some(known) if known.reference.is_empty() => {}
-            // It was settled with another reference: the provider was asked twice, which needs investigation.
+            // The refund was already settled with a different reference. So the provider was asked to pay it twice,
+            // which needs investigation.
             Some(known) if known.reference != reference => {
                 return refuse(ErrorCode::BookingStateConflict);
             }

@@ -1,9 +1,9 @@
-//! Sold places that a customer gives back on their own, by the refund policy that they were sold under.
+//! Returns of sold places by the customer, under the refund policy that applied at the sale.
 //!
 //! The code handles these failures:
 //! - The return period ends while the request is in flight: it is checked here, by the replicated clock.
 //! - The ticket is admitted, or transferred, at the same moment: whichever comes first in the log wins.
-//! - The organiser changes the policy after the sale: the booking stays under its own.
+//! - The organiser changes the policy after the sale: the booking keeps its original policy.
 //! - The command arrives twice: its key names the refund that it led to (P4).
 //! - The event is cancelled: the full price is refunded automatically, without a fee.
 

@@ -30,7 +30,7 @@ use crate::seats::owners::Owners;
 
 /// Returns the seats for `wanted`, in order, or the reason why there are none. Does not change owners.
 ///
-/// `besides` are seats that the same cart takes by name.
+/// The search skips `besides`, the seats that the same cart already selects individually.
 pub(crate) fn search(
     event: &mut Event,
     wanted: &Wanted,
@@ -54,8 +54,8 @@ pub(crate) fn search(
     found
 }
 
-/// Searches again after the nearest seats turned out to be promised to other channels. In a category that is full for
-/// `channel`, it considers only the seats allocated to `channel` by name.
+/// Repeats a search whose result exceeded the quotas of `channel`. In categories where the channel has no room left,
+/// only seats that are individually allocated to the channel are considered.
 pub(crate) fn search_allocated(
     event: &Event,
     wanted: &Wanted,
@@ -82,7 +82,7 @@ fn search_zones(
     Ok(seats)
 }
 
-/// Checks that the index of free seats is correct, or marked as stale, for each seat.
+/// Checks that the index of free seats is correct for every seat that is not marked as stale.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     for (&channel, free) in event.seats().free_indexes() {
         let is_wrong = |&seat: &u32| {
@@ -110,14 +110,15 @@ fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -
     (0..).zip(&layout.zones).filter(|(_, zone)| fits(zone)).map(|(index, _)| index).collect()
 }
 
-/// Decides whether the party may have a seat. Called for each seat that changed since the last search.
+/// A filter for the seats that the party may take. It is applied to each seat that changed since the last search.
 #[derive(Clone, Copy)]
 struct Open<'a> {
     owners: &'a Owners,
     /// The event and the buyer's channel. Set only if seats may be blocked or allocated to other channels.
     closed: Option<(&'a Event, u8)>,
     besides: &'a [u32],
-    /// Categories that are full for the channel: there, only seats allocated to it by name are open.
+    /// Categories in which the channel has no room left. In these, only seats individually allocated to it are
+    /// available.
     full: &'a [u8],
 }
 

@@ -56,7 +56,7 @@ impl Context<'_> {
         Ok(Reply::Done)
     }
 
-    /// Puts blocked seats back on sale. Seats that are free already count as a repeated request.
+    /// Puts blocked seats back on sale. Seats that are already free are ignored, so that a retry succeeds.
     pub(crate) fn unblock_seats(&mut self, seats: &[u32]) -> Answer {
         self.retire_due_owners(seats);
         let unknown: Vec<u32> =
@@ -107,7 +107,7 @@ impl Context<'_> {
         Ok(Reply::Done)
     }
 
-    /// Blocks places that were just returned, so they exist and are free.
+    /// Blocks places that a refund has just freed. They need no checks, since they exist and are free.
     pub(crate) fn block_returned(&mut self, places: &Places, reason: &str) {
         if !places.seats.is_empty() {
             self.block_seats(&places.seats, reason).ok();

@@ -17,8 +17,9 @@ use crate::record_key::RecordKey;
 use crate::request::refuse;
 
 impl Context<'_> {
-    /// Sets the buyer of a booking; `None` deletes it. Buyers get emails with a link to the tickets. So sellers may
-    /// only set the buyer of a desk sale, or correct an existing one: they must not get at the tickets of an account.
+    /// Sets the buyer's contact details on a booking, or deletes them if `buyer` is `None`. The buyer is emailed a link
+    /// to the tickets. So a seller may only set the buyer of a desk sale, or correct an existing buyer. Otherwise a
+    /// seller could obtain the tickets of any account.
     pub(crate) fn set_buyer(
         &mut self,
         principal: UserId,

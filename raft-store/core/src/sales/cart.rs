@@ -86,7 +86,7 @@ impl Context<'_> {
         loop {
             match self.choose_free_places(buyer, cart) {
                 Ok(found) => return Ok(found),
-                // Due holds hide free places, so retiring some can change the answer if places are lacking.
+                // Due holds still occupy places. If the cart was refused for lack of places, retire some and try again.
                 Err(refusal) => {
                     if !is_lack_of_places(refusal.code) || !self.retire_some_due() {
                         return Err(self.overloaded_if_holds_due(refusal));
@@ -101,7 +101,7 @@ impl Context<'_> {
         let (user, under) = (buyer.user(), buyer.check_sale(self.event, clock_ms)?);
         check_seats_free(self.event, &cart.seats)?;
         let areas = check_areas(self.event, &cart.areas)?;
-        // An exchange for no more places than are given up stays within every limit that held before.
+        // An exchange that does not add places can't exceed the user's limit, so it skips that check.
         let grows = buyer.existing_booking().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
             check_user_limit(self.event, user, cart.count())?;
@@ -250,11 +250,11 @@ pub(crate) enum Buyer<'a> {
     Owner { user: UserId, under: BookingTerms, stays: ExistingBooking, when: When },
 }
 
-/// When an owner may take other places.
+/// The period in which the owner of a booking may exchange places.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum When {
     OnSale,
-    /// Even while nothing is on sale: the organiser moves customers who have paid.
+    /// Allowed even while the event is not on sale, so that the organiser can reseat customers who have paid.
     UnlessCancelled,
 }
 

@@ -196,7 +196,7 @@ fn exceeds_user_limit(event: &Event, user: UserId, more: u32) -> bool {
 /// if the event has none.
 pub(crate) type Granted<'a> = (&'a [u32], &'a [AreaLine], &'a [u8]);
 
-/// Returns the fingerprint of a request for seats by name.
+/// Returns the fingerprint of a request for specific seats.
 pub(crate) fn seats_fingerprint(seats: &[u32]) -> u64 {
     fingerprint(1, seats.iter().map(|&seat| u64::from(seat)))
 }
@@ -243,7 +243,7 @@ pub(crate) fn check_user_limit(event: &Event, user: UserId, more: u32) -> Result
 fn next_booking_id(event: &Event, command: &Command) -> Option<BookingId> {
     let seq = u32::try_from(event.bookings().len()).ok()?.checked_add(1)?;
     let locator = BookingLocator::new(event.slot, event.event_no, seq)?;
-    // The key is the caller's own random number: without it the tag can't be guessed.
+    // The tag is derived from the caller's random idempotency key, so other users can't guess it.
     let low = hash64(&command.key.to_bytes()) ^ mix64(hash64(&command.principal.to_bytes()));
     let tag = u128::from(mix64(low)) | (u128::from(mix64(low ^ u64::from(seq))) << 64);
     Some(BookingId::new(locator, tag))

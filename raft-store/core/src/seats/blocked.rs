@@ -1,6 +1,7 @@
-//! Blocked seats and places: held back for the house, broken, behind a camera.
+//! Seats and places that are blocked from sale, such as house seats, broken seats or seats behind a camera.
 //!
-//! Invariants: a blocked seat has no owner; no number of places is 0, and an area has room for them all.
+//! Invariants: a blocked seat has no owner. Counts of blocked places are never 0, and never exceed their area's
+//! capacity.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

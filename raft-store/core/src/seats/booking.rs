@@ -1,11 +1,10 @@
 //! A booking: a hold and what becomes of it. Its states are drawn in `mod.rs`.
 //!
-//! Only `Held`, `Paying`, `Capturing` and `Confirmed` bookings own seats. A `RefundDue` booking keeps that state after
-//! its money went back, which is then on record as its refund.
+//! Only `Held`, `Paying`, `Capturing` and `Confirmed` bookings own seats. A `RefundDue` booking stays in that state
+//! after the customer is repaid. The repayment is recorded in its list of refunds.
 //!
-//! The *places* of a booking are numbered from 0: its seats in order, then its places in areas without
-//! seats, then those that came by exchange. A place that was given back, alone, or exchanged is *gone*;
-//! its number is not used again.
+//! The *places* of a booking are numbered from 0: first its seats, then its places in standing areas, then places added
+//! by exchanges. A place that was individually returned or exchanged is *gone*. Its number is never reused.
 
 use std::collections::BTreeMap;
 
@@ -30,14 +29,14 @@ pub struct Booking {
     /// Key of the request that made the booking, to recognise retries (P4).
     pub key: RequestKey,
     pub fingerprint: u64,
-    /// Log index and clock of the grant.
+    /// Log index and replicated time at which the hold was granted.
     pub index: u64,
     pub created_ms: u64,
-    /// End of the hold as told to the customer; it is due `2 * bound` later.
+    /// Expiry time of the hold, as shown to the customer. The hold becomes due twice the clock bound later.
     pub expires_ms: u64,
-    /// Present once a payment was begun.
+    /// The latest payment attempt, or `None` if no payment was started.
     pub payment: Option<Box<Payment>>,
-    /// Terms that it was made under.
+    /// The terms of sale that apply to the booking.
     pub terms: BookingTerms,
     /// Data that most bookings never have.
     pub extras: Option<Box<Extras>>,
@@ -64,20 +63,20 @@ pub(crate) struct Grant {
 pub struct Extras {
     /// Places in areas, as they were granted.
     pub areas: Vec<AreaLine>,
-    /// Ticket type of each place that it ever had, by the place's number. Missing entries mean no type.
+    /// Ticket type of each place that the booking ever had, indexed by place number. A missing entry means no type.
     pub types: Vec<u8>,
-    /// Numbers of the places that were given back while the rest stayed; in order.
+    /// Sorted numbers of the places that were removed from the booking while it kept the others.
     pub gone: Vec<u32>,
-    /// End of the hold as told to the customer before it was extended; 0: it was not.
+    /// Expiry time of the hold before it was extended, or 0 if it was not extended.
     pub extended_from_ms: u64,
-    /// Amount paid; known once a refund is decided.
+    /// The amount that was charged. It is set when the first refund is recorded.
     pub charged: u64,
-    /// Money that goes back, in the order in which it was decided.
+    /// The booking's refunds, oldest first.
     pub refunds: Vec<Refund>,
     /// Tickets that were transferred or scanned, by the number of their place.
     pub tickets: BTreeMap<u32, Ticket>,
-    /// Requests that are recorded nowhere else: the one that extended the hold, and those of at most `ATTEMPTS_MAX`
-    /// payment attempts.
+    /// Keys of requests that are stored nowhere else: the request that extended the hold, and those that started up to
+    /// `ATTEMPTS_MAX` earlier payment attempts.
     pub requests: Vec<Request>,
     /// Fingerprints of the requests that gave places back: at most one for each place that was granted.
     pub prints: Vec<RequestFingerprint>,
@@ -117,7 +116,7 @@ impl Extras {
         self.requests.push(request);
     }
 
-    /// Adds the ticket types of new places, of which the first has the number `first`.
+    /// Records the ticket types of new places, whose numbers start at `first`.
     fn add_types(&mut self, first: u32, types: &[u8]) {
         if !types.is_empty() {
             self.types.resize(usize::try_from(first).unwrap_or(usize::MAX), 0);
@@ -150,7 +149,7 @@ pub struct Places {
     pub typed: Vec<Typed>,
 }
 
-/// A place and the number of its ticket type; 0: none.
+/// A place and the number of its ticket type, which is 0 if it has no type.
 pub type Typed = (Place, u8);
 
 impl Places {
@@ -194,7 +193,7 @@ pub struct Payment {
     pub begun_key: RequestKey,
     pub begun_index: u64,
     pub deadline_ms: u64,
-    /// The intent attached at this attempt; empty until then.
+    /// The payment intent of this attempt. It is empty until `AttachIntent` is applied.
     pub intent: String,
     /// Time at which the payment was confirmed; 0 if it is not.
     pub confirmed_ms: u64,
@@ -207,7 +206,7 @@ impl Booking {
         Self::load(grant, BookingState::Held, None)
     }
 
-    /// Returns a booking as its record has it. Its terms, extras and money are in records of their own.
+    /// Builds a booking from its stored record. Its terms, extras and money are loaded later, from separate records.
     pub(crate) fn load(grant: Grant, state: BookingState, payment: Option<Box<Payment>>) -> Self {
         let Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms } =
             grant;
@@ -234,7 +233,7 @@ impl Booking {
         self.state
     }
 
-    /// Returns the seats that were granted, whatever became of them.
+    /// Returns the seats that were originally granted, including those that were since returned or exchanged.
     pub fn granted_seats(&self) -> &[u32] {
         &self.seats
     }
@@ -244,12 +243,12 @@ impl Booking {
         self.id.locator().seq()
     }
 
-    /// Returns true if it is a hold whose time is over, but which is not retired yet (P5).
+    /// Returns true if the booking is a hold that has expired but is not retired yet (P5).
     pub(crate) fn is_due(&self, clock: Clock) -> bool {
         self.state == BookingState::Held && clock.due_at(self.expires_ms) <= clock.now_ms
     }
 
-    /// Returns true if only the booking's number is left.
+    /// Returns true if the booking was garbage-collected, so that only a placeholder for its number remains.
     pub fn is_collected(&self) -> bool {
         self.seats.is_empty() && self.extras.is_none()
     }
@@ -297,13 +296,13 @@ impl Booking {
         Places::of(numbers.filter_map(typed))
     }
 
-    /// Number of a place's ticket type; 0: it has none.
+    /// Returns the number of a place's ticket type, or 0 if the place has no type.
     pub fn type_of(&self, number: u32) -> u8 {
         let types = self.extras.as_ref().map_or(&[][..], |extras| &extras.types);
         usize::try_from(number).ok().and_then(|at| types.get(at)).copied().unwrap_or(0)
     }
 
-    /// Returns the places of the booking, without those in `numbers`.
+    /// Returns the booking's current places with their ticket types, excluding the places in `numbers`.
     pub(crate) fn typed_without(&self, numbers: &[u32]) -> Vec<Typed> {
         let here = self.all_places();
         let here = here.filter(|(it, ..)| !self.is_gone(*it) && !numbers.contains(it));
@@ -349,7 +348,7 @@ impl Booking {
         self.extras.as_ref().is_some_and(|extras| extras.gone.binary_search(&number).is_ok())
     }
 
-    /// The places that are not gone.
+    /// Returns the places that the booking still has.
     pub fn places(&self) -> Places {
         if self.extras.is_none() {
             return Places { seats: self.seats.to_vec(), ..Places::default() };
@@ -358,7 +357,7 @@ impl Booking {
         Places::of(here.map(|(number, place, _)| (place, self.type_of(number))))
     }
 
-    /// The seats that are not gone, in the order in which they were granted.
+    /// Returns the seats that the booking still has, in the order in which they were granted.
     pub fn current_seats(&self) -> impl Iterator<Item = u32> {
         let here = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
         here.filter_map(|(_, place, _)| match place {
@@ -385,8 +384,8 @@ impl Booking {
         request.map(|request| request.attempt)
     }
 
-    /// Returns `Some(true)` if this request has freed places before, `Some(false)` if another request with its key has,
-    /// and `None` if the key is unknown.
+    /// Compares `request` with the stored requests that freed places. Returns `Some(true)` if it is a retry of one,
+    /// `Some(false)` if a different request used its key, and `None` if its key is new.
     pub fn knows(&self, request: RequestFingerprint) -> Option<bool> {
         let prints = self.extras.as_ref().map_or(&[][..], |extras| &extras.prints);
         let mut known = prints.iter().filter(|it| it.key == request.key).peekable();

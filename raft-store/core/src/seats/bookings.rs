@@ -1,8 +1,8 @@
-//! The bookings of an event by number, in the blocks that they are stored in, so that adding one never moves the
-//! others.
+//! The bookings of an event, indexed by number. They are grouped in the same blocks as on disk, so that adding a
+//! booking never moves the others in memory.
 //!
-//! Invariants: every block but the last is full; `newest` and `before` lead from a user to all bookings of
-//! theirs that are not collected.
+//! Invariants: every block except the last is full. `newest` and `before` form a linked list for each user, which
+//! contains all of that user's bookings that were not garbage-collected.
 
 use rowlock_proto::ids::UserId;
 

@@ -4,8 +4,9 @@
 //! the next search checks that seat again. So a hold of named seats costs almost nothing here, and a search pays for
 //! the changes, not for the size of the map.
 //!
-//! Each zone that was searched has a tree over its stretches, best first. A node has one bit for each number of
-//! neighbours that fit into some stretch below it, so the best stretch for `n` is found by descending.
+//! Each zone that was searched has a binary tree over its stretches, sorted best first. In each node, bit `n - 1` is
+//! set if some stretch below it has `n` adjacent free seats. So a search descends the tree to find the best stretch for
+//! `n` seats.
 
 use std::ops::Range;
 
@@ -16,7 +17,7 @@ use crate::seats::layout::Stretch;
 /// Longest run of adjacent seats that the trees can find: a node has one bit for each length.
 pub(crate) const NEIGHBOURS_MAX: u32 = u32::BITS;
 
-/// Room in a stretch, or in any stretch under a node. Bit `n - 1` stands for `n` neighbours.
+/// The party sizes that fit into a stretch, or into any stretch under a node. Bit `n - 1` means `n` adjacent seats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 struct Room {
     any: u32,

@@ -1,4 +1,4 @@
-//! Layout of a seat map for searches: who sits beside whom, and which seat is better.
+//! The layout of a seat map, prepared for searches: which seats are adjacent, and which seats are better.
 //!
 //! Computed once when a map is sealed, from the map alone, and shared by all its events. Integers only, since every
 //! replica must get the same result.

@@ -1,4 +1,4 @@
-//! Who owns which seat of one event, and the state of each booking. This folder keeps P1 and P2.
+//! The owner of each seat of one event, and the state of each booking. This module enforces promises P1 and P2.
 //!
 //! It stores a booking's terms and money, but must not know events or decide whether a sale is allowed. Higher layers
 //! can't write an owner or a state. They must change a booking's places only through `Seats`, and cancel or finish

@@ -1,5 +1,5 @@
-//! Owners of an event's seats: for each the number of a booking, in three bytes. Only an event that has had more
-//! bookings than three bytes can count takes a fourth.
+//! The owners of an event's seats. Each seat stores a booking number in three bytes. A fourth byte is allocated only if
+//! the event has too many bookings for three.
 
 use std::ops::Range;
 

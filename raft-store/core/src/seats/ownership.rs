@@ -36,7 +36,8 @@ const TRANSITIONS: &[(BookingState, BookingState)] = &[
     // The payment was declined.
     (Paying, Held),
     (Capturing, Held),
-    // A payment succeeds after the hold has ended: with its places if they are free, else without.
+    // A payment succeeds after the hold has ended. The booking is confirmed if its places are still free, and is
+    // refunded otherwise.
     (Released, Confirmed),
     (Expired, Confirmed),
     (Released, RefundDue),
@@ -64,7 +65,7 @@ impl Claim {
     }
 }
 
-/// Places whose claim changed. Higher layers update their own counts from it.
+/// Describes places that changed between free, held and sold. Higher layers use it to update their own counts.
 #[derive(Debug)]
 #[must_use]
 pub(crate) struct Moved {
@@ -79,7 +80,8 @@ pub(crate) struct Moved {
 #[derive(Clone, Debug)]
 pub(crate) struct Seats {
     layout: Arc<Layout>,
-    /// Number of the booking that owns the seat; 0: nobody. Empty until a seat has its first owner.
+    /// For each seat, the number of the booking that owns it, or 0 if it has no owner. Empty until the first seat is
+    /// held.
     owners: Owners,
     blocked: Blocked,
     /// Booking number n is at index n - 1.
@@ -87,16 +89,16 @@ pub(crate) struct Seats {
     /// True if the three fields above are on disk only.
     evicted: bool,
 
-    // Derived.
+    // Derived from the owners, the bookings and the blocked seats.
     counts: SeatCounts,
-    /// Number of owned or blocked seats in each category. Empty: there were none yet.
+    /// Number of owned or blocked seats in each category. Empty until the first seat is held or blocked.
     taken: Vec<u32>,
     areas: Vec<AreaCounts>,
-    /// Indexes of free seats by the channel of the search, built by the first search for the best seats.
+    /// One index of free seats for each sales channel. The channel's first best-available search builds it.
     free: BTreeMap<u8, Free>,
 }
 
-/// The stored part of [`Seats`]: records on their way into memory, or memory that is yet to be freed.
+/// The part of [`Seats`] that is stored on disk. It holds the data while an event is being loaded or evicted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredSeats {
     pub owners: Owners,
@@ -288,8 +290,8 @@ impl Seats {
         }
     }
 
-    /// Sets the number of days of the event: a place that is taken on Friday is free for others on Saturday. The caller
-    /// has checked that what is taken still fits.
+    /// Sets the number of days of the event. An area's capacity is multiplied by it, since a place that is taken on
+    /// Friday is free again on Saturday. The caller has checked that the taken places still fit.
     pub(crate) fn set_days(&mut self, days: u32) {
         for (area, &(_, places)) in self.areas.iter_mut().zip(&self.layout.areas) {
             area.capacity = places.saturating_mul(days);
@@ -315,8 +317,8 @@ impl Seats {
         }
     }
 
-    /// Builds the seats from their records. Returns `None` if owners and bookings disagree, as records of different
-    /// moments do.
+    /// Builds the seats from their records. Returns `None` if owners and bookings disagree, which happens if the
+    /// records were written at different log indexes.
     pub(crate) fn load(layout: Arc<Layout>, stored: StoredSeats) -> Option<Self> {
         let StoredSeats { owners, blocked, bookings } = stored;
         let mut seats = Self { owners, blocked, bookings, ..Self::new(layout) };
@@ -360,14 +362,14 @@ impl Seats {
         }
     }
 
-    /// Asserts that owners and bookings are in memory. Code that forgot to read them back would take sold seats for
-    /// free ones.
+    /// Asserts that owners and bookings are in memory. Without this check, code that forgot to load a cold event would
+    /// treat its sold seats as free.
     pub(crate) fn assert_whole(&self) {
         assert!(!self.evicted, "a cold event is read back before it is looked into");
     }
 }
 
-/// Access. Callers of `booking_mut` must not replace the booking, or change which places it has.
+/// Accessors. Callers of `booking_mut` must not replace the booking, or change which places it has.
 impl Seats {
     pub(crate) fn booking(&self, seq: u32) -> Option<&Booking> {
         self.booking_or_collected(seq).filter(|booking| !booking.is_collected())
@@ -389,7 +391,8 @@ impl Seats {
         &self.bookings
     }
 
-    /// Returns the owner's number, 0 if there is none, `None` if there is no such seat.
+    /// Returns the number of the booking that owns the seat, or 0 if it has no owner. Returns `None` if there is no
+    /// such seat.
     pub(crate) fn owner(&self, seat: u32) -> Option<u32> {
         let owner = self.stored_owners().get(usize::try_from(seat).ok()?);
         owner.or_else(|| (seat < self.counts.total).then_some(0))

@@ -1,7 +1,7 @@
 //! Dispatch: finds what a command is about, and calls its rule.
 //!
-//! A command about an event or a booking looks the event up here, once. An organiser's request that sets a state runs
-//! through `once`, so that a late copy of it changes nothing (P4, `events/requests.rs`).
+//! For a command about an event or a booking, the event is looked up here, once. An organiser's request that sets a
+//! state runs through `apply_once`, so that a delayed duplicate changes nothing (P4, `events/requests.rs`).
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
@@ -271,7 +271,8 @@ impl State {
     }
 
     fn dispatch_risk(&mut self, command: &Command, risk: &RiskCommand) -> Answer {
-        // Users can't review their own orders. This refusal comes before "not found".
+        // Users can't review their own orders. Permission is checked first, so `NotAllowed` takes precedence over "not
+        // found".
         let allowed = check_seller(command.principal);
         match risk {
             RiskCommand::SetLimits { event, limits } => match self.event_context(*event) {
@@ -317,7 +318,7 @@ impl Context<'_> {
         self.run_once(hash64(&codec::encode_batch(0, std::iter::once(command))), rule)
     }
 
-    /// Runs a rule that changes the terms through `once`, and drops the terms if they end up empty.
+    /// Runs a rule that changes the terms, using `apply_once`. Drops the terms if they end up empty.
     fn change_terms_once(
         &mut self,
         command: &Command,

@@ -106,9 +106,8 @@ impl State {
         gone
     }
 
-    /// Evicts events whose sale is not near, until the rest takes at most eight tenths of `bytes_max`. Otherwise a
-    /// full memory would have no room to read events ahead of their sale. The caller must meet the conditions of
-    /// `evict_over`.
+    /// Evicts events whose sale is not about to start, until at most 80 % of `bytes_max` is in use. This leaves room to
+    /// load events before their sale starts. The caller must meet the conditions of `evict_over`.
     pub fn make_room(&mut self, bytes_max: u64) -> Vec<Left> {
         self.evict_idle(bytes_max - bytes_max / 5, &self.dirty_events(), false)
     }
@@ -118,8 +117,8 @@ impl State {
         self.outbox.dirty.iter().filter_map(|key| key.event()).collect()
     }
 
-    /// Evicts the least recently used events until the rest takes at most `aim`. Events whose sale is near come last,
-    /// and only if `near_too`.
+    /// Evicts the least recently used events until at most `aim` bytes are in use. Events whose sale is about to start
+    /// are evicted last, and only if `near_too` is true.
     fn evict_idle(&mut self, aim: u64, dirty: &BTreeSet<EventNo>, near_too: bool) -> Vec<Left> {
         let clock_ms = self.outbox.clock.now_ms;
         let idle = self.events.values();
@@ -204,10 +203,11 @@ impl State {
         self.install_cold_event(no, event)
     }
 
-    /// Returns a reader for a cold event. It works without this state, which others may change meanwhile.
+    /// Returns a reader for a cold event. The reader does not borrow this state, so commands can be applied while it
+    /// runs.
     pub fn cold_event_reader(&self, no: EventNo) -> Result<ColdEventReader, Error> {
         let id = self.by_no.get(&no).ok_or(Error::Orphan)?;
-        // The map of an archived event is not known before the event is read.
+        // An archived event's seat map is unknown until the event is read, so its reader gets all maps.
         let known = self.events.get(id).map(|event| event.spec.map);
         let sealed = |(&hash, map): (&SeatMapHash, &StoredMap)| {
             (hash, StoredMap { sealed: map.sealed.clone(), ..StoredMap::default() })

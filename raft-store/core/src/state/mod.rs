@@ -88,7 +88,7 @@ impl State {
 
     /// Takes the feed changes made since the last call, in revision order.
     pub fn take_changes(&mut self) -> Vec<Change> {
-        // The next entry will probably make about as many changes.
+        // Preallocate, since the next entry will probably make about as many changes.
         let next = Vec::with_capacity(self.outbox.changes.len());
         std::mem::replace(&mut self.outbox.changes, next)
     }

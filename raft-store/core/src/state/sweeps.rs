@@ -20,7 +20,8 @@ impl State {
         let max = max.min(EXPIRE_MAX).min(self.outbox.retire_budget());
         let due: Vec<Deadline> = self.due_holds(now_ms).take(max as usize).collect();
         let mut holds = Vec::new();
-        // The feed has the holds in the order of their deadlines, so only consecutive holds share an event look-up.
+        // The feed must list the holds in deadline order, so they can't be grouped by event. Only consecutive holds of
+        // one event share a lookup.
         for run in due.chunk_by(|one, next| one.event == next.event) {
             if let Some(mut context) = run.first().and_then(|first| self.context(first.event)) {
                 holds.extend(context.expire(run));
@@ -51,8 +52,8 @@ impl State {
         }
     }
 
-    /// Serves the waitlists of all events to which places came back, with a limited number of offers. If there is
-    /// nothing to do, it only looks at the first element of two ordered sets.
+    /// Serves the waitlists of all events in which places were freed, up to a limited number of offers. If there is
+    /// nothing to do, this costs only a look at the first element of two ordered sets.
     pub(super) fn serve_waitlists(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let mut holds = EXPIRE_MAX.min(self.outbox.retire_budget());

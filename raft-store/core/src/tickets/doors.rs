@@ -79,7 +79,8 @@ impl Context<'_> {
             || booking.is_voided()
             || note.is_some_and(|note| note.void.is_some())
         {
-            // A code that was never issued can't have let anybody in, so it is no conflict.
+            // Only a booking that was sold ever had tickets. For any other booking nobody can have been admitted, so
+            // there is no conflict to record.
             if matches!(booking.state(), BookingState::Confirmed | BookingState::Refunded) {
                 self.note_conflict(scan, None);
             }

@@ -1,4 +1,4 @@
-//! Tickets: one for each place of a confirmed booking, from the moment that it is confirmed.
+//! Tickets. A booking has one ticket for each of its places, from the moment that it is confirmed.
 //!
 //! A ticket is stored only once something has happened to it. The code handles these failures:
 //! - A code is shown twice at two doors: the second scan finds the first (P7).
@@ -153,7 +153,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn unredeem_ticket(&mut self, key: RequestKey, id: BookingId, place: u32) -> Answer {
-        // A repeated request: another scan may have used the ticket since, and must not be undone by this one.
+        // This is a retry. Another scan may have redeemed the ticket since, and the retry must not undo that scan.
         if self.undone_redemptions(id, place).iter().any(|undone| undone.by == key) {
             return self.booking_answer(id);
         }
@@ -165,7 +165,7 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
-    /// Returns the day for which the ticket of a place is valid at `at_ms`, if it has days.
+    /// Returns the ticket's valid day that contains `at_ms`, or `None` if its type is not limited to particular days.
     fn day_of_ticket(&self, id: BookingId, place: u32, at_ms: u64) -> Result<Option<Day>, Refusal> {
         self.event.valid_day(self.event.find_booking(id)?.type_of(place), at_ms)
     }

@@ -1,7 +1,7 @@
 //! Commands whose layout the table in `rowlock_types` cannot express. Frozen.
 //!
-//! When a command gained a field, it got a new tag, and kept the old one for the cases without that field. Older nodes
-//! could read those, and their fingerprints stayed the same. A command of a group has two tags.
+//! When a command gained a field, it got a new tag. Commands that don't use the new field keep the old tag, so that
+//! older nodes can read them and their fingerprints stay the same. A command in a group has two tags.
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
@@ -17,7 +17,8 @@ use rowlock_types::{
 
 use super::v1::V1;
 
-// `_OF` adds an organisation, `_AT` a place, `_IN` a time zone, `_SEATS` seats by name, `_TYPED` ticket types.
+// The suffix of a tag says which field it adds: `_OF` an organisation, `_AT` a location, `_IN` a time zone, `_SEATS` a
+// list of seats, and `_TYPED` ticket types.
 const PUT_VENUE: u32 = 8;
 const PUT_VENUE_OF: u32 = 36;
 const PUT_VENUE_IN: u32 = 41;
@@ -30,7 +31,7 @@ const UPDATE_EVENT_IN: u32 = 43;
 const REFUND_PLACES: u32 = 21;
 const REFUND_SEATS: u32 = 40;
 const HOLD_CART: u32 = 16;
-/// A hold of any of the three kinds that have a cart.
+/// Shared by `HoldCart`, `Hold` and `HoldAtDesk` when their cart has ticket types.
 const HOLD_TYPED: u32 = 44;
 const HOLD_WITH_CODE: (u32, u32) = (32, 12);
 const HOLD_AT_DESK: (u32, u32) = (32, 14);
@@ -38,7 +39,7 @@ const EXCHANGE: (u32, u32) = (29, 4);
 const EXCHANGE_TYPED: (u32, u32) = (29, 8);
 const RETURN_PLACES: (u32, u32) = (29, 5);
 const RETURN_SEATS: (u32, u32) = (29, 6);
-// These have one tag each. Their fields have a `V1` layout, or another order.
+// Each of these commands has only one layout, but it uses `V1` fields or a different field order.
 const APPLY_USER_LIST: (u32, u32) = (33, 0);
 const NOTE_MEMBERSHIP: (u32, u32) = (35, 8);
 const SET_WEBHOOK: (u32, u32) = (35, 9);
@@ -233,7 +234,7 @@ pub(in crate::codec) fn decode<D: Decoder<Context = ()>>(
     })
 }
 
-/// Decodes a field that only the newer layout has. In the older one it is empty.
+/// Decodes a field that only the newer layout has. For the older layout, returns the field's default.
 fn decode_if<T: Decode<()> + Default, D: Decoder<Context = ()>>(
     is_stored: bool,
     input: &mut D,

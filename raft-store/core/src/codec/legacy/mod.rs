@@ -1,4 +1,4 @@
-//! Frozen layouts: those that a derive on today's types would not write.
+//! Frozen layouts, which differ from what a derive on the current types would write.
 //!
 //! Logs, backups and archived events keep these bytes for ever, and stored request fingerprints hash them. So no edit
 //! here may change what is written or accepted, even where the layout looks like an accident.
@@ -7,7 +7,7 @@
 //! - [`commands`]: commands whose later fields have variants of their own
 //! - [`records`]: records whose later fields are appended, as [`appended`] describes
 //!
-//! A type moves here on the day that its fields change, not before.
+//! Add a layout here only when the fields of its type change, and not in advance.
 
 mod appended;
 pub(super) mod commands;

@@ -1,6 +1,6 @@
 //! State records whose layout differs from their type. Frozen.
 //!
-//! In a block, `position` is that of a booking among the 64 of the block.
+//! In the records of a block, `position` is a booking's index among the block's 64 bookings.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -144,7 +144,7 @@ impl BlockedRecord {
     }
 }
 
-/// An item of the list that version 4 appends to extras. The parameters let it borrow when it is encoded.
+/// An item of the list that version 4 appends to extras. It is generic so that encoding can use borrowed data.
 // The order of the variants is the stored format.
 #[derive(Encode, Decode)]
 enum ExtrasV4<Types, Taxes> {
@@ -154,7 +154,8 @@ enum ExtrasV4<Types, Taxes> {
     RefundTaxes(u16, u16, Taxes),
 }
 
-/// Extras of the bookings of one block that have any. Version 2 appends requests, and version 3 their fingerprints.
+/// The `Extras` of the bookings in one block, omitting bookings without any. Version 2 appends requests, and version 3
+/// their fingerprints.
 #[derive(Debug)]
 pub struct BlockOfExtras;
 
@@ -197,7 +198,8 @@ impl BlockOfExtras {
     }
 }
 
-/// Money of the bookings of one block that have any. Version 2 appends return fees, and version 3 receipts.
+/// The `Money` of the bookings in one block, omitting bookings without any. Version 2 appends return fees, and version
+/// 3 receipts.
 #[derive(Debug)]
 pub struct BlockOfMoney;
 
@@ -252,14 +254,14 @@ impl BlockOfNotes {
     }
 }
 
-/// An item of the list that version 3 appends to terms. The parameters let it borrow when it is encoded.
+/// An item of the list that version 3 appends to terms. It is generic so that encoding can use borrowed data.
 // The order of the variants is the stored format.
 #[derive(Encode, Decode)]
 enum TermsV3<Type, Numbers, Taxes, Capacity> {
     Type(Type),
     /// Numbers of the ticket types that are on sale.
     OnSale(Numbers),
-    /// Taxes, after the version of the fees from which they are in force.
+    /// A set of taxes, preceded by the first fee version that it applies to.
     Taxes(Taxes),
     Capacity(Capacity),
 }
@@ -320,7 +322,8 @@ impl TermsRecord {
     }
 }
 
-/// Terms of the bookings of one block that have any. Version 2 appends the positions of those held at the desk.
+/// The terms of the bookings in one block, omitting bookings with default terms. Version 2 appends the positions of the
+/// bookings that were held at the desk.
 #[derive(Debug)]
 pub struct BlockOfTerms;
 

@@ -121,7 +121,7 @@ impl<T: Layout> Layout for Vec<T> {
     }
 }
 
-/// The numbers of booking states in user lists. Everywhere else they count from 1.
+/// User lists store booking states as numbers counted from 0. All other records count them from 1.
 impl Layout for BookingState {
     fn write<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
         let number: u32 = match self {
@@ -154,7 +154,7 @@ impl Layout for BookingState {
     }
 }
 
-/// Values by their 128-bit numbers, which are stored as [`Raw`] bytes.
+/// Encodes a collection that is keyed by 128-bit numbers. The keys are stored as [`Raw`] bytes.
 pub(super) struct Numbered<T>(pub(super) T);
 
 impl<V: Encode> Encode for Numbered<&BTreeMap<u128, V>> {

@@ -1,7 +1,7 @@
 //! API keys: permission for programs to act for a user or an organisation.
 //!
-//! A key and its secret are derived from the request that asked for them. A key that was revoked because it leaked
-//! must not be issued again by a repeat of that request: its tombstone refuses that.
+//! A key and its secret are derived from the request that created them, so a retry would create the same key. A revoked
+//! key therefore leaves a tombstone, which prevents a retry from reissuing a leaked key.
 //!
 //! Invariant: at most [`API_KEYS_MAX`] keys are valid or expired, and at most [`REVOKED_MAX`] are tombstones of
 //! revoked ones.

@@ -45,8 +45,8 @@ use crate::request::{refuse, require};
 
 /// Limit of sessions of one user. Starting another ends the least recently used one.
 pub const SESSIONS_MAX: usize = 16;
-/// Limit of tombstones of sessions that ended under the current password; beyond it, the oldest is dropped. All
-/// sessions may end at once, and as many again while a request is in flight.
+/// Limit of tombstones of sessions that ended under the current password. Beyond it, the oldest is dropped. The limit
+/// lets all of a user's sessions end twice over while one delayed request is in flight.
 pub const ENDED_MAX: usize = 2 * SESSIONS_MAX;
 /// Limit of links of one user: one for each purpose.
 pub const LINKS_MAX: usize = 2;
@@ -58,24 +58,24 @@ pub const GRACE_MS: u64 = 10_000;
 pub struct Account {
     /// Number of password changes. Sessions belong to the password they were started with.
     pub passwords: u32,
-    /// Time at which the address was verified; 0: it was not.
+    /// Time at which the email address was verified, or 0 if it is not verified.
     pub verified_ms: u64,
     pub sessions: BTreeMap<u128, Session>,
     pub links: BTreeMap<Purpose, Link>,
-    /// The user was deleted, and the ID is never given to another.
+    /// True if the user was deleted. The ID is never reused.
     pub deleted: bool,
     /// API keys of the user. Users of external identity providers have them too, though they are not registered here.
     pub api_keys: Keys,
     /// True if the user also wants notifications by SMS.
     pub texts: bool,
-    /// Sessions that ended since the password was set, in that order: none of them is started again.
+    /// Tombstones of the sessions that ended since the password was set, oldest first. They can't be started again.
     pub ended: Vec<u128>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Session {
     pub secret: SecretHash,
-    /// The previous secret. A request that shows it is a repeat, or comes from a thief.
+    /// The previous secret. A request that presents it is either a retry, or uses a stolen secret.
     pub before: Option<SecretHash>,
     pub started_ms: u64,
     pub used_ms: u64,
@@ -217,7 +217,8 @@ impl Directory {
         if asked_again && (keyed || now_ms.saturating_sub(session.used_ms) <= GRACE_MS) {
             return true;
         }
-        // A rotated secret is reused, and not by a retry: one of its two holders is a thief, and it is unknown which.
+        // An old secret was reused, and not by a retry, so it was stolen. The thief can't be told from the owner, so
+        // the session ends for both.
         account.end_session(id);
         self.account_changed(outbox, user);
         false
@@ -321,8 +322,8 @@ impl Directory {
         Ok(Reply::Done)
     }
 
-    /// Deletes a user. Their bookings stay, under an ID that identifies nobody. Their list of bookings is deleted
-    /// separately, once nothing is added to it any more.
+    /// Deletes a user. Their bookings remain, under an ID that no longer identifies a person. Their list of bookings is
+    /// deleted by a separate command, once no more listings can arrive.
     fn delete_user(&mut self, outbox: &mut Outbox, user: UserId) -> Answer {
         if self.accounts.get(&user).is_some_and(|account| account.deleted) {
             return Ok(Reply::Done);

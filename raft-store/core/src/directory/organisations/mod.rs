@@ -5,9 +5,9 @@
 //!                                               '--Withdraw, time--> of no use
 //! ```
 //!
-//! An organisation is stored in the shard of its own id; events and venues refer to it. The servers decide what a role
-//! allows with those. This module decides who may change the organisation itself: its owners, and the cluster, for its
-//! administrators. The code handles these failures:
+//! An organisation is stored in the shard that its ID hashes to, and events and venues refer to it. The API servers
+//! decide what each role may do with events and venues. This module decides who may change the organisation itself: its
+//! owners, and the cluster on behalf of administrators. The code handles these failures:
 //! - No owner would be left: the last owner can neither leave nor change their role. The exception is a sole member
 //!   whose account is deleted. The next member to join must then be an owner.
 //! - An invitation is used twice, or by a member who was removed since: it is valid once. It is stored until it
@@ -87,7 +87,7 @@ impl Organisation {
             {
                 self.accept(*organisation, now_ms, *invitation, secret, *user)
             }
-            // Everybody may leave.
+            // Any member may remove themselves.
             OrganisationCommand::Remove { organisation, user }
                 if may_manage || principal == *user =>
             {
@@ -170,7 +170,7 @@ impl Organisation {
         if open.count() >= INVITATIONS_MAX {
             return Err(limit_reached(INVITATIONS_MAX));
         }
-        // Nothing was changed until here, so a refusal needs no write.
+        // All checks come before the first change, so a refusal leaves nothing to write.
         self.invitations.retain(|_, known| known.until_ms > now_ms);
         let closed = self.invitations.iter().filter(|(_, known)| !known.is_open());
         let first = closed.clone().map(|(&number, known)| (known.until_ms, number)).min();
@@ -249,7 +249,7 @@ impl Organisation {
         Ok(gone.then_some(OrganisationChange::MemberSet { organisation, user, role: None }))
     }
 
-    /// Returns true if `user` is the only owner: nobody else could invite others.
+    /// Returns true if `user` is the organisation's only owner.
     fn is_last_owner(&self, user: UserId) -> bool {
         let owners = self.members.iter().filter(|(_, role)| **role == MemberRole::Owner);
         owners.map(|(owner, _)| *owner).eq([user])

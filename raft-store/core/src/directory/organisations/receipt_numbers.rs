@@ -2,13 +2,13 @@
 //!
 //! A receipt's number never changes. Only receipts that are already stored get one (`payments/receipts.rs`). The code
 //! handles these failures:
-//! - The answer is lost, or two servers ask for the same receipt: it has its number, and gets no other.
-//! - A receipt of last year gets its number in January: it is the next one of last year.
+//! - The answer is lost, or two servers number the same receipt: the receipt keeps its first number.
+//! - Last year's receipt is numbered in January: it gets the next number of last year's series.
 //!
 //! Numbers are in the shard of the seller's id. Receipts that belong to no organisation have a series of their own,
 //! under the id 0.
 //!
-//! Invariant: of each year all numbers from 1 to the last are given, each once.
+//! Invariant: in each year, every number from 1 to the latest is assigned exactly once.
 
 use std::collections::{BTreeMap, BTreeSet};
 

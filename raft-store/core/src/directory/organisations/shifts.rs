@@ -1,4 +1,4 @@
-//! Shifts at the desk: a clerk begins with some cash in the drawer, sells, and ends with a count.
+//! Shifts at the desk. A clerk starts with a float in the drawer, sells, and counts the cash at the end.
 //!
 //! ```text
 //!   shard of an event    OpenTill --> each payment and refund at the desk is added to the till of its clerk
@@ -6,9 +6,9 @@
 //! ```
 //!
 //! A shift's revenue is the difference between its closing and opening sums. The code handles these failures:
-//! - An answer is lost: a shift has the key of the request that opened it, and knows the one that closed it.
+//! - An answer is lost: a shift stores the keys of the requests that opened and closed it, to recognise retries.
 //! - Two shifts share a drawer: a clerk has one open shift of a seller and currency.
-//! - The clerk sells while the shift is being closed: the sale is in its sums or not, never twice.
+//! - The clerk sells while the shift is being closed: the sale is counted at most once in the shift's totals.
 //! - Events are archived, and feeds are truncated: tills are stored apart from both.
 //! - Old logs have desk sales without tills: only an opened till counts sales, so replaying them gives the same state.
 //!
@@ -33,7 +33,7 @@ use crate::request::refuse;
 /// Limit of shifts in one answer.
 pub const SHIFTS_MAX: usize = 1_000;
 
-/// Seller (0: no organisation), clerk, currency.
+/// Identifies a till by seller, clerk and currency. The seller is 0 for events without an organisation.
 pub type TillKey = (OrganisationId, UserId, [u8; 3]);
 pub(crate) type Tills = BTreeMap<TillKey, Till>;
 
@@ -41,7 +41,7 @@ pub(crate) type Tills = BTreeMap<TillKey, Till>;
 pub type Shifts = BTreeMap<RequestKey, Shift>;
 
 impl Directory {
-    /// Opens a clerk's till: from now on it adds up their money at the desk in this shard.
+    /// Opens a clerk's till. From now on, it totals the clerk's desk payments and refunds in this shard.
     pub(super) fn open_till(&mut self, outbox: &mut Outbox, key: TillKey) -> Answer {
         if let Entry::Vacant(entry) = self.tills.entry(key) {
             entry.insert(Till::default());
@@ -122,7 +122,7 @@ impl Directory {
         };
         let mut found: Vec<(RequestKey, Shift)> =
             all.filter(|(_, it)| is_wanted(it)).map(|(&key, &it)| (key, it)).collect();
-        // Of a clerk's shifts that were opened in the same millisecond, the open one is the newest.
+        // If a clerk opened several shifts in the same millisecond, the one that is still open must be the newest.
         found.sort_unstable_by_key(|(key, it)| {
             (std::cmp::Reverse(it.opened_ms), it.end.is_some(), *key)
         });

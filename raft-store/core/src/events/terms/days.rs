@@ -6,7 +6,7 @@ use rowlock_types::terms::{Capacity, Day};
 
 use crate::seats::booking::{Place, Typed};
 
-/// Tickets held or sold, by standing area, if any, and by the number of their type.
+/// Counts of held or sold tickets, keyed by standing area (`None` for seats) and ticket type number.
 pub(crate) type Tickets = BTreeMap<(Option<u16>, u8), u32>;
 
 pub(crate) const fn ticket_count_key((place, no): Typed) -> (Option<u16>, u8) {

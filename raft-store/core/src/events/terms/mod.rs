@@ -1,9 +1,9 @@
 //! Terms of sale of an event: limits, fees, promotion codes, refund policies, and channels with the places allocated to
 //! them.
 //!
-//! All terms are data of the event. The terms of an existing booking never change: fees, taxes, ticket types and
-//! promotions are only ever added, under numbers that bookings name. So are refund policies, which bookings find by
-//! the time at which they were made.
+//! All terms are stored with the event. The terms of an existing booking never change: fees, taxes, ticket types and
+//! promotions are append-only, and bookings refer to them by number. Refund policies are append-only too, and a booking
+//! uses the one that was in force when it was made.
 //!
 //! Invariants (checked by `sales/terms/audit.rs`):
 //! - No promotion, access code, channel or capacity is used beyond its limit.
@@ -40,7 +40,7 @@ use super::event::Event;
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Terms {
     pub limits: Limits,
-    /// All versions of the fees, the last one in force; bookings name theirs, counted from 1.
+    /// All versions of the fees. The last one is in force. Bookings refer to a version by its number, counted from 1.
     pub fees: Vec<Vec<Fee>>,
     pub promotions: Vec<Promotion>,
     pub channels: Vec<Channel>,
@@ -49,7 +49,7 @@ pub struct Terms {
     pub allocated: BTreeMap<u32, u8>,
     /// Refund policies in the order in which they were set; the last one is in force.
     pub policies: Vec<PolicySet>,
-    /// All ticket types there ever were; bookings name theirs, counted from 1.
+    /// Every ticket type that the event ever had. Bookings refer to a type by its number, counted from 1.
     pub types: Vec<TicketType>,
     /// Numbers of the types on sale, in order; places without a named type get the first.
     pub types_on_sale: Vec<u8>,
@@ -146,7 +146,7 @@ impl Event {
         self.terms.get_or_insert_default()
     }
 
-    /// Name of a ticket type; empty: there is none.
+    /// Returns the name of ticket type `no`, or an empty string if there is no such type.
     pub(crate) fn type_name(&self, no: u8) -> String {
         let known = self.terms.as_deref().and_then(|terms| terms.ticket_type(no));
         known.map(|it| it.name.clone()).unwrap_or_default()

@@ -1,8 +1,8 @@
-//! Price of a booking: its places at the prices when it was made, less its promotion, plus the fees and taxes that it
-//! was made under. Pure: the same booking costs the same at any time.
+//! The price of a booking: the original prices of its places, less its promotion, plus the fees and taxes that were in
+//! force when it was made. The computation is pure, so a booking's price does not depend on the time.
 //!
-//! The price of a part of a booking is that of the whole less that of the rest: so whatever is paid back place by
-//! place sums to what was charged.
+//! The price of some of a booking's places is the price of the whole booking minus the price of the remaining places.
+//! So partial refunds always add up to the amount that was charged.
 
 use rowlock_proto::currency::steps;
 use rowlock_types::BookingTerms;
@@ -68,7 +68,7 @@ fn discount(discount: Discount, places: &[Priced], step: u64) -> u64 {
     }
 }
 
-/// Returns the part of a promotion's discount on all `places` that is for `some` of them.
+/// Returns the share of a promotion's discount that falls on `some`, which is a subset of the booking's `places`.
 pub(super) fn discount_on(
     promotion: &Promotion,
     some: &[Priced],
@@ -138,7 +138,7 @@ impl Event {
         terms.price(under, &places, self.spec.currency)
     }
 
-    /// Returns the price of the places that are not gone.
+    /// Returns the price of the places that the booking still has.
     pub fn price_of(&self, booking: &Booking) -> Price {
         self.price_without(booking, &[])
     }
@@ -157,7 +157,7 @@ impl Event {
         self.priced(booking.terms, places.map(|(_, place, price)| (place, price)))
     }
 
-    /// Returns the booking's price at its grant: with all its places, and without a promotion.
+    /// Returns the booking's original price: that of all the places that were granted, without a promotion.
     pub fn first_price(&self, booking: &Booking) -> Price {
         let under = BookingTerms { promotion: 0, ..booking.terms };
         self.priced(under, booking.granted_places())

@@ -1,7 +1,7 @@
 //! Refund policies: until when customers may give places back on their own, and for what fee.
 //!
-//! Policies are only ever added. The policy of a booking is the one in force when its places were granted: the last
-//! one from an earlier log entry. So no change affects places that are held or sold.
+//! Policies are append-only. A booking uses the last policy that was set in a log entry before its own. So a new policy
+//! does not affect places that are already held or sold.
 
 use rowlock_types::terms::RefundPolicy;
 
@@ -9,12 +9,12 @@ use super::Terms;
 use crate::events::event::Event;
 use crate::seats::booking::Booking;
 
-/// A policy, or none, that applies from a log entry on.
+/// A change of the refund policy, which applies from a given log entry on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct PolicySet {
     /// Index of the log entry. Places that later entries grant are under this policy.
     pub index: u64,
-    /// `None`: places can't be given back.
+    /// The new policy. `None` means that places can't be returned.
     pub policy: Option<RefundPolicy>,
 }
 

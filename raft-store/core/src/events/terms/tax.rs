@@ -14,7 +14,8 @@ use rowlock_types::terms::{Discount, Fee, Promotion, Tax, TaxLine};
 use super::Terms;
 use super::price::{Price, Priced, discount_on, fee, sum};
 
-/// Returns the index of the first tax that fits; taxes at the same rate count as one.
+/// Returns the index of the first tax that matches `fits`. Taxes with the same name, rate and `included` flag share the
+/// index of the first of them.
 fn tax_index(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
     let first = taxes.iter().find(|tax| fits(tax))?;
     taxes.iter().position(|tax| tax.is_at(first))
@@ -25,8 +26,8 @@ fn signed(minor: u64) -> i64 {
 }
 
 impl Price {
-    /// Returns the same price with its taxes. The discount at each rate is the one on the places at that rate, so that
-    /// giving up a place can't make the others more expensive.
+    /// Returns this price with its taxes added. The discount is computed separately for the places at each tax rate, so
+    /// that giving up a place can't make the other places more expensive.
     pub(super) fn taxed(
         mut self,
         taxes: &[Tax],
@@ -63,7 +64,8 @@ impl Price {
             });
         }
         match promotion.map(|promotion| promotion.discount) {
-            // One discount for all rates is split between them: the rounding difference comes off the largest amount.
+            // A per-booking discount is split between the rates. The rounding difference is subtracted from the largest
+            // amount.
             Some(Discount::PerBooking(_)) => {
                 let rest = signed(self.discount.saturating_sub(off));
                 if let Some(line) = self.taxes.iter_mut().max_by_key(|line| line.gross) {

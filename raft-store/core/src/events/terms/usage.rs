@@ -13,7 +13,7 @@ use crate::seats::layout::Layout;
 /// Usage of the terms by live bookings.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Used {
-    /// Live bookings by promotion, and by promotion and user, without zeros.
+    /// Number of live bookings for each promotion, and for each (promotion, user) pair. Zero counts are not stored.
     pub promotions: BTreeMap<u16, u32>,
     pub promotions_of: BTreeMap<(u16, UserId), u32>,
     /// Live bookings by access code.
@@ -22,11 +22,11 @@ pub struct Used {
     pub tickets: Tickets,
     /// Places by channel.
     pub places: BTreeMap<u8, u32>,
-    /// Places by channel and category that count against a quota: those not allocated by name.
+    /// Number of places that count against a quota, by channel and category. Individually allocated seats are excluded.
     pub quotas: BTreeMap<(u8, u8), u32>,
-    /// Seats that are allocated by name, by channel.
+    /// Number of individually allocated seats of each channel.
     pub allocated: BTreeMap<u8, u32>,
-    /// Free seats that are allocated by name, by channel and category.
+    /// Number of individually allocated seats that are free, by channel and category.
     pub named: BTreeMap<(u8, u8), u32>,
 }
 
@@ -46,11 +46,11 @@ pub(crate) fn step<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, more: u
 }
 
 impl Used {
-    /// Counts, or stops counting, a live booking's use of its promotion and its code.
+    /// Adds a live booking to the use counts of its promotion and access code, or subtracts it if `take` is false.
     fn count_booking(&mut self, by: BookingTerms, user: UserId, take: bool) {
         if by.promotion != 0 {
             step(&mut self.promotions, by.promotion, 1, take);
-            // A desk sale is not for the user who sells.
+            // A desk sale does not count towards the clerk's own uses of the promotion.
             step(&mut self.promotions_of, (by.promotion, user), u32::from(!by.desk), take);
         }
         if by.code != 0 {
@@ -60,7 +60,7 @@ impl Used {
 }
 
 impl Event {
-    /// Counts, or stops counting, places as taken, by ticket type and by the booking's channel.
+    /// Adds `places` to the counts by ticket type, channel and quota, or subtracts them if `take` is false.
     pub(crate) fn count_places(&mut self, places: &Places, by: BookingTerms, take: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
         for &it in &places.typed {
@@ -75,7 +75,7 @@ impl Event {
         }
     }
 
-    /// Counts those of `seats` that are allocated by name as free, or as taken.
+    /// Updates the counts of free, individually allocated seats after `seats` became free or were taken.
     pub(crate) fn count_named_seats(&mut self, seats: &[u32], free: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
         for &seat in seats {
@@ -87,7 +87,7 @@ impl Event {
         }
     }
 
-    /// Returns the free seats of a category that are not allocated by name: quotas are met from these.
+    /// Counts the free seats of a category that are not allocated individually. Quotas are filled from these seats.
     pub(crate) fn free_unallocated_seats(&self, category: u8) -> u32 {
         let count = |counts: &[u32]| counts.get(usize::from(category)).copied().unwrap_or(0);
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
@@ -96,7 +96,8 @@ impl Event {
         count(&self.layout.seats_of).saturating_sub(gone)
     }
 
-    /// Allocates a seat to a channel by name, or to none. Returns false if nothing changed.
+    /// Allocates a seat to `channel`, or removes its allocation if `channel` is `None`. Returns false if nothing
+    /// changed.
     pub(crate) fn allocate(&mut self, seat: u32, channel: Option<u8>) -> bool {
         let Some(category) = self.category(Place::Seat(seat)) else { return false };
         let owner = self.owner(seat).unwrap_or(0);
@@ -120,7 +121,7 @@ impl Event {
         true
     }
 
-    /// Counts, or stops counting, a booking that owns its places.
+    /// Adds a live booking to the use counts of its promotion and access code, or subtracts it if `take` is false.
     pub(crate) fn count_booking(&mut self, by: BookingTerms, user: UserId, take: bool) {
         if let Some(terms) = self.terms.as_deref_mut() {
             terms.used.count_booking(by, user, take);
@@ -172,7 +173,7 @@ impl Event {
     }
 }
 
-/// Places by category, without the seats that are allocated by name.
+/// Counts `places` by category, excluding the seats that are allocated to a channel individually.
 pub(crate) fn unallocated_by_category(
     layout: &Layout,
     allocated: &BTreeMap<u32, u8>,

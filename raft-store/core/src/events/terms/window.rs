@@ -37,7 +37,8 @@ impl Event {
         }
     }
 
-    /// Refuses a channel that the organiser closed before its time. After that time, the sale window refuses it.
+    /// Refuses a channel that the organiser released before its closing time. After the closing time, the check of the
+    /// sale period refuses it instead.
     fn check_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(channel));
         match channel.filter(|it| it.released && !it.has_closed(clock_ms)) {
@@ -68,7 +69,7 @@ fn channel_window(channel: &Channel, event: &Event) -> (u64, u64) {
     (or(channel.opens_ms, event.spec.sale_start_ms), or(channel.closes_ms, event.spec.date_ms))
 }
 
-/// Refuses unless something is on sale now with this access code, or with none. Returns the terms.
+/// Refuses unless the event is on sale now for a buyer with `code`, which may be empty. Returns that buyer's terms.
 pub(crate) fn check_sale(
     event: &Event,
     clock_ms: u64,

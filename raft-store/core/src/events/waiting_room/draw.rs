@@ -105,8 +105,8 @@ impl Draw {
     /// The position of an entry, both counted from 0. `entry` is below the count.
     pub(super) fn position(&self, entry: u32) -> u32 {
         let mut x = self.shuffle(entry);
-        // The loop ends: the shuffle is a permutation of the table, so its walk from an entry comes back to that
-        // entry, at the latest.
+        // The loop terminates: the shuffle is a permutation, so repeating it eventually leads back to `entry`, which is
+        // below the count.
         while x >= self.count {
             x = self.shuffle(x);
         }

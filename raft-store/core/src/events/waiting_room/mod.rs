@@ -39,35 +39,36 @@ use self::holes::Holes;
 
 /// Number of entries in one state record.
 pub(crate) const ENTRIES_PER_BLOCK: u32 = 256;
-/// Entries whose `left` bits share one record.
+/// Number of entries whose `left` bits are stored in one record.
 pub(crate) const LEFT_PER_BLOCK: u32 = 8_192;
-/// Positions whose passes share one record.
+/// Number of positions whose passes are stored in one record.
 pub(crate) const PASSES_PER_BLOCK: u32 = 256;
 
 /// Permission for an admitted user to shop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Pass {
     pub entry: u32,
-    /// End of the pass as told to the user; it ends twice the clock bound later.
+    /// Expiry time of the pass, as shown to the user. The pass actually expires twice the clock bound later.
     pub until_ms: u64,
 }
 
 /// Counters of a waiting room, written apart from entries and passes.
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
 pub struct Counters {
-    /// Number of draw entries that were scanned. For those among them that left before the draw, the positions are in
+    /// Number of draw entries that were scanned so far. If a scanned entry left before the draw, its position is in
     /// `holes`.
     pub placed: u32,
     /// The first position that was not admitted yet.
     pub head: u32,
-    /// Admissions that are due, in units of 1/60,000: the rate is per minute, and time is in milliseconds.
+    /// Accumulated admission credit, in units of 1/60,000 of an admission, since the rate is per minute and time is in
+    /// milliseconds.
     pub credit: u64,
     pub credited_ms: u64,
     /// Users that were ever admitted.
     pub admitted: u64,
 }
 
-/// A user's last entry, and how many there were.
+/// A user's latest entry, and the number of entries that the user has made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Latest {
     pub entry: u32,
@@ -89,9 +90,9 @@ pub struct WaitingRoom {
 
     // Derived; rebuilt after a load.
     pub(crate) by_user: BTreeMap<UserId, Latest>,
-    /// Positions of the users who left, as far as they are known.
+    /// Positions of the users who left. Positions in the draw are added only once they have been computed.
     pub(crate) holes: Holes,
-    /// Ends of passes, with their positions.
+    /// The expiry time and the position of each pass, earliest first.
     pub(crate) ends: BTreeSet<(u64, u32)>,
     /// Number of entries that wait.
     pub(crate) waiting: u32,
@@ -185,7 +186,8 @@ impl WaitingRoom {
         self.counters.credited_ms = now_ms;
     }
 
-    /// Looks up the positions of users who left before the draw, at most `max`; when all are known, admission begins.
+    /// Computes the positions of at most `max` users who left before the draw. Admission starts once all of these
+    /// positions have been computed.
     pub(crate) fn locate_holes(&mut self, max: u32, now_ms: u64) {
         let mut budget = max;
         while self.counters.placed < self.drawn.entries && budget > 0 {
@@ -203,7 +205,7 @@ impl WaitingRoom {
         }
     }
 
-    /// Adds an entry of `user`, who has none that waits or shops.
+    /// Adds an entry for `user`. The caller has checked that the user is neither waiting nor shopping.
     pub(crate) fn enter(&mut self, user: UserId) -> u32 {
         let entry = self.total();
         self.entries.push(user);
@@ -213,7 +215,7 @@ impl WaitingRoom {
         entry
     }
 
-    /// Puts an entry that left before the draw back into it.
+    /// Restores the entry of a user who left before the draw and has now rejoined.
     pub(crate) fn revive(&mut self, entry: u32) {
         self.set_left(entry, false);
         self.waiting += 1;
@@ -223,7 +225,7 @@ impl WaitingRoom {
     pub(crate) fn give_up(&mut self, entry: u32) {
         self.set_left(entry, true);
         self.waiting -= 1;
-        // Draw entries whose positions are not known yet are looked up later.
+        // If this is a draw entry whose position was not computed yet, `locate_holes` adds it later.
         let known = entry >= self.drawn.entries || entry < self.counters.placed;
         if let Some(position) = self.position(entry).filter(|_| known) {
             self.holes.insert(position);
@@ -321,7 +323,7 @@ impl WaitingRoom {
             }
         }
         let head = self.counters.head;
-        // Entries that left and are before the head must not be counted twice.
+        // Entries before `head` are subtracted as a whole, so exclude them from the count of entries that left.
         let behind = (gone - self.holes.before(head)).checked_add(head);
         let waiting = behind.and_then(|behind| self.total().checked_sub(behind));
         self.waiting = waiting.unwrap_or(0);

@@ -1,7 +1,7 @@
 //! Temporary blocking of waitlist entries whose users are at a limit because of unpaid holds.
 //!
-//! Blocking follows from the users' counts and the limits, so code that changes either must update it here. Only users
-//! who hold something can be blocked, so after a change of the limits only waiting users with holds are checked.
+//! Whether a user is blocked depends on their counts and on the limits, so code that changes either must call this
+//! module. Only users with unpaid holds can be blocked, so only they are rechecked when the limits change.
 
 use rowlock_proto::ids::UserId;
 

@@ -1,4 +1,4 @@
-//! The waitlist of an event: who gets places that come back, before anybody can buy them.
+//! The waitlist of an event. Returned places are offered to waiting users before anybody else can buy them.
 //!
 //! ```text
 //! join ──> waiting ──its wish fits what is free──> offered ──paid──> bought
@@ -6,24 +6,24 @@
 //!             '──left, over a limit──> over           '──ran out───> over, the next is served
 //! ```
 //!
-//! An offer *is* a hold: a booking of the waiting user, with a deadline of its own. So places have an owner from the
-//! moment at which they come back, and all guarantees of a hold (P1, P2, P5, P6, limits) apply to an offer. The
-//! outcome of an offer is that of its booking, and is stored only there.
+//! An offer *is* a hold: a booking that belongs to the waiting user and has its own deadline. So returned places have
+//! an owner at once, and all guarantees of a hold (P1, P2, P5, P6, limits) apply to an offer. The outcome of an offer
+//! is stored only in its booking.
 //!
 //! Order of service: among the entries whose wish fits the free places, the lowest number is first. Entries are
 //! numbered from 0 in log order. A user who is at a limit only because of unpaid holds is *blocked*: others are served
 //! first, and the user keeps their position until they pay for or release those holds.
 //!
-//! Nobody can overtake the waitlist: every command first offers it the places that came back by timeout, and at its
-//! end those that the command itself gave back, `OFFERS_MAX` offers at most. If more could be offered, the event is
-//! *pending*: its free places read as held, new holds serve the waitlist first and are refused if that does not finish
-//! it, and the sweeper proposes commands until it is finished.
+//! Nobody can overtake the waitlist. Before each command, the places of expired holds are offered to the waitlist.
+//! After the command, so are the places that it freed. Each step makes at most `OFFERS_MAX` offers. If more offers are
+//! possible, the event is *pending*, and its free places read as held. A new hold then serves the waitlist first, and
+//! is refused if offers remain. The sweeper proposes commands until all offers are made.
 //!
 //! The code handles these failures:
 //! - A message arrives twice: a join is recognised by its key, and the other commands name their entry.
 //! - A user leaves and comes back: a new entry, at the end. An entry never gains places.
-//! - A hundred thousand wait and a seat comes back every millisecond: entries are kept by wish, so that
-//!   finding the next costs the number of different wishes, which is bounded, and not that of entries.
+//! - A hundred thousand users wait, and a seat is returned every millisecond: entries are grouped by wish, so the cost
+//!   of finding the next entry depends only on the number of distinct wishes, which is bounded.
 //! - Ten thousand holds are due at once: each command retires and offers a bounded number.
 //! - The first in line is over a limit even without unpaid holds: their entry ends, and does not block the others.
 //!
@@ -75,7 +75,7 @@ pub struct Waiter {
 #[derive(Clone, Debug, Default)]
 pub struct Waitlist {
     pub rules: WaitlistRules,
-    /// True if free places may fit a waiting user.
+    /// True if some free places may match the wish of a waiting user, so that the waitlist must be served.
     pub pending: bool,
     /// All entries by number, including those that have ended; at most `ENTRIES_MAX`.
     pub entries: Vec<Waiter>,
@@ -86,14 +86,14 @@ pub struct Waitlist {
     pub(crate) lines: BTreeMap<Arc<Wish>, Line>,
     /// First entry in each line that may be served.
     pub(crate) heads: BTreeMap<u32, Arc<Wish>>,
-    /// Waiting entries of users who hold places that they have not paid for: nobody else can be blocked.
+    /// Waiting entries whose users have unpaid holds. Only these entries can be blocked.
     pub(crate) holders: BTreeSet<u32>,
     /// Entries that no longer wait, for computing positions.
     gone: Holes,
     pub(crate) waiting: u32,
     /// Entries by the number of the booking that they were offered.
     offers: BTreeMap<u32, u32>,
-    /// Numbers of the bookings that are open offers: neither paid nor over.
+    /// Numbers of the bookings that are open offers, meaning that they are neither paid nor ended.
     pub(crate) open: BTreeSet<u32>,
     /// Time under which the event is listed in `Indexes::offers_due`.
     pub(crate) due_at: Option<u64>,
@@ -149,7 +149,7 @@ impl Waitlist {
         self.offers.get(&seq).copied()
     }
 
-    /// Notes that an offer's booking is paid or over.
+    /// Closes the offer of booking `seq`, because the booking was paid or has ended.
     pub fn offer_closed(&mut self, seq: u32) {
         self.open.remove(&seq);
     }
@@ -174,8 +174,8 @@ impl Waitlist {
         self.waiting += 1;
     }
 
-    /// Records whether an entry's user holds unpaid places, and is blocked. Returns true if the user was blocked and no
-    /// longer is.
+    /// Records whether an entry's user has unpaid holds, and whether the user is blocked. Returns true if this call
+    /// unblocked the user.
     fn set_blocked(&mut self, entry: u32, holds: bool, blocked: bool) -> bool {
         if holds {
             self.holders.insert(entry);

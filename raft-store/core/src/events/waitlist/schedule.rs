@@ -1,4 +1,4 @@
-//! When a waitlist is to be served. `sales/waitlist/serve.rs` serves it.
+//! Scheduling of the times at which waitlists are served. `sales/waitlist/serve.rs` makes the offers.
 
 use rowlock_types::EventState;
 
@@ -29,7 +29,7 @@ impl Event {
 }
 
 impl Context<'_> {
-    /// Marks the event for serving its waitlist: places came back, or the event was changed.
+    /// Schedules the event's waitlist to be served, because places were freed or the event was changed.
     pub(crate) fn mark_waitlist_dirty(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let (no, over) = (self.event.no(), self.event.is_over(now_ms));
@@ -41,7 +41,7 @@ impl Context<'_> {
         self.schedule_waitlist();
     }
 
-    /// Notes that an offer's booking is paid or over.
+    /// Closes the waitlist offer of booking `seq`, if there is one, because the booking was paid or has ended.
     pub(crate) fn offer_closed(&mut self, seq: u32) {
         if let Some(list) = self.event.waitlist.as_deref_mut() {
             list.offer_closed(seq);

@@ -1,9 +1,9 @@
 //! Counts the free places that are not on general sale: those allocated to channels, and those for which a capacity has
 //! no tickets left.
 //!
-//! Seats that are allocated by name, and places that quotas ask for, are counted as they change hands
-//! (`events/terms/usage.rs`). The rest is computed here on each read: its cost grows with the event's quotas and areas,
-//! not with its seats.
+//! Individually allocated seats and quota usage are counted whenever places are taken or freed
+//! (`events/terms/usage.rs`). Everything else is computed here on each read. The cost grows with the number of quotas
+//! and areas, not with the number of seats.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,8 @@ use crate::events::terms::days::{Tickets, ticket_count_key};
 use crate::events::terms::usage::{step, unallocated_by_category};
 use crate::seats::booking::{Booking, Places};
 
-/// Raises the counts in `places` to cover the free places for which the capacities have no tickets left.
+/// Increases the counts in `places`, so that they include free places that can't be sold because a capacity is
+/// exhausted.
 fn count_ticketless_as_allocated(
     places: &mut KeptPlaces,
     (event, tickets): (&Event, &Tickets),
@@ -38,7 +39,8 @@ fn count_ticketless_as_allocated(
     places.total = free.saturating_sub(open.min(left)).max(places.total);
 }
 
-/// A working copy of the event's counts of free places, quota usage and tickets, to which due holds are returned.
+/// A working copy of the event's counts of free places, quota usage and tickets. It lets a read count due holds as free
+/// without changing the state.
 struct Free<'a> {
     terms: &'a Terms,
     /// Free seats that are allocated by name.
@@ -120,7 +122,7 @@ impl<'a> Free<'a> {
 }
 
 impl Event {
-    /// Returns how many free places are off general sale, as readers see them. `areas` must be the readers' view too.
+    /// Counts the free places that are not on general sale, as readers see them. `areas` must come from `areas_now`.
     /// Returns `None` if the event has no allocated seats, quotas or capacities.
     pub(crate) fn allocated_now(
         &self,

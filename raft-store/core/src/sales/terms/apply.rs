@@ -16,13 +16,13 @@ use crate::request::refuse;
 use crate::seats::booking::Booking;
 
 impl Context<'_> {
-    /// Drops terms that are empty, as a restart would: there is no record of empty terms.
+    /// Drops the terms if they are empty. Empty terms are not stored, so a restart would drop them too.
     pub(crate) fn drop_empty_terms(&mut self) {
         self.event.terms = self.event.terms.take().filter(|terms| **terms != Terms::default());
     }
 
-    /// Retires the due holds of an event with terms, up to the log entry's limit, since a hold counts as a use of its
-    /// code or promotion until it is retired. Holds that are left over can only turn a grant into a refusal: see
+    /// Retires the due holds of an event with terms, up to the log entry's limit. A hold counts as a use of its code or
+    /// promotion until it is retired. Due holds beyond the limit can only cause a refusal, never a wrong grant; see
     /// `overloaded_if_holds_due`.
     pub(crate) fn retire_for_terms(&mut self) {
         if self.is_any_due() && self.event.terms.is_some() {
@@ -30,8 +30,8 @@ impl Context<'_> {
         }
     }
 
-    /// Retires due holds before a hold is checked. The user's own, and those beside the named seats, are retired even
-    /// beyond the entry's limit, since they could turn a refusal into a grant.
+    /// Retires due holds before a new hold is checked. The user's own due holds, and those next to the requested seats,
+    /// are retired even beyond the entry's limit, since they affect the user's limits and the orphan seat rule.
     pub(crate) fn retire_for_buyer(&mut self, user: UserId, seats: &[u32]) -> Result<(), Refusal> {
         self.retire_for_terms();
         if !self.is_any_due() || self.due_holds().next().is_none() {
@@ -137,7 +137,7 @@ impl Context<'_> {
         let known = terms.channels.iter_mut().find(|known| known.name == channel.name);
         match known {
             Some(known) if known == channel => return Ok(Reply::Done),
-            // The channel has closed meanwhile, and its quotas are gone: compare everything else.
+            // Closing the channel cleared its quotas, so a retry is recognised by comparing all other fields.
             Some(known) if known.released && known.has_closed(clock_ms) => {
                 let quotas = known.quotas.clone();
                 let same = Channel { released: true, quotas, ..channel.clone() } == *known;
@@ -352,8 +352,8 @@ impl Context<'_> {
         self.outbox.note(ChangeKind::Terms { event: self.event.id, change });
     }
 
-    /// Removes the promotion from a hold that now has too few places for it: otherwise a buyer who wants one place at
-    /// the price for groups of four could hold four, and give three back.
+    /// Removes the promotion from a hold that no longer has the minimum number of places. Otherwise a buyer could get a
+    /// group price for one place by holding four and releasing three.
     pub(crate) fn drop_unfit_promotion(&mut self, id: BookingId) {
         let event = &*self.event;
         let is_unfit = event.find_booking(id).is_ok_and(|booking| {
@@ -383,7 +383,7 @@ impl Event {
         u32::try_from(its.count()).unwrap_or(u32::MAX)
     }
 
-    /// Refuses a customer's change of a paid booking to `after` if that has too few places for its promotion.
+    /// Refuses a customer's change of a paid booking if it would leave fewer places than the promotion requires.
     pub(crate) fn check_promotion_minimum(
         &self,
         before: &Booking,

@@ -12,8 +12,8 @@
 //!
 //! The code handles these failures:
 //! - Two buyers, one ticket left: the second command finds the count of the first, and is refused whole.
-//! - A capacity is set below what is held or sold: refused. So there are never more tickets than it allows, and whoever
-//!   exchanges one for another of its type is never refused for it.
+//! - A capacity is set below the number of held or sold tickets: the command is refused. So a capacity is never
+//!   exceeded, and never prevents an exchange for a ticket of the same type.
 //! - A payment succeeds after its hold has ended, and others have taken the tickets: the payment is refunded.
 //! - The first ticket type is sold out when a waitlist entry is served: it is offered another type, or nothing.
 
@@ -59,7 +59,7 @@ impl Room<'_> {
         its.map(|it| remaining_capacity(it, self.1)).min()
     }
 
-    /// Returns an upper bound on the tickets left of all types in `on_sale` together.
+    /// Returns an upper bound on the total number of tickets left for the types in `on_sale`.
     fn tickets_left(self, on_sale: &[u8]) -> u32 {
         let by_type = on_sale.iter().map(|&no| self.tickets_left_of_type(no).map(u64::from));
         let Some(by_type) = by_type.sum::<Option<u64>>() else { return u32::MAX };
@@ -145,7 +145,7 @@ impl Event {
         (days, tickets_in_area(tickets, area, counts))
     }
 
-    /// Refuses tickets that exceed a capacity, together with those held or sold.
+    /// Refuses the `wanted` tickets if adding them to the held and sold tickets would exceed a capacity.
     pub(crate) fn check_capacities(&self, wanted: &[Typed]) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty()) else {
             return Ok(());
@@ -198,7 +198,7 @@ impl Event {
         Room(&days, &tickets).tickets_left(terms.type_numbers_on_sale())
     }
 
-    /// Returns how many places of an area are free on each of the event's days. `None`: there is no such area.
+    /// Returns how many places of an area are free on every day of the event, or `None` if there is no such area.
     pub(crate) fn free_on_each_day(&self, area: u16) -> Option<u32> {
         let counts = self.areas().get(usize::from(area))?;
         let free = counts.available();
@@ -208,7 +208,8 @@ impl Event {
         Some(days.iter().fold(free, |free, day| free.min(remaining_capacity(day, &tickets))))
     }
 
-    /// Returns the day for which a ticket of this type is valid at `at_ms`. `None`: it admits once, at any time.
+    /// Returns the ticket type's valid day that contains `at_ms`, or refuses if none does. Returns `None` if the type
+    /// has no days, which means that it admits once at any time.
     pub(crate) fn valid_day(&self, no: u8, at_ms: u64) -> Result<Option<Day>, Refusal> {
         let its = self.terms.iter().flat_map(|terms| &terms.capacities);
         let days = its.filter(|it| it.types.contains(&no)).filter_map(|it| it.day);
@@ -223,8 +224,9 @@ impl Event {
         Ok(today)
     }
 
-    /// Returns the ticket types in which `count` places can be offered to a waiting user: the first on sale, and
-    /// others open to everybody, if enough tickets are left. Type 0 stands for an event without types.
+    /// Returns the ticket types in which `count` places can be offered to a waiting user. Candidates are the first type
+    /// on sale, and the other types that anybody may buy. Types with too few tickets left are omitted. An event without
+    /// ticket types uses type 0.
     pub(crate) fn types_to_offer(&self, count: u32) -> Vec<u8> {
         let Some(terms) = self.terms.as_deref() else { return vec![0] };
         let is_for_all = |no: u8| {

@@ -35,8 +35,8 @@ impl Event {
         self.is_free(seat) && !self.is_allocated_to_other(seat, channel)
     }
 
-    /// Returns how many places of a category a buyer through `channel` may have, not counting the seats allocated to
-    /// that channel by name. `None` means that no quota limits the buyer.
+    /// Returns how many places of a category `channel` can sell without taking from the quotas of other channels. The
+    /// channel's individually allocated seats are not counted. `None` means that no quota limits the channel.
     pub(super) fn headroom(&self, category: u8, channel: u8) -> Option<u32> {
         let terms = self.terms.as_deref().filter(|terms| terms.has_quotas())?;
         let promised = terms.promised_to_others(category, channel);

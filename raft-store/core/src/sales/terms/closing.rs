@@ -1,7 +1,8 @@
 //! Closing of channels, which frees the places that were allocated to them.
 //!
-//! Channels close lazily: the first command about the event after the closing time, or its waitlist, frees the places.
-//! So that readers see this too, `Indexes::collecting` lists the event, and the leader proposes `Collect` for it.
+//! Channels close lazily. The places are freed by the first command about the event after the closing time, or when its
+//! waitlist is served. So that readers need not wait for such a command, `Indexes::collecting` lists the event, and the
+//! leader proposes `Collect` for it.
 //!
 //! The code handles these failures:
 //! - A hundred channels close at once: they are processed in one pass.
@@ -38,7 +39,7 @@ impl Event {
         for seat in allocated.map(|(&seat, _)| seat).collect::<Vec<u32>>() {
             self.allocate(seat, None);
         }
-        // Nothing is searched through these channels any more.
+        // Drop the search indexes of these channels, which are no longer used.
         self.free_indexes_mut().retain(|no, _| !channels.contains(no));
     }
 }

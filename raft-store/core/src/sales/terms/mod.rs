@@ -11,7 +11,7 @@ pub(crate) mod search;
 pub(crate) mod ticket_type;
 pub(crate) mod validate;
 
-/// Maximum number of fee versions of one event. Like the limits below, it counts old ones too.
+/// Maximum number of fee versions of one event. This limit and those below include items that are no longer in force.
 pub const FEES_MAX: usize = 1_000;
 pub const POLICIES_MAX: usize = 1_000;
 pub const PROMOTIONS_MAX: usize = 10_000;

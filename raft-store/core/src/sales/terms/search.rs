@@ -1,4 +1,4 @@
-//! Search for the best seats when quotas keep some for others.
+//! Best-available search for events in which quotas reserve places for other channels.
 //!
 //! The first search is for the whole party at once, and skips categories with too few places left for it. If it finds
 //! nothing, or seats that are promised to others, the search goes on:

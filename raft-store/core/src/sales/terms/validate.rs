@@ -23,11 +23,11 @@ pub(crate) struct HoldRequest<'a> {
     pub areas: &'a [(u16, u32)],
     /// Number of places, including those that are still to be searched for.
     pub count: u32,
-    /// The existing booking that takes more places; `None` for a new booking.
+    /// In an exchange, the booking that receives the places. `None` for a new booking.
     pub stays: Option<ExistingBooking>,
 }
 
-/// A booking that takes more places.
+/// The booking that receives new places in an exchange.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExistingBooking {
     /// Number of places that the booking keeps.

@@ -27,7 +27,7 @@ impl Outbox {
     }
 }
 
-/// The event's waiting room, with the outbox: they are changed together.
+/// A waiting room that is not closed, borrowed together with the outbox that records its changes.
 struct Open<'a> {
     event: EventId,
     no: EventNo,
@@ -130,8 +130,8 @@ impl Context<'_> {
         require(is_valid || user == SYSTEM, ErrorCode::QueuePassNeeded)
     }
 
-    /// Ends the pass of a user who has paid for a booking, to make room for the next. To buy more, users enter again;
-    /// otherwise those who are in first could go on buying while others wait.
+    /// Ends the pass of a user who has paid for a booking, so that the next user can be admitted. A user who wants to
+    /// buy more must queue again. Otherwise the first users could keep buying while the others wait.
     pub(crate) fn end_pass_after_purchase(&mut self, user: UserId) {
         let grace_ms = self.outbox.clock.grace_ms();
         let no = self.event.no();
@@ -177,7 +177,7 @@ impl Open<'_> {
     fn set_admission(&mut self, admission: Admission) -> Answer {
         if self.room.rules.admission != admission {
             if self.room.phase == Phase::Admitting {
-                // Admissions that were due at the old rate stay due.
+                // Add the credit that accrued at the old rate, before the rate changes.
                 self.room.credit(self.outbox.clock.now_ms);
             }
             self.room.rules.admission = admission;
@@ -224,7 +224,7 @@ impl Open<'_> {
         Ok(Reply::Done)
     }
 
-    /// Returns true if the entry is neither given up nor admitted.
+    /// Returns true if the entry is still waiting: its user has neither left nor been admitted.
     fn waits(&self, entry: u32) -> bool {
         self.room.waits(entry)
     }

@@ -7,7 +7,7 @@ use crate::events::waiting_room;
 use crate::events::waiting_room::{MINUTE_MS, WaitingRoom};
 
 impl WaitingRoom {
-    /// Returns true if the entry is neither given up nor admitted.
+    /// Returns true if the entry is still waiting: its user has neither left nor been admitted.
     pub(crate) fn waits(&self, entry: u32) -> bool {
         let passed = || {
             let position = self.position(entry).filter(|_| self.phase == Phase::Admitting);

@@ -20,8 +20,8 @@ use crate::request::fingerprint;
 use crate::sales::hold::check_user_limit;
 
 impl Event {
-    /// Returns when a hold made by a command of `kind` expires. A waitlist offer may last for days, so it is capped at
-    /// the event's date and sale end, as they are now: nobody should pay for an event that is over.
+    /// Returns the expiry time of a hold that a command of `kind` makes. A waitlist offer may last for days, so it is
+    /// capped at the event's current date and end of sale. This prevents payments for an event that is over.
     pub(crate) fn hold_expiry_ms(&self, kind: &CommandKind, now_ms: u64) -> u64 {
         let list = self.waitlist.as_deref().filter(|_| matches!(kind, CommandKind::Waitlist(_)));
         let Some(list) = list else { return now_ms.saturating_add(self.spec.hold_ttl_ms) };
@@ -57,7 +57,7 @@ impl Context<'_> {
     pub(crate) fn serve_waitlist(&mut self, offers: &mut u32) {
         self.close_channels();
         let now_ms = self.outbox.clock.now_ms;
-        // Places only become fewer in this loop, so an entry that did not fit won't fit later.
+        // This loop never frees places, so an entry that did not fit need not be checked again.
         let mut from = 0;
         while check_sale(self.event, now_ms, "").is_ok() {
             let Some(list) = self.event.waitlist.as_deref() else { break };

@@ -20,7 +20,7 @@ pub(crate) struct Fit {
 pub(super) fn find_fitting_places(wish: &Wish, event: &mut Event) -> Option<Fit> {
     let types = event.types_to_offer(wish.quantity);
     let &first = types.first()?;
-    // Saves the search if there are not enough free seats at all, as usual in a sold-out event.
+    // Skip the search if there are too few free seats in total, which is usual for a sold-out event.
     if event.counts().available >= wish.quantity {
         let together = if wish.adjacent { Together::Adjacent } else { Together::Preferred };
         let wanted = Wanted {
@@ -42,7 +42,7 @@ fn same_type_for_all(wish: &Wish, no: u8) -> Vec<u8> {
     (0..wish.quantity).filter(|_| no != 0).map(|_| no).collect()
 }
 
-/// Returns room in one area, for the first of these ticket types that fits there.
+/// Finds places for the wish in a single standing area, using the first of `types` that has capacity there.
 fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
     if wish.accessible {
         return None;

@@ -21,7 +21,7 @@ pub mod seat_state {
     pub const HELD: u8 = 1;
     pub const SOLD: u8 = 2;
     pub const BLOCKED: u8 = 3;
-    /// Free, and kept for those who have an access code.
+    /// The seat is free, but allocated to a channel, so buying it requires an access code.
     pub const KEPT: u8 = 4;
 }
 
@@ -34,7 +34,7 @@ impl State {
         let state = event.state_at(clock.now_ms);
         let in_areas = areas.iter().map(|area| u64::from(area.available())).sum::<u64>();
         let free = u64::from(counts.available) + in_areas;
-        // Places that are allocated to channels don't count as free: few can buy them.
+        // Places that are allocated to channels don't count as free, since they are not on general sale.
         let full = free <= kept.as_ref().map_or(0, |kept| kept.total.into());
         let lifecycle = EventLife {
             pause_reason: event.lifecycle.pause_reason.clone(),

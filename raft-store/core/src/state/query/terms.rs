@@ -10,8 +10,8 @@ use crate::state::State;
 const PAGE_MAX: usize = 1_000;
 
 impl State {
-    /// Returns the terms, with a page of access codes that skips the first `after`. Uses may include due holds that are
-    /// not retired yet.
+    /// Returns the event's terms, with a page of its access codes that skips the first `after` codes. The use counts
+    /// may include due holds that are not retired yet.
     pub fn terms_of(&self, id: EventId, after: u32, limit: usize) -> Option<TermsView> {
         let event = self.events.get(&id)?;
         event.assert_whole();

@@ -32,8 +32,8 @@ impl State {
         })
     }
 
-    /// Returns at most `max` events whose waiting room has something to do at `now_ms`, the least recently served
-    /// first, so that no waiting room starves another.
+    /// Returns at most `max` events whose waiting room has a step due at `now_ms`. The least recently served come
+    /// first, so that no waiting room is starved.
     pub fn queue_steps_due(&self, now_ms: u64, max: usize) -> Vec<EventId> {
         let now_ms = now_ms.max(self.outbox.clock.now_ms);
         let grace_ms = self.outbox.clock.grace_ms();

@@ -48,7 +48,7 @@ impl State {
         Some(event)
     }
 
-    /// Returns the record's current bytes; `None` if there is nothing to keep and the row should be deleted.
+    /// Encodes the record with this key. Returns `None` if there is nothing to store, and the row should be deleted.
     pub fn encode_record(&self, key: RecordKey) -> Option<Vec<u8>> {
         Some(match key {
             RecordKey::Shard => ShardRecord {
@@ -498,8 +498,8 @@ impl State {
 }
 
 impl Event {
-    /// Rebuilds the values derived from the event's records. Refuses records that do not belong together, such as
-    /// seats and bookings of different moments.
+    /// Rebuilds the values derived from the event's records. Fails if the records are inconsistent, for example if
+    /// seats and bookings were written at different log indexes.
     pub(crate) fn rebuild_checked(&mut self) -> Result<(), Error> {
         if self.rebuild() { Ok(()) } else { Err(Error::Meaning) }
     }

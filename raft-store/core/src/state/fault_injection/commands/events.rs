@@ -46,7 +46,8 @@ fn only_on_collect(call: &Call<'_>) -> Option<()> {
     matches!(call.command.kind, CommandKind::Life(LifeCommand::Collect { .. })).then_some(())
 }
 
-/// Collects garbage after `change` was applied to each booking that ended unpaid. Restores those that remain.
+/// Applies `change` to each booking that ended unpaid, runs the garbage collection, and restores the bookings that
+/// survive it.
 fn collect_with_changed_bookings(call: &mut Call<'_>, change: fn(&mut Booking)) -> Option<()> {
     only_on_collect(call)?;
     let mut context = call.context()?;
