@@ -63,8 +63,8 @@ pub(crate) enum Query {
     /// Organisations of a user.
     Memberships(UserId),
     /// Receipts and credit notes of a booking.
-    Papers(BookingId),
-    PaperNumbers {
+    Receipts(BookingId),
+    ReceiptNumbers {
         seller: OrganisationId,
         booking: BookingId,
     },
@@ -200,10 +200,10 @@ pub(crate) enum Found {
         more: bool,
     },
     Memberships(Vec<OrganisationId>),
-    Papers(Vec<Paper>),
+    Receipts(Vec<Paper>),
     Risk(Box<RiskView>),
     /// Each number with the position of its receipt in the booking.
-    PaperNumbers(Vec<(u32, RunningNumber)>),
+    ReceiptNumbers(Vec<(u32, RunningNumber)>),
     Tills(Vec<(UserId, [u8; 3], Till)>),
     Shifts(Vec<(RequestKey, Shift)>),
     UserList(UserListView),
@@ -225,7 +225,7 @@ impl Query {
             | Self::Terms { event, .. }
             | Self::Waiter { event, .. }
             | Self::Waiters { event, .. } => Some(Subject::Event(*event)),
-            Self::Booking(booking) | Self::Papers(booking) => {
+            Self::Booking(booking) | Self::Receipts(booking) => {
                 Some(Subject::Booking(booking.locator()))
             }
             Self::BookingByLocator(locator) => Some(Subject::Booking(*locator)),
@@ -252,7 +252,7 @@ impl Query {
             | Self::Organisation(_)
             | Self::Organisations { .. }
             | Self::Memberships(_)
-            | Self::PaperNumbers { .. }
+            | Self::ReceiptNumbers { .. }
             | Self::Tills(_)
             | Self::Shifts { .. }
             | Self::UserList { .. }
@@ -313,11 +313,11 @@ impl Query {
                 Ok(Found::Organisations { organisations, more })
             }
             Self::Memberships(user) => Ok(Found::Memberships(state.memberships(user))),
-            Self::Papers(id) => {
-                Ok(Found::Papers(state.receipts(id).ok_or(ErrorCode::BookingNotFound)?))
+            Self::Receipts(id) => {
+                Ok(Found::Receipts(state.receipts(id).ok_or(ErrorCode::BookingNotFound)?))
             }
-            Self::PaperNumbers { seller, booking } => {
-                Ok(Found::PaperNumbers(state.receipt_numbers(seller, booking)))
+            Self::ReceiptNumbers { seller, booking } => {
+                Ok(Found::ReceiptNumbers(state.receipt_numbers(seller, booking)))
             }
             Self::Tills(seller) => Ok(Found::Tills(state.tills(seller))),
             Self::Shifts { seller, clerk, opened_ms } => {

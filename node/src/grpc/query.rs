@@ -92,13 +92,13 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
             Query::Organisations { after, limit: limit(wire.limit) }
         }
         Kind::GetMemberships(wire) => Query::Memberships(field("user", wire.user)?),
-        Kind::GetPapers(wire) => Query::Papers(field("booking", wire.booking)?),
+        Kind::GetPapers(wire) => Query::Receipts(field("booking", wire.booking)?),
         Kind::GetRisk(wire) => Query::Risk {
             event: field("event", wire.event)?,
             after_seq: wire.after_seq,
             limit: limit(wire.limit),
         },
-        Kind::GetPaperNumbers(wire) => Query::PaperNumbers {
+        Kind::GetPaperNumbers(wire) => Query::ReceiptNumbers {
             seller: field("organisation", wire.organisation)?,
             booking: field("booking", wire.booking)?,
         },

@@ -107,8 +107,8 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::Memberships(all) => {
             Kind::Memberships(v1::Memberships { organisations: all.into_wire() })
         }
-        Found::Papers(all) => Kind::Papers(v1::Papers { papers: all.into_wire() }),
-        Found::PaperNumbers(all) => {
+        Found::Receipts(all) => Kind::Papers(v1::Papers { papers: all.into_wire() }),
+        Found::ReceiptNumbers(all) => {
             Kind::PaperNumbers(v1::PaperNumbers { numbers: all.into_wire() })
         }
         Found::Shifts(all) => Kind::Shifts(v1::ShiftList { shifts: all.into_wire() }),

@@ -164,7 +164,7 @@ impl AccountCommand {
 impl ApiKey {
     /// Returns the tombstone of a revoked key. Only tombstones have an empty role.
     #[doc(hidden)]
-    pub const fn taken_back(now_ms: u64) -> Self {
+    pub const fn tombstone(now_ms: u64) -> Self {
         Self {
             secret: [0; 32],
             name: String::new(),
@@ -175,7 +175,7 @@ impl ApiKey {
     }
 
     #[doc(hidden)]
-    pub const fn is_taken_back(&self) -> bool {
+    pub const fn is_tombstone(&self) -> bool {
         self.role.is_empty()
     }
 }

@@ -485,7 +485,7 @@ impl CommandKind {
             Self::BlockPlaces { reason, .. } => text("reason", reason, NAME_BYTES_MAX),
             Self::RefundPlaces { refund, .. } => {
                 text("reason", &refund.reason, NAME_BYTES_MAX)?;
-                check_named(&refund.places, &refund.seats)
+                check_places_and_seats(&refund.places, &refund.seats)
             }
             Self::SettleRefund { reference, .. } => {
                 required("reference", reference)?;
@@ -526,7 +526,7 @@ pub fn check_seat_list(seats: &[u32], most: usize) -> Result<(), Refusal> {
         return Err(Refusal::of(ErrorCode::NoSeats));
     }
     check_seat_count(seats.len(), most)?;
-    let repeated = repeated(seats);
+    let repeated = duplicates(seats);
     if repeated.is_empty() {
         Ok(())
     } else {
@@ -542,7 +542,7 @@ fn check_seat_count(count: usize, most: usize) -> Result<(), Refusal> {
 }
 
 /// Returns the duplicates in a list: in order of appearance if the list is short, otherwise sorted.
-pub fn repeated(list: &[u32]) -> Vec<u32> {
+pub fn duplicates(list: &[u32]) -> Vec<u32> {
     // A hold has only a few seats, so a linear search is quicker than sorting.
     if list.len() <= SEATS_PER_HOLD_MAX {
         let mut repeated: Vec<u32> = Vec::new();
@@ -567,14 +567,14 @@ pub fn check_places(places: &[u32]) -> Result<(), Refusal> {
         return Err(Refusal::of(ErrorCode::NoSeats));
     }
     check_seat_count(places.len(), SEATS_PER_HOLD_MAX)?;
-    match repeated(places).first() {
+    match duplicates(places).first() {
         None => Ok(()),
         Some(place) => Err(invalid(format!("place {place} is named twice"))),
     }
 }
 
 /// Checks places of a booking, given by number and by seat. Both lists may be empty.
-pub fn check_named(places: &[u32], seats: &[u32]) -> Result<(), Refusal> {
+pub fn check_places_and_seats(places: &[u32], seats: &[u32]) -> Result<(), Refusal> {
     if !places.is_empty() {
         check_places(places)?;
     }
@@ -598,7 +598,7 @@ pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
         let sections: Vec<u32> = best.sections.iter().map(|&section| section.into()).collect();
         let categories: Vec<u32> = best.categories.iter().map(|&it| it.into()).collect();
         for (what, named) in [("section", sections), ("category", categories)] {
-            if let Some(number) = repeated(&named).first() {
+            if let Some(number) = duplicates(&named).first() {
                 return Err(invalid(format!("{what} {number} is named twice")));
             }
         }
@@ -609,7 +609,7 @@ pub fn check_cart(cart: &Cart) -> Result<(), Refusal> {
     }
     cart.types.iter().try_for_each(|name| text("ticket type", name, TYPE_BYTES_MAX))?;
     let areas: Vec<u32> = cart.areas.iter().map(|&(area, _)| area.into()).collect();
-    if let Some(area) = repeated(&areas).first() {
+    if let Some(area) = duplicates(&areas).first() {
         return Err(invalid(format!("area {area} is named twice")));
     }
     if let Some((area, _)) = cart.areas.iter().find(|(_, count)| *count == 0) {

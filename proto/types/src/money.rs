@@ -4,8 +4,8 @@ use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
 use crate::command::{
-    Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_HOLD_MAX, TEXT_BYTES_MAX, check_cart, check_named,
-    invalid, required, text,
+    Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_HOLD_MAX, TEXT_BYTES_MAX, check_cart,
+    check_places_and_seats, invalid, required, text,
 };
 use crate::reply::Refusal;
 use crate::wire::{FromWire, IntoWire};
@@ -128,7 +128,7 @@ impl MoneyCommand {
             Self::Exchange { order, .. } => order.check(),
             Self::ReturnPlaces { order, .. } => {
                 text("reason", &order.reason, NAME_BYTES_MAX)?;
-                check_named(&order.places, &order.seats)
+                check_places_and_seats(&order.places, &order.seats)
             }
             Self::CommitAuthorized { intent, .. } => text("intent", intent, TEXT_BYTES_MAX),
             Self::MarkChargeback { order, .. } => {
@@ -147,7 +147,7 @@ impl MoneyCommand {
 
 impl ExchangeOrder {
     pub fn check(&self) -> Result<(), Refusal> {
-        check_named(&self.give, &self.give_seats)?;
+        check_places_and_seats(&self.give, &self.give_seats)?;
         check_cart(&self.take)?;
         match &self.paid {
             None => Ok(()),

@@ -37,7 +37,7 @@ impl Till {
     }
 
     #[doc(hidden)]
-    pub fn take(&mut self, tender: Tender, amount: u64) {
+    pub fn add_sale(&mut self, tender: Tender, amount: u64) {
         let sum = match tender {
             Tender::Cash => &mut self.cash,
             Tender::Card => &mut self.card,
@@ -49,7 +49,7 @@ impl Till {
     }
 
     #[doc(hidden)]
-    pub fn pay_back(&mut self, tender: Tender, amount: u64) {
+    pub fn add_refund(&mut self, tender: Tender, amount: u64) {
         let sum =
             if tender == Tender::Cash { &mut self.cash_refunds } else { &mut self.other_refunds };
         *sum = sum.saturating_add(amount);

@@ -212,7 +212,7 @@ impl Wish {
 
     /// Returns the wish with its categories sorted and deduplicated. `categories` is the number of categories in the
     /// seat map. A list that names all of them becomes empty.
-    pub fn plain(&self, categories: usize) -> Result<Self, Refusal> {
+    pub fn normalised(&self, categories: usize) -> Result<Self, Refusal> {
         let mut wish = self.clone();
         wish.categories.sort_unstable();
         wish.categories.dedup();
@@ -226,7 +226,7 @@ impl Wish {
     }
 
     /// Returns true if the wish accepts places of this category.
-    pub fn may_be_of(&self, category: u8) -> bool {
+    pub fn accepts_category(&self, category: u8) -> bool {
         self.categories.is_empty() || self.categories.binary_search(&category).is_ok()
     }
 }

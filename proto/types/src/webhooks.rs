@@ -135,7 +135,7 @@ impl Report {
 
 impl Webhook {
     /// Returns the tombstone of a removed webhook. Only tombstones have an empty URL.
-    pub const fn gone(now_ms: u64) -> Self {
+    pub const fn tombstone(now_ms: u64) -> Self {
         Self {
             endpoint: Endpoint {
                 edition: 0,
@@ -150,7 +150,7 @@ impl Webhook {
         }
     }
 
-    pub const fn is_gone(&self) -> bool {
+    pub const fn is_tombstone(&self) -> bool {
         self.endpoint.url.is_empty()
     }
 

@@ -69,7 +69,7 @@ impl<K: Key, V: Copy> Table<K, V> {
     }
 
     /// Returns the key's bucket and true, or the free bucket where it belongs and false.
-    fn seek(&self, key: K) -> (usize, bool) {
+    fn find_bucket(&self, key: K) -> (usize, bool) {
         let mut at = self.home_bucket(key);
         while let Some(Some((there, _))) = self.buckets.get(at) {
             if *there == key {
@@ -81,24 +81,24 @@ impl<K: Key, V: Copy> Table<K, V> {
     }
 
     pub fn get(&self, key: K) -> Option<V> {
-        let (at, _) = self.seek(key);
+        let (at, _) = self.find_bucket(key);
         self.buckets.get(at)?.map(|(_, value)| value)
     }
 
     pub fn insert(&mut self, key: K, value: V) {
-        let (at, found) = self.seek(key);
+        let (at, found) = self.find_bucket(key);
         match self.buckets.get_mut(at) {
             Some(bucket) if found => *bucket = Some((key, value)),
             _ => self.add(at, key, value),
         }
     }
 
-    /// Inserts a key that is not in the table yet. `at` is the empty bucket that [`Self::seek`] returned.
+    /// Inserts a key that is not in the table yet. `at` is the empty bucket that [`Self::find_bucket`] returned.
     fn add(&mut self, mut at: usize, key: K, value: V) {
         self.len += 1;
         if self.len * 4 > self.buckets.len() * 3 {
             self.grow();
-            (at, _) = self.seek(key);
+            (at, _) = self.find_bucket(key);
         }
         if let Some(bucket) = self.buckets.get_mut(at) {
             *bucket = Some((key, value));
@@ -109,7 +109,7 @@ impl<K: Key, V: Copy> Table<K, V> {
         let size = (self.buckets.len() * 2).max(BUCKETS_MIN);
         let before = std::mem::replace(&mut self.buckets, vec![None; size]);
         for entry in before.into_iter().flatten() {
-            let (at, _) = self.seek(entry.0);
+            let (at, _) = self.find_bucket(entry.0);
             if let Some(bucket) = self.buckets.get_mut(at) {
                 *bucket = Some(entry);
             }
@@ -117,7 +117,7 @@ impl<K: Key, V: Copy> Table<K, V> {
     }
 
     pub fn remove(&mut self, key: K) {
-        let (mut hole, found) = self.seek(key);
+        let (mut hole, found) = self.find_bucket(key);
         if !found {
             return;
         }
@@ -150,7 +150,7 @@ impl<K: Key, V: Copy> Table<K, V> {
 impl<K: Key, V: Copy + Default + PartialEq> Table<K, V> {
     /// Changes a value. A missing value counts as the default, and defaults are not stored.
     pub fn change(&mut self, key: K, change: impl FnOnce(&mut V)) {
-        let (at, found) = self.seek(key);
+        let (at, found) = self.find_bucket(key);
         if let Some(Some((_, value))) = self.buckets.get_mut(at).filter(|_| found) {
             change(value);
             if *value == V::default() {

@@ -108,7 +108,7 @@ pub struct Promotion {
 
 impl Promotion {
     /// Returns the fewest places that a booking needs to qualify: at least 1.
-    pub const fn least(&self) -> u32 {
+    pub const fn effective_places_min(&self) -> u32 {
         if self.places_min == 0 { 1 } else { self.places_min }
     }
 }
@@ -159,15 +159,15 @@ pub struct AccessCode {
 }
 
 /// Returns `numerator / denominator`, rounded half up to a multiple of `step`.
-pub fn to_step(numerator: u128, denominator: u128, step: u64) -> u64 {
+pub fn round_to_step(numerator: u128, denominator: u128, step: u64) -> u64 {
     let whole = denominator * u128::from(step);
     let count = (numerator + whole / 2) / whole;
     u64::try_from(count * u128::from(step)).unwrap_or(u64::MAX)
 }
 
 /// Returns a share of `amount`, given in hundredths of a percent and rounded half up to a multiple of `step`.
-pub fn part(amount: u64, hundredths: u32, step: u64) -> u64 {
-    to_step(u128::from(amount) * u128::from(hundredths), WHOLE.into(), step)
+pub fn share_of(amount: u64, hundredths: u32, step: u64) -> u64 {
+    round_to_step(u128::from(amount) * u128::from(hundredths), WHOLE.into(), step)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
@@ -186,8 +186,10 @@ impl RefundPolicy {
         let fee = match self.fee {
             FeeKind::PerPlace(minor) => minor.saturating_mul(places as u64),
             FeeKind::PerBooking(minor) => minor,
-            FeeKind::Share(hundredths) => part(price, hundredths, 1),
-            FeeKind::RoundedShare(hundredths) => part(price, hundredths, steps(&currency).charged),
+            FeeKind::Share(hundredths) => share_of(price, hundredths, 1),
+            FeeKind::RoundedShare(hundredths) => {
+                share_of(price, hundredths, steps(&currency).charged)
+            }
         };
         fee.min(price)
     }
@@ -223,37 +225,37 @@ pub struct TaxLine {
 }
 
 impl TaxLine {
-    pub fn is_at(&self, other: &Self) -> bool {
+    pub fn has_same_rate(&self, other: &Self) -> bool {
         (&self.name, self.rate, self.included) == (&other.name, other.rate, other.included)
     }
 }
 
 impl Tax {
-    pub fn is_on_place(&self, category: Option<u8>) -> bool {
+    pub fn applies_to_place(&self, category: Option<u8>) -> bool {
         let is_named = category.is_some_and(|category| self.categories.contains(&category));
-        is_named || self.is_on_all()
+        is_named || self.applies_to_all()
     }
 
-    pub fn is_on_fee(&self, fee: &Fee) -> bool {
-        self.fees.contains(&fee.name) || self.is_on_all()
+    pub fn applies_to_fee(&self, fee: &Fee) -> bool {
+        self.fees.contains(&fee.name) || self.applies_to_all()
     }
 
-    const fn is_on_all(&self) -> bool {
+    const fn applies_to_all(&self) -> bool {
         self.categories.is_empty() && self.fees.is_empty()
     }
 
-    pub fn is_at(&self, other: &Self) -> bool {
+    pub fn has_same_rate(&self, other: &Self) -> bool {
         (&self.name, self.rate, self.included) == (&other.name, other.rate, other.included)
     }
 
     /// Returns the tax that is included in `amount`, or that comes on top of it.
-    pub fn of(&self, amount: u64, steps: Steps) -> u64 {
+    pub fn amount_for(&self, amount: u64, steps: Steps) -> u64 {
         let part = u128::from(amount) * u128::from(self.rate);
         if self.included {
             let whole = u128::from(WHOLE_RATE) + u128::from(self.rate);
-            to_step(part, whole, steps.counted).min(amount)
+            round_to_step(part, whole, steps.counted).min(amount)
         } else {
-            to_step(part, WHOLE_RATE.into(), steps.charged)
+            round_to_step(part, WHOLE_RATE.into(), steps.charged)
         }
     }
 }

@@ -164,7 +164,7 @@ impl UserList {
     }
 
     /// Drops the oldest booking that ended unpaid, if there are too many.
-    fn drop_ended(&mut self) -> Option<BookingId> {
+    fn drop_oldest_unpaid(&mut self) -> Option<BookingId> {
         if self.ended.len() <= ENDED_MAX {
             return None;
         }
@@ -204,7 +204,7 @@ impl Directory {
         }
         list.put(booking, Row::of(source, listing));
         outbox.touch(RecordKey::UserList(user, Some(booking)));
-        if let Some(dropped) = list.drop_ended() {
+        if let Some(dropped) = list.drop_oldest_unpaid() {
             outbox.touch(RecordKey::UserList(user, Some(dropped)));
             outbox.touch(RecordKey::UserList(user, None));
         }

@@ -220,7 +220,7 @@ impl Event {
         self.by_key.insert((booking.user, booking.key), KeyOwner::Booking(booking.seq()));
         self.count_booking(booking.terms, booking.user, true);
         let moved = self.seats.hold(booking);
-        self.count_moved(&moved);
+        self.update_counts_after_move(&moved);
         moved.places
     }
 
@@ -234,12 +234,12 @@ impl Event {
     ) -> (Places, bool) {
         let moved = self.seats.transition(seq, to);
         if is_lapsed(from) != is_lapsed(to) {
-            self.count_lapsed(moved.user, moved.terms, is_lapsed(to));
+            self.update_lapsed_count(moved.user, moved.terms, is_lapsed(to));
         }
         if from.owns_seats() != to.owns_seats() {
             self.count_booking(moved.terms, moved.user, to.owns_seats());
         }
-        let unblocked = self.count_moved(&moved);
+        let unblocked = self.update_counts_after_move(&moved);
         (moved.places, unblocked)
     }
 
@@ -271,14 +271,14 @@ impl Event {
 
     fn move_places(&mut self, change: impl FnOnce(&mut Seats) -> Moved) -> Places {
         let moved = change(&mut self.seats);
-        self.count_moved(&moved);
+        self.update_counts_after_move(&moved);
         moved.places
     }
 
     /// Takes a seat without an owner out of sale.
     pub(crate) fn block(&mut self, seat: u32, reason: Arc<str>) {
         if self.seats.block(seat, reason) {
-            self.count_named_seats(&[seat], false);
+            self.update_free_allocated_counts(&[seat], false);
         }
     }
 
@@ -286,7 +286,7 @@ impl Event {
     pub(crate) fn unblock(&mut self, seat: u32) -> bool {
         let was = self.seats.unblock(seat);
         if was {
-            self.count_named_seats(&[seat], true);
+            self.update_free_allocated_counts(&[seat], true);
         }
         was
     }
@@ -302,24 +302,24 @@ impl Event {
     }
 
     /// Updates the capacity of the areas after the event's days changed.
-    pub(crate) fn days_changed(&mut self) {
+    pub(crate) fn update_area_capacities(&mut self) {
         self.seats.set_days(self.days());
     }
 
     /// Updates the usage of the terms and the user's counts. Returns true if that unblocked the user on the waitlist.
-    fn count_moved(&mut self, moved: &Moved) -> bool {
+    fn update_counts_after_move(&mut self, moved: &Moved) -> bool {
         let &Moved { user, terms, ref places, from, to } = moved;
         if from == to {
             return false;
         }
         if from == Claim::None || to == Claim::None {
-            self.count_named_seats(&places.seats, to == Claim::None);
+            self.update_free_allocated_counts(&places.seats, to == Claim::None);
             self.count_places(places, terms, to != Claim::None);
         }
         let count = places.count();
         let owned = |claim: Claim| if claim == Claim::None { 0 } else { count };
         let held = |claim: Claim| if claim == Claim::Held { count } else { 0 };
-        self.count_user(user, terms, |counts| {
+        self.update_user_counts(user, terms, |counts| {
             counts.seats = counts.seats + owned(to) - owned(from);
             counts.held = counts.held + held(to) - held(from);
         })
@@ -327,15 +327,15 @@ impl Event {
 
     /// Increments the user's count of bookings that ended unpaid if `more` is true. Otherwise decrements the count,
     /// which happens when such a booking is paid late or garbage-collected.
-    pub(super) fn count_lapsed(&mut self, user: UserId, terms: BookingTerms, more: bool) {
-        self.count_user(user, terms, |counts| {
+    pub(super) fn update_lapsed_count(&mut self, user: UserId, terms: BookingTerms, more: bool) {
+        self.update_user_counts(user, terms, |counts| {
             counts.lapsed = if more { counts.lapsed + 1 } else { counts.lapsed - 1 };
         });
     }
 
     /// Updates the counts that a user's limits are checked against. Sales at the desk don't count, since they are for
     /// others. Returns true if the waitlist no longer blocks the user.
-    fn count_user(
+    fn update_user_counts(
         &mut self,
         user: UserId,
         terms: BookingTerms,
@@ -401,7 +401,7 @@ impl Event {
             let Some(seats) = Seats::load(Arc::clone(&self.layout), *stored) else { return false };
             self.seats = seats;
         }
-        self.days_changed();
+        self.update_area_capacities();
         self.by_key.clear();
         self.per_user.clear();
         // Index the refusals first. If a key was refused and later granted, the booking then overwrites the refusal.

@@ -115,12 +115,12 @@ impl Event {
         let waited_for = self.waitlist.as_ref().is_some_and(|list| list.is_scheduled());
         !queued
             && !waited_for
-            && !self.refunds_left()
+            && !self.has_pending_refund_scan()
             && self.areas().iter().all(|area| area.held == 0)
     }
 
     /// Returns true if the event may be evicted. `dirty` lists the events that have records not yet written to disk.
-    pub(crate) fn may_evict(&self, dirty: &BTreeSet<EventNo>) -> bool {
+    pub(crate) fn can_evict(&self, dirty: &BTreeSet<EventNo>) -> bool {
         let (has_held_seats, is_dirty) =
             hooks::eviction_inputs(self.counts().held > 0, dirty.contains(&self.no()));
         !has_held_seats && !is_dirty && self.is_idle()
@@ -133,7 +133,7 @@ impl Event {
         opens.min().or(self.residency.presale_ms)
     }
 
-    pub(crate) fn sale_is_near(&self, clock_ms: u64) -> bool {
+    pub(crate) fn is_sale_near(&self, clock_ms: u64) -> bool {
         let soon = clock_ms..clock_ms.saturating_add(SALE_AHEAD_MS);
         soon.contains(&self.spec.sale_start_ms)
             || self.next_presale(clock_ms).is_some_and(|begins| soon.contains(&begins))

@@ -60,20 +60,20 @@ impl Context<'_> {
     }
 
     /// Retires the oldest due holds of one event, at most `max`, and returns how many.
-    pub(crate) fn retire_due_of(&mut self, max: u32) -> u32 {
-        self.retire_first_of(max.min(self.outbox.retire_budget()))
+    pub(crate) fn retire_due_within_budget(&mut self, max: u32) -> u32 {
+        self.retire_oldest_due(max.min(self.outbox.retire_budget()))
     }
 
     /// Retires a batch of this event's due holds. Other events are left alone, so that they don't slow the command
     /// down. Returns false if no hold was due, or if the log entry has reached its limit.
     pub(crate) fn retire_some_due(&mut self) -> bool {
-        self.retire_due_of(EXPIRE_MAX) > 0
+        self.retire_due_within_budget(EXPIRE_MAX) > 0
     }
 
     /// Retires some due holds for a late payment, even beyond the entry's limit: a payment must not be refunded while
     /// its places are in fact free. Returns false if none was due.
     pub(crate) fn retire_some_for_payment(&mut self) -> bool {
-        self.retire_first_of(EXPIRE_MAX) > 0
+        self.retire_oldest_due(EXPIRE_MAX) > 0
     }
 
     /// Retires this hold. Returns false if it is not due.
@@ -81,7 +81,7 @@ impl Context<'_> {
         deadline.at_ms <= self.outbox.clock.now_ms && self.retire(&[deadline]) > 0
     }
 
-    fn retire_first_of(&mut self, max: u32) -> u32 {
+    fn retire_oldest_due(&mut self, max: u32) -> u32 {
         let max = usize::try_from(max).unwrap_or(usize::MAX);
         let due: Vec<Deadline> = self.due_holds().take(max).collect();
         self.retire(&due)
@@ -109,14 +109,17 @@ impl Context<'_> {
     }
 
     /// Refuses as overloaded if the event still has due holds.
-    pub(crate) fn check_retired(&self) -> Result<(), Refusal> {
+    pub(crate) fn check_no_due_holds(&self) -> Result<(), Refusal> {
         if self.due_holds().next().is_some() { Err(too_many_due()) } else { Ok(()) }
     }
 
     /// Returns `refusal`, or *overloaded* if due holds that are not retired yet may have caused it.
     pub(crate) fn overloaded_if_holds_due(&self, refusal: Refusal) -> Refusal {
-        let retired =
-            if may_be_caused_by_due_holds(refusal.code) { self.check_retired() } else { Ok(()) };
+        let retired = if may_be_caused_by_due_holds(refusal.code) {
+            self.check_no_due_holds()
+        } else {
+            Ok(())
+        };
         retired.err().unwrap_or(refusal)
     }
 

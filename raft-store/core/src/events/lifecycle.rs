@@ -75,7 +75,7 @@ impl Event {
     }
 
     /// Returns true if the event is cancelled and its refund scan is not finished.
-    pub(crate) fn refunds_left(&self) -> bool {
+    pub(crate) fn has_pending_refund_scan(&self) -> bool {
         self.state == EventState::Cancelled
             && (self.lifecycle.refunds_seen < self.booking_count()
                 || !self.lifecycle.late.is_empty())
@@ -87,7 +87,7 @@ impl Event {
             EventState::Published | EventState::Paused => {
                 Some(self.lifecycle.sale_ends_ms).filter(|&ends_ms| ends_ms != 0)
             }
-            EventState::Cancelled => self.refunds_left().then_some(0),
+            EventState::Cancelled => self.has_pending_refund_scan().then_some(0),
             EventState::Draft | EventState::Ended => None,
         }
     }

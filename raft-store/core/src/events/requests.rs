@@ -55,7 +55,7 @@ pub struct Answered {
 pub type Requests = VecDeque<Answered>;
 
 impl Answered {
-    fn is_of(&self, (user, key): (UserId, RequestKey)) -> bool {
+    fn is_from_request(&self, (user, key): (UserId, RequestKey)) -> bool {
         (self.user, self.key) == (user, key)
     }
 
@@ -100,7 +100,7 @@ impl Context<'_> {
             }
             Ok(_) => None,
         };
-        self.event.requests.retain(|it| it.is_remembered(now_ms) && !it.is_of(asked));
+        self.event.requests.retain(|it| it.is_remembered(now_ms) && !it.is_from_request(asked));
         if self.event.requests.len() >= REQUESTS_MAX {
             self.event.requests.pop_front();
         }
@@ -123,7 +123,7 @@ impl Context<'_> {
 impl Event {
     fn find_request(&self, asked: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
         self.assert_whole();
-        self.requests.iter().find(|it| it.is_of(asked) && it.is_remembered(now_ms))
+        self.requests.iter().find(|it| it.is_from_request(asked) && it.is_remembered(now_ms))
     }
 }
 

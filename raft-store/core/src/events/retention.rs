@@ -85,7 +85,7 @@ impl Booking {
 impl Event {
     /// Returns true if booking `seq` will eventually be collected.
     fn is_collectable(&self, seq: u32) -> bool {
-        let offered = self.waitlist.as_ref().is_some_and(|list| list.offer(seq).is_some());
+        let offered = self.waitlist.as_ref().is_some_and(|list| list.offered_entry(seq).is_some());
         !offered && self.seats().booking_or_collected(seq).is_some_and(Booking::is_collectable)
     }
 
@@ -103,7 +103,7 @@ impl Event {
     }
 
     /// Returns the time at which the event is next due for garbage collection.
-    pub(crate) fn collect_at(&self) -> Option<u64> {
+    pub(crate) fn next_collection_ms(&self) -> Option<u64> {
         let of = &self.retention;
         if of.is_archived() {
             return None;
@@ -127,7 +127,7 @@ impl Event {
     /// Returns true if the event has no holds, nothing left to collect, and no unpaid refunds.
     fn is_settled(&self) -> bool {
         let held = self.counts().held > 0 || self.areas().iter().any(|area| area.held > 0);
-        if held || self.refunds_left() || self.retention.lapsed > 0 {
+        if held || self.has_pending_refund_scan() || self.retention.lapsed > 0 {
             return false;
         }
         // This check comes last, since it scans every booking. Most events reach it only once.
@@ -172,7 +172,7 @@ impl Context<'_> {
 
     /// Updates the time under which the event is listed in `Indexes::collecting`.
     pub(crate) fn schedule_collection(&mut self) {
-        let at = self.event.collect_at();
+        let at = self.event.next_collection_ms();
         let before = std::mem::replace(&mut self.event.retention.due_ms, at);
         if before != at {
             before.map(|before| self.indexes.collecting.remove(&(before, self.event.id)));
@@ -191,10 +191,10 @@ impl Context<'_> {
         self.schedule_collection();
     }
 
-    pub(crate) fn collect(&mut self, max: u32) -> Answer {
+    pub(crate) fn collect_garbage(&mut self, max: u32) -> Answer {
         let clock_ms = self.outbox.clock.now_ms;
         self.retire_some_due();
-        if self.event.collect_at().is_none_or(|at_ms| at_ms > clock_ms) {
+        if self.event.next_collection_ms().is_none_or(|at_ms| at_ms > clock_ms) {
             return Ok(Reply::Tended { steps: 0, more: false });
         }
         self.event.assert_whole();
@@ -277,8 +277,8 @@ impl Event {
         if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq)) {
             self.by_key.remove((user, key));
         }
-        self.count_lapsed(user, terms, false);
+        self.update_lapsed_count(user, terms, false);
         self.retention.lapsed -= 1;
-        self.seats.collect(seq);
+        self.seats.erase_booking(seq);
     }
 }

@@ -13,7 +13,7 @@ use crate::seats::booking::{Booking, Extras, Place};
 impl Event {
     /// Returns a booking as it is now.
     pub(crate) fn view(&self, clock: Clock, booking: &Booking) -> BookingView {
-        let mut view = granted(self, booking);
+        let mut view = view_as_granted(self, booking);
         view.state = if booking.is_due(clock) { BookingState::Expired } else { booking.state() };
         if let Some(payment) = &booking.payment {
             view.payment_deadline_ms = payment.deadline_ms;
@@ -44,7 +44,7 @@ impl Event {
         view.promotion = promotion.map(|promotion| promotion.code.clone()).unwrap_or_default();
         let voids = self.doors.voids_of(seq);
         view.voids = voids.map(|(place, void)| (place, void.clone())).collect();
-        view.waiter = self.waitlist.as_ref().and_then(|list| list.offer(seq));
+        view.waiter = self.waitlist.as_ref().and_then(|list| list.offered_entry(seq));
         view
     }
 
@@ -53,7 +53,7 @@ impl Event {
     pub(crate) fn counts_now(&self, deadlines: &Deadlines, clock: Clock) -> SeatCounts {
         let mut counts = self.counts();
         if self.reserves_for_waitlist(clock.now_ms) {
-            if self.is_pending(clock.now_ms) {
+            if self.is_waitlist_pending(clock.now_ms) {
                 counts.held += std::mem::take(&mut counts.available);
             }
             return counts;
@@ -73,7 +73,7 @@ impl Event {
             return areas;
         }
         if self.reserves_for_waitlist(clock.now_ms) {
-            if self.is_pending(clock.now_ms) {
+            if self.is_waitlist_pending(clock.now_ms) {
                 areas.iter_mut().for_each(|area| area.held += area.available());
             }
             return areas;
@@ -91,8 +91,8 @@ impl Event {
 }
 
 /// Returns the booking as it was when it was granted. This is the answer to a retry of its request (P4).
-pub(crate) fn granted(event: &Event, booking: &Booking) -> BookingView {
-    let price = event.first_price(booking);
+pub(crate) fn view_as_granted(event: &Event, booking: &Booking) -> BookingView {
+    let price = event.original_price(booking);
     let mut view = BookingView {
         booking: booking.id,
         event: event.id,
@@ -103,7 +103,7 @@ pub(crate) fn granted(event: &Event, booking: &Booking) -> BookingView {
         total: price.total(),
         currency: event.spec.currency,
         created_ms: booking.created_ms,
-        expires_ms: first_expiry(booking),
+        expires_ms: original_expiry_ms(booking),
         payment_deadline_ms: 0,
         attempt: 0,
         intent: String::new(),
@@ -188,7 +188,7 @@ fn add_extras(view: &mut BookingView, event: &Event, booking: &Booking, extras: 
     view.tickets = extras.tickets.iter().map(|(&place, it)| (place, it.clone())).collect();
 }
 
-fn first_expiry(booking: &Booking) -> u64 {
+fn original_expiry_ms(booking: &Booking) -> u64 {
     let extended = booking.extras.as_ref().map_or(0, |extras| extras.extended_from_ms);
     if extended == 0 { booking.expires_ms } else { extended }
 }

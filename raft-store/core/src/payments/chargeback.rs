@@ -61,13 +61,13 @@ impl Context<'_> {
         self.change_money(seq, |money| money.chargebacks.push(chargeback));
         let change = MoneyChange::ChargedBack { booking: id, reference, amount, reason, void };
         self.outbox.note(ChangeKind::Money(change));
-        self.cut_refunds(seq);
+        self.reduce_unpaid_refunds(seq);
         self.update_revenue(seq, &before);
         self.booking_answer(id)
     }
 
     /// Subtracts the amount that was charged back from refunds that are not paid yet.
-    fn cut_refunds(&mut self, seq: u32) {
+    fn reduce_unpaid_refunds(&mut self, seq: u32) {
         let Some(booking) = self.event.booking(seq) else {
             return;
         };

@@ -24,7 +24,7 @@ use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
 use rowlock_types::terms::TaxLine;
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM,
-    Tender, Ticket, invalid, repeated,
+    Tender, Ticket, duplicates, invalid,
 };
 
 use super::NewRefund;
@@ -247,7 +247,10 @@ impl Context<'_> {
         let added: Vec<(Place, u64)> = priced.chain(open).collect();
         let after = booking.after_exchange(&swap.given, &added, &types);
         if matches!(swap.when, When::OnSale) {
-            self.event.check_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
+            self.event.check_types(
+                &booking.typed_places_without(&[]),
+                &after.typed_places_without(&[]),
+            )?;
         }
         let (was, is) = (self.event.price_of(booking), self.event.price_of(&after));
         let taxes = was.taxes_without(&is);
@@ -343,7 +346,7 @@ impl Context<'_> {
         }
         let gone = if sold { BookingState::Refunded } else { BookingState::Released };
         self.note_returned(id, going, gone);
-        self.note_taken(id, places, (user, sold), (amount, expires_ms));
+        self.note_new_places(id, places, (user, sold), (amount, expires_ms));
         for (place, to) in passed_on {
             self.outbox.note(ChangeKind::TicketTransferred { booking: id, place, to, version: 1 });
         }
@@ -366,14 +369,14 @@ impl Context<'_> {
         }
         self.update_revenue(seq, &before);
         if !sold {
-            self.drop_unfit_promotion(id);
+            self.drop_promotion_below_minimum(id);
         }
         self.mark_waitlist_dirty();
         refund
     }
 
     /// Records that a booking has new places.
-    fn note_taken(
+    fn note_new_places(
         &mut self,
         booking: BookingId,
         Places { seats, areas, .. }: Places,
@@ -431,7 +434,7 @@ pub(crate) fn resolve_given_places(
     let named = give_seats.iter().filter_map(|&seat| on(seat));
     let going: Vec<_> = give.iter().filter_map(|&number| at(number)).chain(named).collect();
     let numbers: Vec<u32> = going.iter().map(|(number, _)| *number).collect();
-    match repeated(&numbers).first() {
+    match duplicates(&numbers).first() {
         None => Ok(going),
         Some(number) => Err(invalid(format!("place {number} is named twice"))),
     }

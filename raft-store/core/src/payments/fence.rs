@@ -247,7 +247,9 @@ impl Context<'_> {
         self.retire_for_terms();
         let fits = |event: &Event| {
             places.areas.iter().all(|&(area, count)| event.seats().has_room(area, count))
-                && event.booking(seq).is_some_and(|booking| event.may_retake(booking, &places))
+                && event
+                    .booking(seq)
+                    .is_some_and(|booking| event.can_retake_places(booking, &places))
         };
         while !fits(self.event) && self.retire_some_for_payment() {}
         let free = places.seats.iter().all(|&seat| self.event.is_free(seat));

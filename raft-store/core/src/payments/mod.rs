@@ -131,12 +131,12 @@ impl Context<'_> {
 
     /// Adds money that was paid at the desk to the till of the clerk who took it, if that till is open.
     fn record_till_sale(&mut self, tender: Tender, amount: u64) {
-        self.change_own_till(|till| till.take(tender, amount));
+        self.change_own_till(|till| till.add_sale(tender, amount));
     }
 
     /// Records a desk refund in the till of the clerk who paid it, if that till is open.
     fn record_till_refund(&mut self, tender: Tender, amount: u64) {
-        self.change_own_till(|till| till.pay_back(tender, amount));
+        self.change_own_till(|till| till.add_refund(tender, amount));
     }
 
     fn change_own_till(&mut self, change: impl FnOnce(&mut Till)) {

@@ -63,11 +63,14 @@ impl Event {
 
 impl Booking {
     /// Returns the number of the refund that this request already made. Refuses if a different request used its key.
-    pub(crate) fn refund_by(&self, request: RequestFingerprint) -> Result<Option<u32>, Refusal> {
+    pub(crate) fn find_refund_of_request(
+        &self,
+        request: RequestFingerprint,
+    ) -> Result<Option<u32>, Refusal> {
         let refunds = self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
         let place = refunds.iter().position(|refund| refund.key == request.key);
         // Older refunds have no fingerprint of their request, so the key alone decides.
-        let is_reused = place.is_some() && self.knows(request) == Some(false);
+        let is_reused = place.is_some() && self.is_retry_of_stored_request(request) == Some(false);
         require(!is_reused, ErrorCode::IdempotencyKeyReused)?;
         Ok(place.and_then(|place| u32::try_from(place).ok()))
     }
@@ -126,7 +129,7 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let print = RequestFingerprint::of_refund(key, order);
-        if let Some(refund) = booking.refund_by(print)? {
+        if let Some(refund) = booking.find_refund_of_request(print)? {
             return self.refund_answer(id, refund);
         }
         if booking.state() != BookingState::Confirmed {

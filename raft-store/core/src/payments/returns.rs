@@ -35,7 +35,7 @@ impl Context<'_> {
         let ReturnOrder { places, seats, reason } = order.clone();
         let refund = RefundOrder { places, seats, reason, block: false };
         let print = RequestFingerprint::of_refund(key, &refund);
-        if let Some(refund) = booking.refund_by(print)? {
+        if let Some(refund) = booking.find_refund_of_request(print)? {
             return self.refund_answer(id, refund);
         }
         let policy = self.check_returnable(booking)?;
@@ -44,7 +44,10 @@ impl Context<'_> {
         if !going.is_all {
             let after = booking.without(&going.numbers);
             self.event.check_promotion_minimum(booking, &after)?;
-            self.event.check_types(&booking.typed_without(&[]), &after.typed_without(&[]))?;
+            self.event.check_types(
+                &booking.typed_places_without(&[]),
+                &after.typed_places_without(&[]),
+            )?;
         }
         let fee = policy.fee_of(going.price, going.numbers.len(), self.event.spec.currency);
         let seq = booking.seq();

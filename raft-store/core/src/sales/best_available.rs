@@ -41,7 +41,7 @@ pub(crate) fn search(
     // While no seats are allocated to a channel, all channels share one cache.
     let keeps = event.terms.as_ref().is_some_and(|terms| !terms.allocated.is_empty());
     let shared = if keeps { channel } else { 0 };
-    let cached = event.free_indexes_mut().entry(shared).or_insert_with(|| Free::unknown(&layout));
+    let cached = event.free_indexes_mut().entry(shared).or_insert_with(|| Free::all_stale(&layout));
     let mut free = std::mem::take(cached);
     let touch = |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
     touch(&mut free);
@@ -66,7 +66,7 @@ pub(crate) fn search_allocated(
     let zones = allowed_zones(event, &layout, wanted, channel);
     let full = event.full_categories(channel, wanted.quantity);
     let open = Open { full: &full, ..Open::of(event, besides, channel) };
-    search_zones(&layout, &mut Free::unknown(&layout), zones, wanted, open)
+    search_zones(&layout, &mut Free::all_stale(&layout), zones, wanted, open)
 }
 
 fn search_zones(
@@ -86,7 +86,8 @@ fn search_zones(
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     for (&channel, free) in event.seats().free_indexes() {
         let is_wrong = |&seat: &u32| {
-            free.last_seen(seat).is_some_and(|was| was != event.is_free_for(seat, channel))
+            free.was_free_at_last_check(seat)
+                .is_some_and(|was| was != event.is_free_for(seat, channel))
         };
         if let Some(seat) = (0..event.counts().total).find(is_wrong) {
             found.push(format!("seat {seat} of {}: searches take it for another", event.id));
@@ -105,7 +106,7 @@ fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -
             && (wanted.categories.is_empty() || wanted.categories.contains(&zone.category))
             && (wanted.sections.is_empty() || wanted.sections.contains(&zone.section))
             && cheap(zone)
-            && event.may_search_category(zone.category, channel, wanted.quantity)
+            && event.can_search_category(zone.category, channel, wanted.quantity)
     };
     (0..).zip(&layout.zones).filter(|(_, zone)| fits(zone)).map(|(index, _)| index).collect()
 }

@@ -84,9 +84,10 @@ impl Context<'_> {
         let reason: AreaReason = (area, reason.into());
         let before = self.event.blocked().places_for(&reason);
         let more = count.saturating_sub(before);
-        let has_room = |it: &Event| it.free_on_each_day(area).is_some_and(|free| free >= more);
+        let has_room =
+            |it: &Event| it.count_free_on_every_day(area).is_some_and(|free| free >= more);
         while !has_room(self.event) && self.retire_some_due() {}
-        let Some(free) = self.event.free_on_each_day(area) else {
+        let Some(free) = self.event.count_free_on_every_day(area) else {
             return Err(Refusal { limit: area.into(), ..Refusal::of(ErrorCode::AreaUnknown) });
         };
         let most = free.saturating_add(before);

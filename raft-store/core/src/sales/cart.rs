@@ -24,7 +24,7 @@ use super::terms::validate::{ExistingBooking, HoldRequest};
 use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
-use crate::events::terms::window::{check_sale, check_state, check_times};
+use crate::events::terms::window::{check_sale, check_sale_period, check_state};
 use crate::request::{fingerprint, refuse, require};
 use crate::seats::booking::{Booking, Request, RequestFingerprint, seat_count};
 
@@ -134,7 +134,7 @@ impl Context<'_> {
     }
 
     /// Refuses unless the booking is a live hold.
-    pub(crate) fn check_live(&self, booking: &Booking) -> Result<(), Refusal> {
+    pub(crate) fn check_live_hold(&self, booking: &Booking) -> Result<(), Refusal> {
         match booking.state() {
             BookingState::Held if !booking.is_due(self.outbox.clock) => Ok(()),
             BookingState::Held | BookingState::Expired => {
@@ -162,7 +162,7 @@ impl Context<'_> {
             return self.booking_answer(id);
         }
         let ttl_ms = self.event.spec.hold_ttl_ms;
-        self.check_live(booking)?;
+        self.check_live_hold(booking)?;
         if matches!(
             self.event.state_at(self.outbox.clock.now_ms),
             EventState::Ended | EventState::Cancelled
@@ -198,13 +198,13 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let named = places.iter().map(|&place| u64::from(place));
         let print = RequestFingerprint { key, fingerprint: fingerprint(6, named) };
-        if let Some(is_repeat) = booking.knows(print) {
+        if let Some(is_repeat) = booking.is_retry_of_stored_request(print) {
             require(is_repeat, ErrorCode::IdempotencyKeyReused)?;
             // A retry succeeds, whatever has happened to the hold since.
             return self.booking_answer(id);
         }
         let seq = booking.seq();
-        self.check_live(booking)?;
+        self.check_live_hold(booking)?;
         if let Some(place) = places.iter().find(|&&place| place >= booking.place_count()) {
             let limit = (*place).into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::PlaceUnknown) });
@@ -216,7 +216,10 @@ impl Context<'_> {
             return refuse(ErrorCode::BookingStateConflict);
         }
         if !fresh.is_empty() {
-            self.event.check_types(&booking.typed_without(&[]), &booking.typed_without(&fresh))?;
+            self.event.check_types(
+                &booking.typed_places_without(&[]),
+                &booking.typed_places_without(&fresh),
+            )?;
             self.check_remaining_seats(seq, &fresh)?;
             let places = self.free_places(seq, &fresh);
             self.remember_fingerprint(seq, print);
@@ -224,7 +227,7 @@ impl Context<'_> {
                 self.change_booking(seq, Booking::clear_intent);
             }
             self.note_returned(id, places, BookingState::Released);
-            self.drop_unfit_promotion(id);
+            self.drop_promotion_below_minimum(id);
         }
         self.booking_answer(id)
     }
@@ -279,11 +282,11 @@ impl Buyer<'_> {
             Self::AtDesk { code, .. } => {
                 check_state(event, clock_ms, true)?;
                 let under = BookingTerms { desk: true, ..event.terms_for(code)? };
-                check_times(event, clock_ms, under)
+                check_sale_period(event, clock_ms, under)
             }
             Self::Owner { under, when: When::OnSale, .. } => {
                 check_state(event, clock_ms, under.desk)?;
-                check_times(event, clock_ms, event.terms_for_change(under, clock_ms))?;
+                check_sale_period(event, clock_ms, event.terms_for_change(under, clock_ms))?;
                 Ok(under)
             }
             Self::Owner { under, when: When::UnlessCancelled, .. } => match event.state {

@@ -19,7 +19,7 @@ use super::terms::validate::HoldRequest;
 use crate::events::context::Context;
 use crate::events::event::{Event, KeyOwner, REFUSAL_MEMORY_MS, Remembered};
 use crate::events::terms::window::check_sale;
-use crate::events::view::granted;
+use crate::events::view::view_as_granted;
 use crate::request::{fingerprint, refuse, reject};
 use crate::seats::booking::{Booking, Extras, Grant, Places, seat_count};
 
@@ -78,7 +78,7 @@ impl Context<'_> {
                 Some(Box::new(Extras { areas, types: types.to_vec(), ..Extras::default() }));
             self.outbox.touch_extras(no, seq);
         }
-        let (view, deadline) = (granted(self.event, &booking), self.deadline_of(&booking));
+        let (view, deadline) = (view_as_granted(self.event, &booking), self.deadline_of(&booking));
         let Places { seats, .. } = self.event.add_hold(booking);
         self.indexes.deadlines.insert(deadline);
         if seq == 1 {
@@ -135,7 +135,7 @@ impl Context<'_> {
                     return reused();
                 }
                 self.outbox.first_index = booking.index;
-                Some(Ok(Reply::Booking(Box::new(granted(self.event, booking)))))
+                Some(Ok(Reply::Booking(Box::new(view_as_granted(self.event, booking)))))
             }
             KeyOwner::Refusal(number) => {
                 let place = usize::try_from(number.checked_sub(self.event.refusals_from)?).ok()?;

@@ -303,7 +303,7 @@ impl Booking {
     }
 
     /// Returns the booking's current places with their ticket types, excluding the places in `numbers`.
-    pub(crate) fn typed_without(&self, numbers: &[u32]) -> Vec<Typed> {
+    pub(crate) fn typed_places_without(&self, numbers: &[u32]) -> Vec<Typed> {
         let here = self.all_places();
         let here = here.filter(|(it, ..)| !self.is_gone(*it) && !numbers.contains(it));
         here.map(|(number, place, _)| (place, self.type_of(number))).collect()
@@ -386,7 +386,7 @@ impl Booking {
 
     /// Compares `request` with the stored requests that freed places. Returns `Some(true)` if it is a retry of one,
     /// `Some(false)` if a different request used its key, and `None` if its key is new.
-    pub fn knows(&self, request: RequestFingerprint) -> Option<bool> {
+    pub fn is_retry_of_stored_request(&self, request: RequestFingerprint) -> Option<bool> {
         let prints = self.extras.as_ref().map_or(&[][..], |extras| &extras.prints);
         let mut known = prints.iter().filter(|it| it.key == request.key).peekable();
         known.peek()?;

@@ -99,7 +99,7 @@ pub(crate) fn runs<F: Fn(u32) -> bool>(
 
 impl Free {
     /// Returns an empty cache, for an event that was not searched yet.
-    pub(crate) fn unknown(layout: &Layout) -> Self {
+    pub(crate) fn all_stale(layout: &Layout) -> Self {
         let seats = layout.categories.len();
         Self {
             zones: vec![Tree::default(); layout.zones.len()],
@@ -160,7 +160,7 @@ impl Free {
     }
 
     /// Returns whether the seat was free at its last check; `None` if the seat is stale.
-    pub(crate) fn last_seen(&self, seat: u32) -> Option<bool> {
+    pub(crate) fn was_free_at_last_check(&self, seat: u32) -> Option<bool> {
         (!self.stale.has(seat)).then(|| self.open.has(seat))
     }
 

@@ -131,7 +131,7 @@ impl Booking {
     }
 
     /// Returns true if no ticket is valid until a chargeback is resolved.
-    pub fn is_voided(&self) -> bool {
+    pub fn is_voided_by_chargeback(&self) -> bool {
         let all = self.money.iter().flat_map(|money| &money.chargebacks);
         all.into_iter().any(|it| it.void && it.reversed_ms.is_none())
     }

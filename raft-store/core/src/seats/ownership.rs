@@ -168,7 +168,7 @@ impl Seats {
     }
 
     /// Erases a booking that ended unpaid. Its number is not used again.
-    pub(crate) fn collect(&mut self, seq: u32) {
+    pub(crate) fn erase_booking(&mut self, seq: u32) {
         if self.booking(seq).is_some_and(|booking| booking.state != Expired) {
             let moved = self.transition(seq, Expired);
             assert_eq!(moved.from, Claim::None, "a booking that owns places is not collected");

@@ -77,19 +77,19 @@ impl State {
             }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
             CommandKind::UpdateEvent { event, patch } => {
-                self.event_context(*event)?.once(command, |it| it.update_event(patch))
+                self.event_context(*event)?.apply_once(command, |it| it.update_event(patch))
             }
             CommandKind::PublishEvent { event } => self.event_context(*event)?.publish_event(),
             CommandKind::CancelEvent { event } => self.event_context(*event)?.cancel_event(),
             CommandKind::BlockSeats { event, seats, reason } => {
-                self.event_context(*event)?.once(command, |it| it.block_seats(seats, reason))
+                self.event_context(*event)?.apply_once(command, |it| it.block_seats(seats, reason))
             }
             CommandKind::UnblockSeats { event, seats } => {
-                self.event_context(*event)?.once(command, |it| it.unblock_seats(seats))
+                self.event_context(*event)?.apply_once(command, |it| it.unblock_seats(seats))
             }
             CommandKind::BlockPlaces { event, area, count, reason } => self
                 .event_context(*event)?
-                .once(command, |it| it.block_places(*area, *count, reason)),
+                .apply_once(command, |it| it.block_places(*area, *count, reason)),
             CommandKind::Life(lifecycle) => self.dispatch_lifecycle(command, lifecycle),
             CommandKind::Terms(terms) => self.dispatch_terms(command, terms),
             CommandKind::Queue(queue) => self.dispatch_waiting_room(command, queue),
@@ -127,20 +127,24 @@ impl State {
     fn dispatch_lifecycle(&mut self, command: &Command, lifecycle: &LifeCommand) -> Answer {
         match lifecycle {
             LifeCommand::Pause { event, reason } => {
-                self.event_context(*event)?.once(command, |it| it.pause(reason))
+                self.event_context(*event)?.apply_once(command, |it| it.pause(reason))
             }
             LifeCommand::Resume { event } => {
-                self.event_context(*event)?.once(command, |it| it.resume())
+                self.event_context(*event)?.apply_once(command, |it| it.resume())
             }
-            LifeCommand::End { event } => self.event_context(*event)?.once(command, |it| it.end()),
+            LifeCommand::End { event } => {
+                self.event_context(*event)?.apply_once(command, |it| it.end())
+            }
             LifeCommand::SetEnd { event, ends_ms } => {
-                self.event_context(*event)?.once(command, |it| it.set_end(*ends_ms))
+                self.event_context(*event)?.apply_once(command, |it| it.set_end(*ends_ms))
             }
             LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => self
                 .event_context(*event)?
-                .once(command, |it| it.set_times(*doors_before_ms, *lasts_ms)),
+                .apply_once(command, |it| it.set_times(*doors_before_ms, *lasts_ms)),
             LifeCommand::Tend { max } => Ok(self.process_lifecycle(*max)),
-            LifeCommand::Collect { event, max } => self.event_context(*event)?.collect(*max),
+            LifeCommand::Collect { event, max } => {
+                self.event_context(*event)?.collect_garbage(*max)
+            }
         }
     }
 
@@ -208,12 +212,12 @@ impl State {
         let mut context = self.event_context(queue.event())?;
         match queue {
             QueueCommand::Open { rules, .. } => {
-                context.once(command, |it| it.open_waiting_room(rules))
+                context.apply_once(command, |it| it.open_waiting_room(rules))
             }
             QueueCommand::SetAdmission { admission, .. } => {
-                context.once(command, |it| it.set_admission(*admission))
+                context.apply_once(command, |it| it.set_admission(*admission))
             }
-            QueueCommand::Close { .. } => context.once(command, Context::close_waiting_room),
+            QueueCommand::Close { .. } => context.apply_once(command, Context::close_waiting_room),
             QueueCommand::Join { .. } => context.join_waiting_room(command.principal),
             QueueCommand::Leave { .. } => context.leave_waiting_room(command.principal),
             QueueCommand::FixPublicValue { value, .. } => context.fix_public_value(value),
@@ -226,7 +230,7 @@ impl State {
         let mut context = self.event_context(waitlist.event())?;
         match waitlist {
             WaitlistCommand::Set { rules, .. } => {
-                context.once(command, |it| it.set_waitlist(*rules))
+                context.apply_once(command, |it| it.set_waitlist(*rules))
             }
             WaitlistCommand::Join { wish, .. } => {
                 let entry = context.join_waitlist(command.principal, command.key, wish)?;
@@ -276,9 +280,8 @@ impl State {
         let allowed = check_seller(command.principal);
         match risk {
             RiskCommand::SetLimits { event, limits } => match self.event_context(*event) {
-                Ok(mut context) => {
-                    context.once(command, |it| allowed.and_then(|()| it.set_risk_limits(*limits)))
-                }
+                Ok(mut context) => context
+                    .apply_once(command, |it| allowed.and_then(|()| it.set_risk_limits(*limits))),
                 Err(not_found) => allowed.and(Err(not_found)),
             },
             RiskCommand::Note { booking, reasons, look } => {
@@ -306,7 +309,7 @@ impl State {
 impl Context<'_> {
     /// Runs the rule of an organiser's request at most once for its key. Key 0 marks an internal command, which always
     /// runs.
-    pub(crate) fn once(
+    pub(crate) fn apply_once(
         &mut self,
         command: &Command,
         rule: impl FnOnce(&mut Self) -> Answer,
@@ -324,7 +327,7 @@ impl Context<'_> {
         command: &Command,
         rule: impl FnOnce(&mut Self) -> Answer,
     ) -> Answer {
-        self.once(command, |context| {
+        self.apply_once(command, |context| {
             let answer = rule(context);
             context.drop_empty_terms();
             answer

@@ -62,7 +62,7 @@ impl State {
     /// Returns the cold events whose sale begins soon.
     pub fn cold_before_sale(&self) -> Vec<EventNo> {
         let near =
-            self.events.values().filter(|event| event.sale_is_near(self.outbox.clock.now_ms));
+            self.events.values().filter(|event| event.is_sale_near(self.outbox.clock.now_ms));
         near.filter(|event| event.residency.is_cold()).map(Event::no).collect()
     }
 
@@ -97,7 +97,7 @@ impl State {
         }
         let dirty = self.dirty_events();
         let archived = self.indexes.archived_here.iter().filter_map(|id| self.events.get(id));
-        let archived = archived.filter(|event| event.may_evict(&dirty)).map(|event| event.id);
+        let archived = archived.filter(|event| event.can_evict(&dirty)).map(|event| event.id);
         let archived: Vec<EventId> = archived.collect();
         let mut gone: Vec<Left> = archived.into_iter().filter_map(|id| self.evict(id)).collect();
         if self.resident_bytes > bytes_max {
@@ -122,9 +122,9 @@ impl State {
     fn evict_idle(&mut self, aim: u64, dirty: &BTreeSet<EventNo>, near_too: bool) -> Vec<Left> {
         let clock_ms = self.outbox.clock.now_ms;
         let idle = self.events.values();
-        let idle = idle.filter(|event| event.residency.bytes > 0 && event.may_evict(dirty));
+        let idle = idle.filter(|event| event.residency.bytes > 0 && event.can_evict(dirty));
         let by_use = idle.map(|event| {
-            let order = (event.sale_is_near(clock_ms), event.residency.used, event.no());
+            let order = (event.is_sale_near(clock_ms), event.residency.used, event.no());
             (order, event.id)
         });
         let by_use: BTreeMap<(bool, u64, EventNo), EventId> =

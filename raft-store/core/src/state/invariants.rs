@@ -168,7 +168,7 @@ impl State {
             if !event.residency.is_cold() && of.closes_ms != event.channel_closes_at() {
                 found.push(format!("{id}: when a channel closes is not noted"));
             }
-            let at = event.collect_at();
+            let at = event.next_collection_ms();
             if of.due_ms != at || !at.is_none_or(|at| self.indexes.collecting.contains(&(at, *id)))
             {
                 found.push(format!("{id}: when it is to be collected is not noted"));
@@ -194,7 +194,7 @@ impl State {
             let Some(list) = event.waitlist.as_deref() else { continue };
             noted += usize::from(list.due_at.is_some());
             if list.due_at.is_some_and(|at| !self.indexes.offers_due.contains(&(at, *id)))
-                || list.waits() != self.indexes.deadlines.is_watched(*id)
+                || list.has_waiting_entries() != self.indexes.deadlines.is_watched(*id)
             {
                 found.push(format!("waitlist of {id}: when to look after it is not noted"));
             }

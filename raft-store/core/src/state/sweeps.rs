@@ -60,7 +60,8 @@ impl State {
         while holds > 0
             && let Some(id) = self.indexes.deadlines.first_watched(now_ms)
         {
-            let retired = self.context(id).map_or(0, |mut context| context.retire_due_of(holds));
+            let retired =
+                self.context(id).map_or(0, |mut context| context.retire_due_within_budget(holds));
             // Without progress this would loop for ever. Panic instead: a halted group is noticed, a spinning one is
             // not.
             assert!(retired > 0, "a hold with a deadline can be ended");

@@ -76,7 +76,7 @@ impl Context<'_> {
         if booking.state() != BookingState::Confirmed
             || self.event.state == EventState::Cancelled
             || booking.is_gone(place)
-            || booking.is_voided()
+            || booking.is_voided_by_chargeback()
             || note.is_some_and(|note| note.void.is_some())
         {
             // Only a booking that was sold ever had tickets. For any other booking nobody can have been admitted, so

@@ -41,7 +41,7 @@ impl Context<'_> {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
         require(booking.state() != BookingState::Capturing, ErrorCode::PaymentNotCaptured)?;
-        if booking.is_voided() {
+        if booking.is_voided_by_chargeback() {
             return Err(Refusal::of(ErrorCode::TicketVoid));
         }
         let seq = booking.seq();

@@ -22,7 +22,7 @@ pub(crate) type Keys = BTreeMap<u128, ApiKey>;
 
 /// Returns the keys that are not revoked.
 pub(crate) fn active(keys: &Keys) -> Vec<(u128, ApiKey)> {
-    let here = keys.iter().filter(|(_, key)| !key.is_taken_back());
+    let here = keys.iter().filter(|(_, key)| !key.is_tombstone());
     here.map(|(&number, key)| (number, key.clone())).collect()
 }
 
@@ -42,7 +42,7 @@ pub(crate) fn change(
             Err(Refusal { limit: API_KEYS_MAX as u64, ..refusal })
         }
         Some(grant) => Ok(keys.insert(number, grant.clone()).is_none()),
-        None if known.is_none_or(ApiKey::is_taken_back) => Ok(false),
+        None if known.is_none_or(ApiKey::is_tombstone) => Ok(false),
         None => {
             revoke(keys, now_ms, number);
             Ok(true)
@@ -58,8 +58,8 @@ pub(crate) fn revoke_all(keys: &mut Keys, now_ms: u64) {
 }
 
 fn revoke(keys: &mut Keys, now_ms: u64, number: u128) {
-    keys.insert(number, ApiKey::taken_back(now_ms));
-    let left = keys.iter().filter(|(_, key)| key.is_taken_back());
+    keys.insert(number, ApiKey::tombstone(now_ms));
+    let left = keys.iter().filter(|(_, key)| key.is_tombstone());
     let first = left.clone().map(|(&number, key)| (key.until_ms, number)).min();
     if let Some((_, first)) = first.filter(|_| left.count() > REVOKED_MAX) {
         keys.remove(&first);
@@ -67,7 +67,7 @@ fn revoke(keys: &mut Keys, now_ms: u64, number: u128) {
 }
 
 /// Returns true if there are more keys than allowed.
-pub(crate) fn too_many(keys: &Keys) -> bool {
+pub(crate) fn exceeds_limits(keys: &Keys) -> bool {
     let here = active(keys).len();
     here > API_KEYS_MAX || keys.len() - here > REVOKED_MAX
 }

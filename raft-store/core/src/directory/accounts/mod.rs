@@ -406,7 +406,7 @@ impl Directory {
             if account.sessions.len() > SESSIONS_MAX
                 || account.ended.len() > ENDED_MAX
                 || account.links.len() > LINKS_MAX
-                || keys::too_many(&account.api_keys)
+                || keys::exceeds_limits(&account.api_keys)
             {
                 found.push(format!("the account of {user}: has more than it may"));
             }

@@ -456,8 +456,8 @@ impl Directory {
         for (id, it) in &self.organisations {
             if it.members.len() > MEMBERS_MAX
                 || it.invitations.len() > INVITATIONS_MAX + CLOSED_MAX
-                || keys::too_many(&it.api_keys)
-                || webhooks::too_many(&it.webhooks)
+                || keys::exceeds_limits(&it.api_keys)
+                || webhooks::exceeds_limits(&it.webhooks)
             {
                 found.push(format!("{id}: has more than it may"));
             }

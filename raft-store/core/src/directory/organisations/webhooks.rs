@@ -37,16 +37,16 @@ pub type Webhooks = BTreeMap<u128, Webhook>;
 
 /// Returns the webhooks that were not removed.
 pub(super) fn active(webhooks: &Webhooks) -> Vec<(u128, Webhook)> {
-    let here = webhooks.iter().filter(|(_, webhook)| !webhook.is_gone());
+    let here = webhooks.iter().filter(|(_, webhook)| !webhook.is_tombstone());
     here.map(|(&number, webhook)| (number, webhook.clone())).collect()
 }
 
 fn count_active(webhooks: &Webhooks) -> usize {
-    webhooks.values().filter(|webhook| !webhook.is_gone()).count()
+    webhooks.values().filter(|webhook| !webhook.is_tombstone()).count()
 }
 
 /// Returns true if there are more endpoints or tombstones than allowed.
-pub(super) fn too_many(webhooks: &Webhooks) -> bool {
+pub(super) fn exceeds_limits(webhooks: &Webhooks) -> bool {
     let here = count_active(webhooks);
     here > WEBHOOKS_MAX || webhooks.len() - here > TOMBSTONES_MAX
 }
@@ -59,8 +59,8 @@ pub(super) fn remove_all(webhooks: &mut Webhooks, now_ms: u64) {
 }
 
 fn remove(webhooks: &mut Webhooks, now_ms: u64, number: u128) {
-    webhooks.insert(number, Webhook::gone(now_ms));
-    let gone = webhooks.iter().filter(|(_, webhook)| webhook.is_gone());
+    webhooks.insert(number, Webhook::tombstone(now_ms));
+    let gone = webhooks.iter().filter(|(_, webhook)| webhook.is_tombstone());
     let first = gone.clone().map(|(&number, webhook)| (webhook.taken_ms, number)).min();
     if let Some((_, first)) = first.filter(|_| gone.count() > TOMBSTONES_MAX) {
         webhooks.remove(&first);
@@ -75,7 +75,7 @@ pub(super) fn change(
     endpoint: Option<&Endpoint>,
 ) -> Result<bool, Refusal> {
     let Some(endpoint) = endpoint else {
-        let is_here = webhooks.get(&number).is_some_and(|known| !known.is_gone());
+        let is_here = webhooks.get(&number).is_some_and(|known| !known.is_tombstone());
         if is_here {
             remove(webhooks, now_ms, number);
         }
@@ -86,7 +86,7 @@ pub(super) fn change(
             return Ok(false);
         }
         let is_next = known.endpoint.edition.checked_add(1) == Some(endpoint.edition);
-        if known.is_gone() || !is_next {
+        if known.is_tombstone() || !is_next {
             return Err(Refusal::of(ErrorCode::IdempotencyKeyReused));
         }
         known.set(now_ms, endpoint);
@@ -218,7 +218,7 @@ mod tests {
             assert_eq!(change(&mut webhooks, 9, number, Some(&made)), refused);
         }
         assert_eq!((webhooks.len(), active(&webhooks).len()), (TOMBSTONES_MAX, 0));
-        assert!(!too_many(&webhooks));
+        assert!(!exceeds_limits(&webhooks));
     }
 
     #[test]

@@ -75,7 +75,7 @@ impl Terms {
     }
 
     /// Returns the version of the fees for bookings that are made now.
-    pub fn fees_now(&self) -> u16 {
+    pub fn current_fee_version(&self) -> u16 {
         u16::try_from(self.fees.len()).unwrap_or(u16::MAX)
     }
 

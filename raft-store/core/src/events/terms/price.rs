@@ -6,7 +6,7 @@
 
 use rowlock_proto::currency::steps;
 use rowlock_types::BookingTerms;
-use rowlock_types::terms::{Discount, Fee, FeeKind, Promotion, TaxLine, WHOLE, part};
+use rowlock_types::terms::{Discount, Fee, FeeKind, Promotion, TaxLine, WHOLE, share_of};
 
 use super::Terms;
 use crate::events::event::Event;
@@ -99,7 +99,7 @@ pub(super) fn fee(fee: &Fee, places: &[Priced], promotion: Option<&Promotion>, s
         FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => {
             let off = promotion.map_or(0, |promotion| discount_on(promotion, &its, places, step));
             let step = if matches!(fee.kind, FeeKind::Share(_)) { 1 } else { step };
-            part(sum(&its).saturating_sub(off), hundredths, step)
+            share_of(sum(&its).saturating_sub(off), hundredths, step)
         }
     }
 }
@@ -122,13 +122,17 @@ impl Terms {
         let price = Price { places: sum(places), discount: off, fees: charged, ..Price::default() };
         match self.taxes_of(under.fees) {
             [] => price,
-            taxes => price.taxed(taxes, steps, places, fees, promotion),
+            taxes => price.with_taxes(taxes, steps, places, fees, promotion),
         }
     }
 }
 
 impl Event {
-    fn priced(&self, under: BookingTerms, places: impl Iterator<Item = (Place, u64)>) -> Price {
+    fn price_under_terms(
+        &self,
+        under: BookingTerms,
+        places: impl Iterator<Item = (Place, u64)>,
+    ) -> Price {
         let Some(terms) = self.terms.as_deref().filter(|_| under != BookingTerms::default()) else {
             let places = places.fold(0_u64, |sum, (_, price)| sum.saturating_add(price));
             return Price { places, ..Price::default() };
@@ -154,12 +158,12 @@ impl Event {
         }
         let charged = |number: u32| !booking.is_gone(number) && !numbers.contains(&number);
         let places = booking.all_places().filter(|(number, ..)| charged(*number));
-        self.priced(booking.terms, places.map(|(_, place, price)| (place, price)))
+        self.price_under_terms(booking.terms, places.map(|(_, place, price)| (place, price)))
     }
 
     /// Returns the booking's original price: that of all the places that were granted, without a promotion.
-    pub fn first_price(&self, booking: &Booking) -> Price {
+    pub fn original_price(&self, booking: &Booking) -> Price {
         let under = BookingTerms { promotion: 0, ..booking.terms };
-        self.priced(under, booking.granted_places())
+        self.price_under_terms(under, booking.granted_places())
     }
 }

@@ -18,7 +18,7 @@ use super::price::{Price, Priced, discount_on, fee, sum};
 /// index of the first of them.
 fn tax_index(taxes: &[Tax], fits: impl Fn(&Tax) -> bool) -> Option<usize> {
     let first = taxes.iter().find(|tax| fits(tax))?;
-    taxes.iter().position(|tax| tax.is_at(first))
+    taxes.iter().position(|tax| tax.has_same_rate(first))
 }
 
 fn signed(minor: u64) -> i64 {
@@ -28,7 +28,7 @@ fn signed(minor: u64) -> i64 {
 impl Price {
     /// Returns this price with its taxes added. The discount is computed separately for the places at each tax rate, so
     /// that giving up a place can't make the other places more expensive.
-    pub(super) fn taxed(
+    pub(super) fn with_taxes(
         mut self,
         taxes: &[Tax],
         steps: Steps,
@@ -40,19 +40,20 @@ impl Price {
         let rates = (0..taxes.len()).map(Some).chain([None]);
         for at in rates {
             let is_its =
-                |category: Option<u8>| tax_index(taxes, |tax| tax.is_on_place(category)) == at;
+                |category: Option<u8>| tax_index(taxes, |tax| tax.applies_to_place(category)) == at;
             let its: Vec<Priced> = places.iter().copied().filter(|it| is_its(it.0)).collect();
             let discount = promotion
                 .map_or(0, |promotion| discount_on(promotion, &its, places, steps.charged));
             off += discount;
             let Some(tax) = at.and_then(|at| taxes.get(at)) else { continue };
-            let its_fees = fees.iter().filter(|it| tax_index(taxes, |tax| tax.is_on_fee(it)) == at);
+            let its_fees =
+                fees.iter().filter(|it| tax_index(taxes, |tax| tax.applies_to_fee(it)) == at);
             let its_fees = its_fees.map(|it| fee(it, places, promotion, steps.charged));
             let paid = its_fees.fold(sum(&its).saturating_sub(discount), u64::saturating_add);
             if paid == 0 {
                 continue;
             }
-            let amount = tax.of(paid, steps);
+            let amount = tax.amount_for(paid, steps);
             let on_top = if tax.included { 0 } else { amount };
             self.on_top = self.on_top.saturating_add(on_top);
             self.taxes.push(TaxLine {
@@ -83,7 +84,7 @@ impl Price {
     pub(crate) fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
         let mut lines = self.taxes.clone();
         for left in &rest.taxes {
-            match lines.iter_mut().find(|line| line.is_at(left)) {
+            match lines.iter_mut().find(|line| line.has_same_rate(left)) {
                 Some(line) => {
                     line.gross -= left.gross;
                     line.tax -= left.tax;

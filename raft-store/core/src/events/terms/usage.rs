@@ -30,7 +30,12 @@ pub struct Used {
     pub named: BTreeMap<(u8, u8), u32>,
 }
 
-pub(crate) fn step<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, more: u32, take: bool) {
+pub(crate) fn adjust_count<K: Ord + Copy>(
+    counts: &mut BTreeMap<K, u32>,
+    key: K,
+    more: u32,
+    take: bool,
+) {
     if more == 0 {
         return;
     }
@@ -49,12 +54,12 @@ impl Used {
     /// Adds a live booking to the use counts of its promotion and access code, or subtracts it if `take` is false.
     fn count_booking(&mut self, by: BookingTerms, user: UserId, take: bool) {
         if by.promotion != 0 {
-            step(&mut self.promotions, by.promotion, 1, take);
+            adjust_count(&mut self.promotions, by.promotion, 1, take);
             // A desk sale does not count towards the clerk's own uses of the promotion.
-            step(&mut self.promotions_of, (by.promotion, user), u32::from(!by.desk), take);
+            adjust_count(&mut self.promotions_of, (by.promotion, user), u32::from(!by.desk), take);
         }
         if by.code != 0 {
-            step(&mut self.codes, by.code, 1, take);
+            adjust_count(&mut self.codes, by.code, 1, take);
         }
     }
 }
@@ -64,25 +69,25 @@ impl Event {
     pub(crate) fn count_places(&mut self, places: &Places, by: BookingTerms, take: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
         for &it in &places.typed {
-            step(&mut terms.used.tickets, ticket_count_key(it), 1, take);
+            adjust_count(&mut terms.used.tickets, ticket_count_key(it), 1, take);
         }
         if by.channel != 0 {
-            step(&mut terms.used.places, by.channel, places.count(), take);
+            adjust_count(&mut terms.used.places, by.channel, places.count(), take);
             for (category, count) in unallocated_by_category(&self.layout, &terms.allocated, places)
             {
-                step(&mut terms.used.quotas, (by.channel, category), count, take);
+                adjust_count(&mut terms.used.quotas, (by.channel, category), count, take);
             }
         }
     }
 
     /// Updates the counts of free, individually allocated seats after `seats` became free or were taken.
-    pub(crate) fn count_named_seats(&mut self, seats: &[u32], free: bool) {
+    pub(crate) fn update_free_allocated_counts(&mut self, seats: &[u32], free: bool) {
         let Some(terms) = self.terms.as_deref_mut() else { return };
         for &seat in seats {
             if let Some(&by) = terms.allocated.get(&seat)
                 && let Some(category) = self.layout.category(Place::Seat(seat))
             {
-                step(&mut terms.used.named, (by, category), 1, free);
+                adjust_count(&mut terms.used.named, (by, category), 1, free);
             }
         }
     }
@@ -112,10 +117,10 @@ impl Event {
         let used = &mut terms.used;
         let (from, to) = (was.map(|by| (by, false)), channel.map(|by| (by, true)));
         for (by, more) in from.into_iter().chain(to) {
-            step(&mut used.allocated, by, 1, more);
-            step(&mut used.named, (by, category), u32::from(is_free), more);
+            adjust_count(&mut used.allocated, by, 1, more);
+            adjust_count(&mut used.named, (by, category), u32::from(is_free), more);
             // Only seats that are not allocated by name count against quotas.
-            step(&mut used.quotas, (through, category), u32::from(through != 0), !more);
+            adjust_count(&mut used.quotas, (through, category), u32::from(through != 0), !more);
         }
         self.seats.seat_changed(seat);
         true
@@ -129,7 +134,7 @@ impl Event {
     }
 
     /// Recounts the usage by live bookings.
-    pub(crate) fn recount(&self) -> Used {
+    pub(crate) fn recount_terms_usage(&self) -> Used {
         let Some(terms) = self.terms.as_deref() else { return Used::default() };
         let mut fresh = Used::default();
         for booking in self.bookings().iter().filter(|booking| booking.state().owns_seats()) {
@@ -137,16 +142,16 @@ impl Event {
             fresh.count_booking(by, booking.user, true);
             let places = booking.places();
             for &it in &places.typed {
-                step(&mut fresh.tickets, ticket_count_key(it), 1, true);
+                adjust_count(&mut fresh.tickets, ticket_count_key(it), 1, true);
             }
             if by.channel == 0 {
                 continue;
             }
-            step(&mut fresh.places, by.channel, places.count(), true);
+            adjust_count(&mut fresh.places, by.channel, places.count(), true);
             for (category, count) in
                 unallocated_by_category(&self.layout, &terms.allocated, &places)
             {
-                step(&mut fresh.quotas, (by.channel, category), count, true);
+                adjust_count(&mut fresh.quotas, (by.channel, category), count, true);
             }
         }
         for (&seat, &by) in &terms.allocated {
@@ -160,7 +165,7 @@ impl Event {
     }
 
     pub(crate) fn rebuild_terms_usage(&mut self) {
-        let used = self.recount();
+        let used = self.recount_terms_usage();
         if let Some(terms) = self.terms.as_deref_mut() {
             terms.used = used;
             terms.number_codes();

@@ -11,7 +11,7 @@ use crate::request::reject;
 impl Event {
     /// Returns the channel and code of a buyer who enters `code`, and the fees in force.
     pub(crate) fn terms_for(&self, code: &str) -> Result<BookingTerms, Refusal> {
-        let fees = self.terms.as_deref().map_or(0, Terms::fees_now);
+        let fees = self.terms.as_deref().map_or(0, Terms::current_fee_version);
         if code.is_empty() {
             return Ok(BookingTerms { fees, ..BookingTerms::default() });
         }
@@ -49,13 +49,13 @@ impl Event {
 
     /// Returns the earliest closing time of the channels that have allocated places.
     pub(crate) fn channel_closes_at(&self) -> Option<u64> {
-        self.terms.as_deref()?.closing().map(|(_, channel)| channel.closes_ms).min()
+        self.terms.as_deref()?.channels_to_close().map(|(_, channel)| channel.closes_ms).min()
     }
 }
 
 impl Terms {
     /// Returns the numbers of the channels that have allocated places and will close.
-    pub(crate) fn closing(&self) -> impl Iterator<Item = (u8, &Channel)> {
+    pub(crate) fn channels_to_close(&self) -> impl Iterator<Item = (u8, &Channel)> {
         (1_u8..).zip(&self.channels).filter(|(no, channel)| {
             let keeps = !channel.quotas.is_empty() || self.used.allocated.contains_key(no);
             channel.closes_ms != 0 && keeps
@@ -76,7 +76,7 @@ pub(crate) fn check_sale(
     code: &str,
 ) -> Result<BookingTerms, Refusal> {
     check_state(event, clock_ms, false)?;
-    check_window(event, clock_ms, code)
+    check_sale_period_for_code(event, clock_ms, code)
 }
 
 /// Refuses unless the event is on sale. A pause stops online sales only, not those at the desk.
@@ -94,16 +94,16 @@ pub(crate) fn check_state(event: &Event, clock_ms: u64, desk: bool) -> Result<()
 }
 
 /// Refuses outside the sale period for this access code, whatever state the event is in.
-pub(crate) fn check_window(
+pub(crate) fn check_sale_period_for_code(
     event: &Event,
     clock_ms: u64,
     code: &str,
 ) -> Result<BookingTerms, Refusal> {
-    check_times(event, clock_ms, event.terms_for(code)?)
+    check_sale_period(event, clock_ms, event.terms_for(code)?)
 }
 
 /// Refuses outside the sale period for these terms. The desk may sell before the period begins.
-pub(crate) fn check_times(
+pub(crate) fn check_sale_period(
     event: &Event,
     clock_ms: u64,
     under: BookingTerms,

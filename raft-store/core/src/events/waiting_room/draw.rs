@@ -45,7 +45,7 @@ pub(crate) struct Draw {
 }
 
 /// The least even number whose square is not below `count`.
-fn even_root(count: u32) -> u32 {
+fn even_sqrt_ceil(count: u32) -> u32 {
     let root = count.isqrt();
     let root = if u64::from(root) * u64::from(root) < u64::from(count) { root + 1 } else { root };
     (root + root % 2).max(2)
@@ -53,7 +53,7 @@ fn even_root(count: u32) -> u32 {
 
 impl Draw {
     pub(super) fn new(seed: [u8; 32], count: u32) -> Self {
-        let columns = even_root(count);
+        let columns = even_sqrt_ceil(count);
         let lines = count.div_ceil(columns).max(1);
         let known = u32::from(ROUNDS) * columns.max(lines);
         let known = (0..known).map(|_| AtomicU32::new(0)).collect();

@@ -22,14 +22,15 @@ impl Holes {
         let blocks = (position / POSITIONS_PER_BLOCK) as usize + 1;
         while self.sums.len() < blocks {
             let i = self.sums.len() + 1;
-            let sum = self.blocks_before(i - 1) - self.blocks_before(i - low_bit(i));
+            let sum =
+                self.count_in_first_blocks(i - 1) - self.count_in_first_blocks(i - low_bit(i));
             self.sums.push(sum);
         }
         self.words.resize(blocks * WORDS_PER_BLOCK as usize, 0);
     }
 
     /// Returns the number of holes in the first `blocks` blocks.
-    fn blocks_before(&self, blocks: usize) -> u32 {
+    fn count_in_first_blocks(&self, blocks: usize) -> u32 {
         let (mut i, mut sum) = (blocks.min(self.sums.len()), 0);
         while i > 0 {
             sum += self.sums.get(i - 1).copied().unwrap_or(0);
@@ -63,7 +64,7 @@ impl Holes {
     }
 
     /// Returns how many positions before `position` are empty.
-    pub(crate) fn before(&self, position: u32) -> u32 {
+    pub(crate) fn count_before(&self, position: u32) -> u32 {
         let block = (position / POSITIONS_PER_BLOCK) as usize;
         let first = block * WORDS_PER_BLOCK as usize;
         let last = (position / BITS_PER_WORD) as usize;
@@ -73,7 +74,7 @@ impl Holes {
             .words
             .get(last)
             .map_or(0, |word| (word & ((1_u64 << (position % BITS_PER_WORD)) - 1)).count_ones());
-        self.blocks_before(block) + whole + part
+        self.count_in_first_blocks(block) + whole + part
     }
 }
 
@@ -92,7 +93,7 @@ mod tests {
             let position = u32::try_from(mix64(number) % (1 + number * 7)).unwrap();
             assert_eq!(holes.insert(position), list.insert(position));
             let at = u32::try_from(mix64(number ^ 0xff) % 25_000).unwrap();
-            assert_eq!(holes.before(at) as usize, list.range(..at).count(), "before {at}");
+            assert_eq!(holes.count_before(at) as usize, list.range(..at).count(), "before {at}");
             assert_eq!(holes.contains(at), list.contains(&at));
         }
     }

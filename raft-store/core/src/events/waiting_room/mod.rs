@@ -160,9 +160,9 @@ impl WaitingRoom {
     }
 
     /// Returns the number of entries that wait before `position`, without walking the line.
-    pub(crate) fn ahead(&self, position: u32) -> u32 {
+    pub(crate) fn count_ahead(&self, position: u32) -> u32 {
         let head = self.counters.head;
-        let holes = self.holes.before(position) - self.holes.before(head);
+        let holes = self.holes.count_before(position) - self.holes.count_before(head);
         (position - head) - holes
     }
 
@@ -206,7 +206,7 @@ impl WaitingRoom {
     }
 
     /// Adds an entry for `user`. The caller has checked that the user is neither waiting nor shopping.
-    pub(crate) fn enter(&mut self, user: UserId) -> u32 {
+    pub(crate) fn add_entry(&mut self, user: UserId) -> u32 {
         let entry = self.total();
         self.entries.push(user);
         let latest = self.by_user.entry(user).or_insert(Latest { entry, entries: 0 });
@@ -216,13 +216,13 @@ impl WaitingRoom {
     }
 
     /// Restores the entry of a user who left before the draw and has now rejoined.
-    pub(crate) fn revive(&mut self, entry: u32) {
+    pub(crate) fn rejoin_draw(&mut self, entry: u32) {
         self.set_left(entry, false);
         self.waiting += 1;
     }
 
     /// Marks a waiting entry as having left.
-    pub(crate) fn give_up(&mut self, entry: u32) {
+    pub(crate) fn mark_left(&mut self, entry: u32) {
         self.set_left(entry, true);
         self.waiting -= 1;
         // If this is a draw entry whose position was not computed yet, `locate_holes` adds it later.
@@ -247,7 +247,7 @@ impl WaitingRoom {
     }
 
     /// Adds the admissions that became due since the last call, up to a few seconds' worth.
-    pub(crate) fn credit(&mut self, now_ms: u64) {
+    pub(crate) fn accrue_credit(&mut self, now_ms: u64) {
         self.counters.credit = self.credit_at(now_ms);
         self.counters.credited_ms = now_ms;
     }
@@ -264,7 +264,7 @@ impl WaitingRoom {
     }
 
     /// Returns how many users may be admitted now, by the rate and by how many are shopping.
-    pub(crate) fn admissible(&self, credit: u64) -> u32 {
+    pub(crate) fn count_admissible(&self, credit: u64) -> u32 {
         let admission = self.rules.admission;
         if admission.paused {
             return 0;
@@ -324,7 +324,7 @@ impl WaitingRoom {
         }
         let head = self.counters.head;
         // Entries before `head` are subtracted as a whole, so exclude them from the count of entries that left.
-        let behind = (gone - self.holes.before(head)).checked_add(head);
+        let behind = (gone - self.holes.count_before(head)).checked_add(head);
         let waiting = behind.and_then(|behind| self.total().checked_sub(behind));
         self.waiting = waiting.unwrap_or(0);
         waiting.is_some()

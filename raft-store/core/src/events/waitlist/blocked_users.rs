@@ -24,14 +24,14 @@ impl Event {
     /// Updates whether `user` is blocked, after their counts changed. Returns true if they are waiting and were just
     /// unblocked.
     pub(crate) fn refresh_blocked_user(&mut self, user: UserId) -> bool {
-        let waiting = self.waitlist.as_deref().and_then(|list| list.waiting_of(user));
+        let waiting = self.waitlist.as_deref().and_then(|list| list.waiting_entry_of(user));
         let Some((entry, waiter)) = waiting else { return false };
         let blocked = self.is_user_blocked(user, waiter.wish.quantity);
-        let holds = self.holds_unpaid(user);
+        let holds = self.has_unpaid_holds(user);
         self.waitlist.as_deref_mut().is_some_and(|list| list.set_blocked(entry, holds, blocked))
     }
 
-    pub(crate) fn holds_unpaid(&self, user: UserId) -> bool {
+    pub(crate) fn has_unpaid_holds(&self, user: UserId) -> bool {
         self.per_user.get(user).is_some_and(|counts| counts.held > 0)
     }
 
@@ -48,7 +48,7 @@ impl Event {
     pub(crate) fn rebuild_blocked_users(&mut self) {
         let Some(list) = self.waitlist.as_deref() else { return };
         let waiting = list.entries.iter().filter(|waiter| waiter.status == WaiterStatus::Waiting);
-        let holders = waiting.map(|waiter| waiter.user).filter(|&user| self.holds_unpaid(user));
+        let holders = waiting.map(|waiter| waiter.user).filter(|&user| self.has_unpaid_holds(user));
         for user in holders.collect::<Vec<_>>() {
             self.refresh_blocked_user(user);
         }

@@ -120,7 +120,7 @@ impl Waitlist {
         count(self.entries.len())
     }
 
-    pub const fn waits(&self) -> bool {
+    pub const fn has_waiting_entries(&self) -> bool {
         self.waiting > 0
     }
 
@@ -140,12 +140,12 @@ impl Waitlist {
     }
 
     /// Counts the entries that wait before this one.
-    pub(crate) fn ahead(&self, entry: u32) -> u32 {
-        entry - self.gone.before(entry)
+    pub(crate) fn count_ahead(&self, entry: u32) -> u32 {
+        entry - self.gone.count_before(entry)
     }
 
     /// Returns the entry to which a booking was offered.
-    pub fn offer(&self, seq: u32) -> Option<u32> {
+    pub fn offered_entry(&self, seq: u32) -> Option<u32> {
         self.offers.get(&seq).copied()
     }
 
@@ -155,7 +155,13 @@ impl Waitlist {
     }
 
     /// Adds a waiting entry.
-    pub(crate) fn enter(&mut self, user: UserId, key: RequestKey, wish: Wish, now_ms: u64) -> u32 {
+    pub(crate) fn add_entry(
+        &mut self,
+        user: UserId,
+        key: RequestKey,
+        wish: Wish,
+        now_ms: u64,
+    ) -> u32 {
         let entry = self.total();
         let known = self.lines.get_key_value(&wish).map(|(wish, _)| Arc::clone(wish));
         let wish = known.unwrap_or_else(|| Arc::new(wish));
@@ -214,7 +220,7 @@ impl Waitlist {
     }
 
     /// Returns the user's waiting entry, if there is one.
-    fn waiting_of(&self, user: UserId) -> Option<(u32, &Waiter)> {
+    fn waiting_entry_of(&self, user: UserId) -> Option<(u32, &Waiter)> {
         self.entries_of(user).next().filter(|(_, waiter)| waiter.status == WaiterStatus::Waiting)
     }
 

@@ -10,21 +10,22 @@ use crate::record_key::RecordKey;
 impl Event {
     /// Returns the time from which the waitlist is to be served, which is the start of the sale; `None` if there is
     /// nothing to serve.
-    fn serve_at(&self, now_ms: u64) -> Option<u64> {
-        let pending = self.waitlist.as_deref().is_some_and(|list| list.waits() && list.pending);
+    fn next_serve_ms(&self, now_ms: u64) -> Option<u64> {
+        let pending =
+            self.waitlist.as_deref().is_some_and(|list| list.has_waiting_entries() && list.pending);
         let on_sale = self.state_at(now_ms) == EventState::Published && !self.is_over(now_ms);
         (pending && on_sale).then_some(self.spec.sale_start_ms)
     }
 
     /// Returns true if freed places are reserved for the waitlist.
     pub(crate) fn reserves_for_waitlist(&self, now_ms: u64) -> bool {
-        let waits = self.waitlist.as_deref().is_some_and(|list| list.waits());
+        let waits = self.waitlist.as_deref().is_some_and(|list| list.has_waiting_entries());
         waits && check_sale(self, now_ms, "").is_ok()
     }
 
     /// Returns true if the waitlist must be served before any free place may be sold.
-    pub(crate) fn is_pending(&self, now_ms: u64) -> bool {
-        self.serve_at(now_ms).is_some_and(|at_ms| at_ms <= now_ms)
+    pub(crate) fn is_waitlist_pending(&self, now_ms: u64) -> bool {
+        self.next_serve_ms(now_ms).is_some_and(|at_ms| at_ms <= now_ms)
     }
 }
 
@@ -34,7 +35,7 @@ impl Context<'_> {
         let now_ms = self.outbox.clock.now_ms;
         let (no, over) = (self.event.no(), self.event.is_over(now_ms));
         let Some(list) = self.event.waitlist.as_deref_mut() else { return };
-        if list.waits() && !list.pending && !over {
+        if list.has_waiting_entries() && !list.pending && !over {
             list.pending = true;
             self.outbox.touch(RecordKey::Waitlist(no));
         }
@@ -51,9 +52,9 @@ impl Context<'_> {
     /// Updates the time at which the event's waitlist is to be served.
     pub(crate) fn schedule_waitlist(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
-        let at = self.event.serve_at(now_ms);
+        let at = self.event.next_serve_ms(now_ms);
         let Some(list) = self.event.waitlist.as_deref_mut() else { return };
-        self.indexes.deadlines.watch(self.event.id, list.waits());
+        self.indexes.deadlines.watch(self.event.id, list.has_waiting_entries());
         let before = std::mem::replace(&mut list.due_at, at);
         if before != at {
             before.map(|before| self.indexes.offers_due.remove(&(before, self.event.id)));

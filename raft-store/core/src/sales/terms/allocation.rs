@@ -15,12 +15,12 @@ use crate::events::deadlines::Deadlines;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::events::terms::days::{Tickets, ticket_count_key};
-use crate::events::terms::usage::{step, unallocated_by_category};
+use crate::events::terms::usage::{adjust_count, unallocated_by_category};
 use crate::seats::booking::{Booking, Places};
 
 /// Increases the counts in `places`, so that they include free places that can't be sold because a capacity is
 /// exhausted.
-fn count_ticketless_as_allocated(
+fn add_places_over_capacity(
     places: &mut KeptPlaces,
     (event, tickets): (&Event, &Tickets),
     seats: u32,
@@ -68,7 +68,10 @@ impl<'a> Free<'a> {
         let (allocated, places) = (&self.terms.allocated, booking.places());
         let named = places.seats.iter().filter(|seat| allocated.contains_key(seat)).count();
         self.named += u32::try_from(named).unwrap_or(u32::MAX);
-        places.typed.iter().for_each(|&it| step(&mut self.tickets, ticket_count_key(it), 1, false));
+        places
+            .typed
+            .iter()
+            .for_each(|&it| adjust_count(&mut self.tickets, ticket_count_key(it), 1, false));
         if self.others.is_empty() {
             return;
         }
@@ -136,7 +139,7 @@ impl Event {
         }
         let mut free = Free::of(self, terms);
         if self.reserves_for_waitlist(clock.now_ms) {
-            if self.is_pending(clock.now_ms) {
+            if self.is_waitlist_pending(clock.now_ms) {
                 // While the waitlist is waiting to be served, no place reads as free.
                 return Some(KeptPlaces::default());
             }
@@ -149,7 +152,7 @@ impl Event {
         let mut allocated = free.count_allocated(self, areas);
         if !terms.capacities.is_empty() {
             let seats = self.counts_now(deadlines, clock).available;
-            count_ticketless_as_allocated(&mut allocated, (self, &free.tickets), seats, areas);
+            add_places_over_capacity(&mut allocated, (self, &free.tickets), seats, areas);
         }
         Some(allocated)
     }

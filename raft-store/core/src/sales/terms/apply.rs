@@ -112,7 +112,7 @@ impl Context<'_> {
             return refuse(ErrorCode::TermsFull);
         }
         terms.fees.push(fees.to_vec());
-        let version = terms.fees_now();
+        let version = terms.current_fee_version();
         self.terms_changed(TermsChange::FeesSet { version })
     }
 
@@ -309,7 +309,7 @@ impl Context<'_> {
         code: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        self.check_live(booking)?;
+        self.check_live_hold(booking)?;
         self.retire_for_terms();
         let clock_ms = self.outbox.clock.now_ms;
         let booking = self.event.find_booking(id)?;
@@ -354,12 +354,12 @@ impl Context<'_> {
 
     /// Removes the promotion from a hold that no longer has the minimum number of places. Otherwise a buyer could get a
     /// group price for one place by holding four and releasing three.
-    pub(crate) fn drop_unfit_promotion(&mut self, id: BookingId) {
+    pub(crate) fn drop_promotion_below_minimum(&mut self, id: BookingId) {
         let event = &*self.event;
         let is_unfit = event.find_booking(id).is_ok_and(|booking| {
-            event
-                .promotion_of(booking)
-                .is_some_and(|it| event.count_promoted_places(it, booking) < it.least())
+            event.promotion_of(booking).is_some_and(|it| {
+                event.count_promoted_places(it, booking) < it.effective_places_min()
+            })
         });
         if is_unfit {
             self.put_promotion(id, 0, "");
@@ -390,7 +390,7 @@ impl Event {
         after: &Booking,
     ) -> Result<(), Refusal> {
         let Some(promotion) = self.promotion_of(before) else { return Ok(()) };
-        let least = promotion.least();
+        let least = promotion.effective_places_min();
         let had_enough = self.count_promoted_places(promotion, before) >= least;
         if had_enough && self.count_promoted_places(promotion, after) < least {
             let limit = least.into();
@@ -417,8 +417,8 @@ impl Event {
         if promotion.closed || later || over {
             return Err(about(ErrorCode::PromotionNotNow, code));
         }
-        if self.count_promoted_places(promotion, booking) < promotion.least() {
-            let limit = promotion.least().into();
+        if self.count_promoted_places(promotion, booking) < promotion.effective_places_min() {
+            let limit = promotion.effective_places_min().into();
             return Err(Refusal { limit, ..about(ErrorCode::PromotionDoesNotFit, code) });
         }
         self.check_promotion(terms, no, booking)
@@ -455,7 +455,7 @@ impl Context<'_> {
         let event = self.event_with_editable_terms()?;
         check_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
         let terms = event.terms_mut();
-        if terms.taxes_of(terms.fees_now()) == taxes {
+        if terms.taxes_of(terms.current_fee_version()) == taxes {
             return Ok(Reply::Done);
         }
         if terms.fees.len() >= FEES_MAX {
@@ -463,7 +463,7 @@ impl Context<'_> {
         }
         // Bookings name a version of the fees, so new taxes need a new version, even with the same fees.
         terms.fees.push(terms.fees.last().cloned().unwrap_or_default());
-        let version = terms.fees_now();
+        let version = terms.current_fee_version();
         terms.taxes.push((version, taxes.to_vec()));
         self.terms_changed(TermsChange::FeesSet { version })
     }

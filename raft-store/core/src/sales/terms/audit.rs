@@ -13,7 +13,7 @@ pub(crate) fn audit_terms(event: &Event, found: &mut Vec<String>) {
         }
         return;
     };
-    let used = event.recount();
+    let used = event.recount_terms_usage();
     if used != terms.used {
         found.push(format!("{}: terms count {:?}, bookings say {used:?}", event.id, terms.used));
     }

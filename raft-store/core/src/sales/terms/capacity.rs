@@ -7,7 +7,7 @@
 //! Standing areas have all their places on each of these days, since the limit is on people there at one time. So each
 //! area has one more capacity for each day, derived from the others.
 //!
-//! Tickets are counted where places are taken and given back (`Event::count_moved`), so no ticket can
+//! Tickets are counted where places are taken and given back (`Event::update_counts_after_move`), so no ticket can
 //! bypass a capacity, or stay counted after it ends. The counts are derived from the bookings alone, and not stored.
 //!
 //! The code handles these failures:
@@ -199,7 +199,7 @@ impl Event {
     }
 
     /// Returns how many places of an area are free on every day of the event, or `None` if there is no such area.
-    pub(crate) fn free_on_each_day(&self, area: u16) -> Option<u32> {
+    pub(crate) fn count_free_on_every_day(&self, area: u16) -> Option<u32> {
         let counts = self.areas().get(usize::from(area))?;
         let free = counts.available();
         let Some(terms) = self.terms.as_deref() else { return Some(free) };
@@ -262,7 +262,7 @@ impl Context<'_> {
         }
         if event.terms_mut().capacities != capacities {
             event.terms_mut().capacities = capacities;
-            event.days_changed();
+            event.update_area_capacities();
             let no = event.no();
             self.outbox.touch(RecordKey::Terms(no));
             self.event_changed();

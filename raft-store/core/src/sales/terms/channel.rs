@@ -52,7 +52,7 @@ impl Event {
     }
 
     /// Returns true if quotas allow a search for `count` seats to consider the category.
-    pub(crate) fn may_search_category(&self, category: u8, channel: u8, count: u32) -> bool {
+    pub(crate) fn can_search_category(&self, category: u8, channel: u8, count: u32) -> bool {
         let named = |terms: &Terms| terms.used.named.contains_key(&(channel, category));
         self.headroom(category, channel).is_none_or(|left| left >= count)
             || self.terms.as_deref().is_some_and(named)

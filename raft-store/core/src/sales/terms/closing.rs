@@ -54,8 +54,11 @@ impl Context<'_> {
             return;
         }
         self.event.assert_whole();
-        let due =
-            self.event.terms_mut().closing().filter(|(_, channel)| channel.has_closed(clock_ms));
+        let due = self
+            .event
+            .terms_mut()
+            .channels_to_close()
+            .filter(|(_, channel)| channel.has_closed(clock_ms));
         let (numbers, names): (Vec<u8>, Vec<String>) =
             due.map(|(no, channel)| (no, channel.name.clone())).unzip();
         self.event.release_channels(&numbers);

@@ -11,7 +11,7 @@
 
 use rowlock_proto::currency::steps;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, to_step};
+use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, round_to_step};
 use rowlock_types::{Answer, AreaLine, Refusal, Reply};
 
 use crate::events::catalogue::price_count_mismatch;
@@ -53,7 +53,7 @@ impl Event {
             Some(TypePrice::Fixed(prices)) => prices.get(category).copied().unwrap_or(full),
             Some(TypePrice::Share(hundredths)) => {
                 let part = u128::from(full) * u128::from(*hundredths);
-                to_step(part, WHOLE.into(), steps(&self.spec.currency).charged)
+                round_to_step(part, WHOLE.into(), steps(&self.spec.currency).charged)
             }
         }
     }

@@ -127,7 +127,7 @@ impl Event {
 
     /// Returns true if an ended booking may take its places again: its code, promotion, quota and capacity are not used
     /// up, and none of its seats is allocated to another channel.
-    pub(crate) fn may_retake(&self, booking: &Booking, places: &Places) -> bool {
+    pub(crate) fn can_retake_places(&self, booking: &Booking, places: &Places) -> bool {
         let Some(terms) = self.terms.as_deref() else { return true };
         let under = booking.terms;
         let asked = HoldRequest {

@@ -178,7 +178,7 @@ impl Open<'_> {
         if self.room.rules.admission != admission {
             if self.room.phase == Phase::Admitting {
                 // Add the credit that accrued at the old rate, before the rate changes.
-                self.room.credit(self.outbox.clock.now_ms);
+                self.room.accrue_credit(self.outbox.clock.now_ms);
             }
             self.room.rules.admission = admission;
             self.touch();
@@ -194,14 +194,14 @@ impl Open<'_> {
             return Err(Refusal { limit: opens_ms, ..Refusal::of(ErrorCode::QueueNotOpen) });
         }
         if let Some(latest) = self.room.by_user.get(&user).copied() {
-            let (waits, left) = (self.waits(latest.entry), self.room.has_left(latest.entry));
+            let (waits, left) = (self.is_waiting(latest.entry), self.room.has_left(latest.entry));
             let shops =
                 self.room.pass_of(latest.entry).is_some_and(|(_, pass)| !self.is_pass_over(&pass));
             if waits || shops {
                 return Ok(Reply::Done);
             }
             if left && self.room.phase == Phase::Entering {
-                self.room.revive(latest.entry);
+                self.room.rejoin_draw(latest.entry);
                 self.outbox.touch_left(self.no, latest.entry);
                 self.note(QueueChange::Joined { user, entry: latest.entry });
                 return Ok(Reply::Done);
@@ -218,15 +218,15 @@ impl Open<'_> {
         if self.room.total() >= ENTRIES_MAX {
             return refuse(ErrorCode::QueueFull);
         }
-        let entry = self.room.enter(user);
+        let entry = self.room.add_entry(user);
         self.outbox.touch(RecordKey::WaitingRoomEntries(self.no, entry / ENTRIES_PER_BLOCK));
         self.note(QueueChange::Joined { user, entry });
         Ok(Reply::Done)
     }
 
     /// Returns true if the entry is still waiting: its user has neither left nor been admitted.
-    fn waits(&self, entry: u32) -> bool {
-        self.room.waits(entry)
+    fn is_waiting(&self, entry: u32) -> bool {
+        self.room.is_waiting(entry)
     }
 
     fn is_pass_over(&self, pass: &Pass) -> bool {
@@ -240,8 +240,8 @@ impl Open<'_> {
         if let Some((position, pass)) = self.room.pass_of(entry) {
             let why = if self.is_pass_over(&pass) { PassEnd::Over } else { PassEnd::Left };
             self.end_passes(&[position], why);
-        } else if self.waits(entry) {
-            self.room.give_up(entry);
+        } else if self.is_waiting(entry) {
+            self.room.mark_left(entry);
             self.outbox.touch_left(self.no, entry);
             self.note(QueueChange::Left { user, entry });
         }
@@ -319,11 +319,11 @@ impl Open<'_> {
         self.end_passes(&due, PassEnd::Over);
         let mut admitted = Vec::new();
         if self.room.phase == Phase::Admitting {
-            self.room.credit(now_ms);
+            self.room.accrue_credit(now_ms);
             self.touch();
             let until_ms = now_ms.saturating_add(self.room.rules.admission.pass_ms);
             let from = self.room.counters.head;
-            let admissible = self.room.admissible(self.room.counters.credit).min(ADMIT_MAX);
+            let admissible = self.room.count_admissible(self.room.counters.credit).min(ADMIT_MAX);
             admitted = self.room.admit(admissible, until_ms);
             for block in from / PASSES_PER_BLOCK..=self.room.counters.head / PASSES_PER_BLOCK {
                 if !admitted.is_empty() {

@@ -14,7 +14,7 @@ pub(crate) fn audit_waiting_room(event: &Event, found: &mut Vec<String>) {
     let mut say = |what: String| found.push(format!("queue of {}: {what}", event.id));
     let total = room.total();
     let waiting = (0..total).filter(|&entry| !room.has_left(entry)).count();
-    let admitted = room.counters.head - room.holes.before(room.counters.head);
+    let admitted = room.counters.head - room.holes.count_before(room.counters.head);
     if waiting_room::count(waiting).checked_sub(admitted) != Some(room.waiting) {
         let counted = room.waiting;
         say(format!("{waiting} entries, {admitted} admitted, {counted} counted as waiting"));
@@ -61,10 +61,10 @@ fn audit_positions(room: &WaitingRoom, say: &mut impl FnMut(String)) {
         if room.holes.contains(position) {
             continue;
         }
-        if room.ahead(position) != ahead {
+        if room.count_ahead(position) != ahead {
             say(format!(
                 "{} are said to be ahead of position {position}, {ahead} are",
-                room.ahead(position)
+                room.count_ahead(position)
             ));
         }
         ahead += 1;

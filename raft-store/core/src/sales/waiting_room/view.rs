@@ -8,7 +8,7 @@ use crate::events::waiting_room::{MINUTE_MS, WaitingRoom};
 
 impl WaitingRoom {
     /// Returns true if the entry is still waiting: its user has neither left nor been admitted.
-    pub(crate) fn waits(&self, entry: u32) -> bool {
+    pub(crate) fn is_waiting(&self, entry: u32) -> bool {
         let passed = || {
             let position = self.position(entry).filter(|_| self.phase == Phase::Admitting);
             position.is_some_and(|position| position < self.counters.head)
@@ -58,7 +58,9 @@ impl WaitingRoom {
         match self.phase {
             Phase::Entering => now_ms >= self.rules.opens_ms,
             Phase::Drawing => self.drawn.seed.is_some() || now_ms >= self.rules.reveal_by_ms,
-            Phase::Admitting => self.waiting > 0 && self.admissible(self.credit_at(now_ms)) > 0,
+            Phase::Admitting => {
+                self.waiting > 0 && self.count_admissible(self.credit_at(now_ms)) > 0
+            }
             Phase::Closed => false,
         }
     }
@@ -88,11 +90,11 @@ impl WaitingRoom {
             view.admitted_until_ms = pass.until_ms;
         } else if self.has_left(entry) {
             view.standing = Standing::Left;
-        } else if !self.waits(entry) {
+        } else if !self.is_waiting(entry) {
             view.standing = Standing::Over;
         } else if self.phase == Phase::Admitting {
             view.standing = Standing::Waiting;
-            view.ahead = self.ahead(self.position(entry)?);
+            view.ahead = self.count_ahead(self.position(entry)?);
             view.position = view.ahead + 1;
             view.wait_ms = self.estimate_wait_ms(view.ahead);
         }

@@ -9,7 +9,7 @@ use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, SYSTEM, Wait
 use super::wish;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::terms::window::{check_sale, check_window};
+use crate::events::terms::window::{check_sale, check_sale_period_for_code};
 use crate::events::waitlist::{WAITERS_PER_BLOCK, WaiterStatus};
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
@@ -26,9 +26,11 @@ impl Outbox {
 }
 
 /// Refuses to join the waitlist unless the event can still sell places that are returned.
-fn check_joining(event: &Event, now_ms: u64) -> Result<(), Refusal> {
+fn check_waitlist_joinable(event: &Event, now_ms: u64) -> Result<(), Refusal> {
     match event.state_at(now_ms) {
-        EventState::Published | EventState::Paused => check_window(event, now_ms, "").map(|_| ()),
+        EventState::Published | EventState::Paused => {
+            check_sale_period_for_code(event, now_ms, "").map(|_| ())
+        }
         EventState::Draft | EventState::Cancelled | EventState::Ended => {
             check_sale(event, now_ms, "").map(|_| ())
         }
@@ -55,7 +57,7 @@ impl Context<'_> {
     ) -> Result<u32, Refusal> {
         let now_ms = self.outbox.clock.now_ms;
         wish.check()?;
-        let wish = wish.plain(self.event.layout.category_count)?;
+        let wish = wish.normalised(self.event.layout.category_count)?;
         if let Some(list) = self.event.waitlist.as_deref() {
             if let Some((entry, known)) = list.entries_of(user).find(|(_, it)| it.key == key) {
                 let same = *known.wish == wish;
@@ -72,7 +74,7 @@ impl Context<'_> {
         }
         // Joining needs a pass. Otherwise users could bypass the waiting room and get returned places first.
         self.check_pass(user)?;
-        check_joining(self.event, now_ms)?;
+        check_waitlist_joinable(self.event, now_ms)?;
         check_waitlist_has_room(self.event, user, &wish)?;
         self.retire_due_over_limit(user, wish.quantity)?;
         self.retire_for_buyer(user, &[])?;
@@ -83,7 +85,7 @@ impl Context<'_> {
         }
         let no = self.event.no();
         let list = self.event.waitlist.get_or_insert_default();
-        let entry = list.enter(user, key, wish.clone(), now_ms);
+        let entry = list.add_entry(user, key, wish.clone(), now_ms);
         self.event.refresh_blocked_user(user);
         self.outbox.touch(RecordKey::Waitlist(no));
         self.outbox.touch_waiter(no, entry);
@@ -108,7 +110,7 @@ impl Context<'_> {
                 return Ok(true);
             }
             if !self.retire_some_due() {
-                return self.check_retired().map(|()| false);
+                return self.check_no_due_holds().map(|()| false);
             }
         }
     }

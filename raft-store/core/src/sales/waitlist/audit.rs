@@ -35,7 +35,7 @@ pub(crate) fn audit_waitlist(event: &Event, found: &mut Vec<String>) {
         }
     }
     let holders = (0..).zip(&list.entries).filter(|(_, it)| it.status == WaiterStatus::Waiting);
-    let holders = holders.filter(|(_, it)| event.holds_unpaid(it.user)).map(|(entry, _)| entry);
+    let holders = holders.filter(|(_, it)| event.has_unpaid_holds(it.user)).map(|(entry, _)| entry);
     if !holders.eq(list.holders.iter().copied()) {
         say("others are known to wait and hold something than do".to_owned());
     }
@@ -54,7 +54,7 @@ fn audit_entries(event: &Event, list: &Waitlist, say: &mut impl FnMut(String)) {
             WaiterStatus::Left | WaiterStatus::PassedOver => false,
             WaiterStatus::Offered(seq) => {
                 let booking = event.booking(seq).filter(|it| it.user == waiter.user);
-                if booking.is_none() || list.offer(seq) != Some(entry) {
+                if booking.is_none() || list.offered_entry(seq) != Some(entry) {
                     say(format!("entry {entry} was not offered booking {seq}"));
                 }
                 let is_open = booking.is_some_and(is_open_offer);
@@ -78,8 +78,8 @@ fn audit_positions(list: &Waitlist, say: &mut impl FnMut(String)) {
     let stride = list.total().div_ceil(CHECKED_MAX).max(1);
     let mut ahead = 0;
     for (entry, waiter) in (0_u32..).zip(&list.entries) {
-        if entry.is_multiple_of(stride) && list.ahead(entry) != ahead {
-            say(format!("{} are said to be ahead of entry {entry}", list.ahead(entry)));
+        if entry.is_multiple_of(stride) && list.count_ahead(entry) != ahead {
+            say(format!("{} are said to be ahead of entry {entry}", list.count_ahead(entry)));
         }
         ahead += u32::from(waiter.status == WaiterStatus::Waiting);
     }

@@ -49,7 +49,7 @@ impl Context<'_> {
     fn is_waitlist_behind(&self) -> bool {
         let now_ms = self.outbox.clock.now_ms;
         let due = self.event.reserves_for_waitlist(now_ms) && self.due_holds().next().is_some();
-        due || self.event.is_pending(now_ms)
+        due || self.event.is_waitlist_pending(now_ms)
     }
 
     /// Offers the free places to waiting users whose wishes they fit, in order. Each offer decrements `offers`; stops

@@ -9,7 +9,7 @@ use crate::events::waitlist::{Waiter, WaiterStatus};
 
 impl Event {
     pub(crate) fn is_live(&self, clock: Clock, waiter: &Waiter) -> bool {
-        match self.standing(clock, waiter) {
+        match self.waiter_standing(clock, waiter) {
             WaitStanding::Waiting | WaitStanding::Offered => true,
             WaitStanding::Bought
             | WaitStanding::Declined
@@ -20,7 +20,7 @@ impl Event {
         }
     }
 
-    fn standing(&self, clock: Clock, waiter: &Waiter) -> WaitStanding {
+    fn waiter_standing(&self, clock: Clock, waiter: &Waiter) -> WaitStanding {
         let seq = match waiter.status {
             WaiterStatus::Waiting if self.is_over(clock.now_ms) => return WaitStanding::Closed,
             WaiterStatus::Waiting => return WaitStanding::Waiting,
@@ -43,7 +43,7 @@ impl Event {
     pub(crate) fn waiter_view(&self, clock: Clock, entry: u32) -> Option<WaiterView> {
         let list = self.waitlist.as_deref()?;
         let waiter = list.entry(entry)?;
-        let standing = self.standing(clock, waiter);
+        let standing = self.waiter_standing(clock, waiter);
         let booking = match waiter.status {
             WaiterStatus::Offered(seq) => self.booking(seq),
             WaiterStatus::Waiting | WaiterStatus::Left | WaiterStatus::PassedOver => None,
@@ -56,7 +56,7 @@ impl Event {
             wish: waiter.wish.as_ref().clone(),
             joined_ms: waiter.joined_ms,
             standing,
-            position: if waits { list.ahead(entry) + 1 } else { 0 },
+            position: if waits { list.count_ahead(entry) + 1 } else { 0 },
             booking: booking.map(|booking| booking.id),
             until_ms: booking.map_or(0, |booking| booking.expires_ms),
         })

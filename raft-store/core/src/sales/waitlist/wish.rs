@@ -48,7 +48,7 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
         return None;
     }
     let areas = (0_u16..).zip(&event.layout.areas);
-    let mut areas = areas.filter(|(_, (category, _))| wish.may_be_of(*category));
+    let mut areas = areas.filter(|(_, (category, _))| wish.accepts_category(*category));
     areas.find_map(|(area, _)| {
         let wanted = [(area, wish.quantity)];
         event.check_quotas(&[], &wanted, 0).ok()?;
@@ -75,8 +75,9 @@ pub(crate) fn fits_by_full_scan(wish: &Wish, event: &Event) -> bool {
     let layout = &event.layout;
     let zone = |zone: u32| layout.zones.get(zone as usize);
     let stretches = layout.stretches.iter().filter(|stretch| {
-        zone(stretch.zone)
-            .is_some_and(|zone| zone.kind != SeatKind::Accessible && wish.may_be_of(zone.category))
+        zone(stretch.zone).is_some_and(|zone| {
+            zone.kind != SeatKind::Accessible && wish.accepts_category(zone.category)
+        })
     });
     let is_free = |seat| event.is_free_for(seat, 0);
     let free = stretches.flat_map(|stretch| {

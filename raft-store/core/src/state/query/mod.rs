@@ -42,7 +42,7 @@ impl State {
             doors_before_ms: event.lifecycle.doors_before_ms,
             lasts_ms: event.lifecycle.lasts_ms,
             sold_out: state == EventState::Published && full,
-            refunding: event.refunds_left(),
+            refunding: event.has_pending_refund_scan(),
             archived_ms: event.retention.archived_ms,
         };
 
@@ -91,7 +91,7 @@ impl State {
         let event = self.events.get(&id)?;
         let (kept, pending) = (
             event.reserves_for_waitlist(self.outbox.clock.now_ms),
-            event.is_pending(self.outbox.clock.now_ms),
+            event.is_waitlist_pending(self.outbox.clock.now_ms),
         );
         let state = |(seat, owner): (u32, u32)| match owner {
             0 if event.blocked().seats.contains_key(&seat) => seat_state::BLOCKED,

@@ -43,7 +43,7 @@ impl State {
         Some(TermsView {
             limits: terms.limits,
             fees: terms.fees.last().cloned().unwrap_or_default(),
-            taxes: terms.taxes_of(terms.fees_now()).to_vec(),
+            taxes: terms.taxes_of(terms.current_fee_version()).to_vec(),
             types: terms.types_on_sale.iter().filter_map(|&no| ticket_type(no)).collect(),
             capacities: terms.capacities_by_name(),
             refund_policy: terms.refund_policy(),

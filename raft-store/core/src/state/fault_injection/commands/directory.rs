@@ -87,7 +87,7 @@ fn drop_api_key_tombstones(call: &mut Call<'_>) -> Option<()> {
     let directory = &mut call.state.directory;
     let of_users = directory.accounts.values_mut().map(|it| &mut it.api_keys);
     let of_organisations = directory.organisations.values_mut().map(|it| &mut it.api_keys);
-    of_users.chain(of_organisations).for_each(|keys| keys.retain(|_, key| !key.is_taken_back()));
+    of_users.chain(of_organisations).for_each(|keys| keys.retain(|_, key| !key.is_tombstone()));
     Some(())
 }
 

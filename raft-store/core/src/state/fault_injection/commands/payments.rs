@@ -112,7 +112,9 @@ fn keep_intent_after_exchange(call: &mut Call<'_>) -> Option<()> {
 fn repeat_refund(call: &mut Call<'_>) -> Option<()> {
     let command = call.command;
     let CommandKind::RefundPlaces { refund, .. } = &command.kind else { return None };
-    call.booking()?.refund_by(RequestFingerprint::of_refund(command.key, refund)).ok()??;
+    call.booking()?
+        .find_refund_of_request(RequestFingerprint::of_refund(command.key, refund))
+        .ok()??;
     let key = RequestKey(command.key.0 ^ (u128::from(call.state.outbox.index) << 64));
     call.run_instead(&Command { key, ..command.clone() })
 }

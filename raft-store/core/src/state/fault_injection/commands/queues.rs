@@ -59,7 +59,7 @@ fn serve_buyer_first(call: &mut Call<'_>) -> Option<()> {
 fn offer_without_limits(call: &mut Call<'_>) -> Option<()> {
     call.run();
     let mut context = call.context()?;
-    context.event.waitlist.as_ref().filter(|list| list.waits())?;
+    context.event.waitlist.as_ref().filter(|list| list.has_waiting_entries())?;
     let seats_max = take(&mut context.event.spec.max_seats_per_user);
     let limits = context.event.terms.as_mut().map(|terms| take(&mut terms.limits));
     context.event.refresh_blocked_users();
@@ -82,7 +82,7 @@ fn keep_declined_offer(call: &mut Call<'_>) -> Option<()> {
     let context = call.context()?;
     let waiter = context.event.waitlist.as_ref()?.entry(entry).filter(|it| it.user == user)?;
     let WaiterStatus::Offered(seq) = waiter.status else { return None };
-    context.check_live(context.event.booking(seq)?).ok()?;
+    context.check_live_hold(context.event.booking(seq)?).ok()?;
     call.answer = Some(context.waiter_answer(entry));
     Some(())
 }
