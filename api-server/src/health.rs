@@ -14,7 +14,8 @@ pub(crate) async fn healthz() -> &'static str {
 }
 
 /// Readiness probe: succeeds if this server has read every shard once, some shard answers, and the server is not about
-/// to stop. If only some shards answer, their events are still sold, by this server as well as by any other.
+/// to stop. The server stays ready while only some shards answer, since it can sell their events as well as any other
+/// server can.
 pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
     if app.is_stopping() {
         return Err(Problem::new(ErrorCode::Unavailable, "this server is stopping"));
@@ -30,8 +31,8 @@ pub(crate) async fn readyz(State(app): State<App>) -> Result<String, Problem> {
     Ok(std::iter::once("ready\n".to_owned()).chain(unavailable).collect())
 }
 
-/// Serves /metrics at the shop's own address, which is public: to this machine alone, and not at all if metrics have
-/// another address. How well events sell, and how much is refused, is confidential to the organisers.
+/// Serves /metrics on the shop's public address, but only to local clients, and only if no separate metrics address is
+/// configured. The metrics contain the organisers' confidential sales and refusal figures.
 pub(crate) async fn local_metrics(State(app): State<App>, request: Request) -> Response {
     if app.has_metrics_listener || !address::is_local_request(&request) {
         return Problem::page_not_found().into_response();

@@ -94,7 +94,8 @@ fn read_secret(file: &Path) -> anyhow::Result<Secret> {
     Ok(secret)
 }
 
-/// Returns the publishable key, if there is one; `secret` is the other half of the pair.
+/// Returns Stripe's publishable key, or an empty string. Fails unless it has the same mode, test or live, as the
+/// `secret` key.
 fn publishable_key(config: &Config, secret: &Secret) -> anyhow::Result<String> {
     let Some(key) = &config.stripe_publishable_key else { return Ok(String::new()) };
     // Cards that are entered in Stripe's test mode are unknown in its live mode, and the other way round.

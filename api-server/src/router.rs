@@ -48,8 +48,8 @@ pub fn router(app: App) -> Router {
         from_fn(api_shop::problem_as_page),
         CatchPanicLayer::custom(layers::panic_response),
     );
-    // CORS is outside of all middleware that may answer instead of a route: browsers hide answers without its headers
-    // from scripts.
+    // The CORS layer wraps all middleware that may respond in place of a route, because browsers hide responses
+    // without CORS headers from scripts.
     open.layer((layers::cors(), around.clone())).merge(own.layer(around)).with_state(app)
 }
 

@@ -57,7 +57,8 @@ const YIELD_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// Serves until `stop`, then accepts no more requests and finishes those that have begun.
 pub fn run(config: Config, stop: CancellationToken) -> LocalBoxFuture<'static, anyhow::Result<()>> {
-    // An `async fn` is compiled in the crate that polls it, with all that it awaits. Boxed, it is compiled here.
+    // An `async fn` is compiled in the crate that polls it, together with everything that it awaits. Boxing the future
+    // makes it compile in this crate instead.
     Box::pin(serve_until(config, stop))
 }
 
@@ -123,7 +124,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         visits,
         seller: config.seller,
     };
-    // Opens the socket first: clients see that the process is alive, and their connections wait.
+    // The socket is opened before the cluster connection, so that early clients wait in the backlog instead of being
+    // refused.
     let listener = TcpListener::bind(config.listen).await.context("listen")?;
     let monitoring = match config.metrics_listen {
         Some(address) => {

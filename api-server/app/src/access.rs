@@ -27,7 +27,7 @@ use crate::http::Caller;
 use crate::http::scopes::Scope;
 use crate::tokens::Role;
 
-/// Timeout of an optional permission check. After it, the caller is served without the permission.
+/// Timeout of an optional permission check. If it expires, the caller is treated as not having the permission.
 const OPTIONAL_CHECK_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// A permission to act for an organiser.
@@ -82,7 +82,7 @@ pub async fn is_allowed(
     permission: Permission,
     organisation: Option<OrganisationId>,
 ) -> Result<bool, Problem> {
-    // A booking sold at the desk belongs to the clerk, but its link doesn't carry the clerk's rights.
+    // A guest link grants no staff permissions, even if the booking was sold at the desk and so belongs to a clerk.
     if caller.order.is_some() {
         return Ok(false);
     }
@@ -102,7 +102,8 @@ pub async fn is_allowed(
     }
 }
 
-/// Like `is_allowed`, for an event by its id. The cached event will do, since its organisation never changes.
+/// Like `is_allowed`, for an event by its id. A cached event is sufficient, since an event's organisation never
+/// changes.
 pub async fn is_allowed_for_event(
     app: &App,
     caller: &Caller,
@@ -113,8 +114,8 @@ pub async fn is_allowed_for_event(
     is_allowed(app, caller, permission, event.spec.organisation).await
 }
 
-/// Like `is_allowed_for_event`, for responses that every caller gets, but that show more to organisers. Returns false
-/// if the permission can't be read, as when the organisation's shard has no leader.
+/// Like `is_allowed_for_event`, for public responses that show extra data to organisers. Returns false if the
+/// permission can't be read, for example while the organisation's shard has no leader.
 pub async fn is_allowed_best_effort(
     app: &App,
     caller: &Caller,
@@ -214,7 +215,7 @@ pub async fn booking_of_ticket(
     .await
 }
 
-/// Returns the caller's booking with this id or reference. Bookings of other users seem not to exist.
+/// Returns the caller's booking with this id or reference. Another user's booking is reported as not found.
 pub async fn own_booking(
     app: &App,
     id: &str,
@@ -226,7 +227,7 @@ pub async fn own_booking(
     }
 }
 
-/// Returns the booking for reading, to its holder and to any caller that has the permission for its event.
+/// Returns the booking if the caller owns it or has the permission for its event. Use it only for reads.
 pub async fn visible_booking(
     app: &App,
     id: &str,
@@ -296,7 +297,7 @@ pub async fn visible_event(
     Ok(found)
 }
 
-/// Like `visible_event`, but returns the cached event if there is one, since waiting clients ask often.
+/// Like `visible_event`, but returns the cached event if there is one, since waiting clients poll often.
 pub async fn cached_visible_event(
     app: &App,
     id: &str,
@@ -323,7 +324,7 @@ pub async fn refusal_problem(app: &App, caller: &Caller, event: EventId, error: 
     if hidden { Problem::event_not_found() } else { Problem::of_event(error, event) }
 }
 
-/// Returns which events the caller's staff search covers; `None` means all events.
+/// Returns the sets of events that the caller may find in a staff search; `None` means all events.
 pub async fn event_scopes(app: &App, caller: &Caller) -> Result<Option<Vec<EventScope>>, Problem> {
     if caller.role == Role::Admin {
         return Ok(None);
@@ -350,7 +351,7 @@ pub async fn event_scopes(app: &App, caller: &Caller) -> Result<Option<Vec<Event
     Ok(Some(event_scopes))
 }
 
-/// Returns what the caller may see of an organisation's events. Non-members get "organisation not found".
+/// Returns the scope of an organisation's events that the caller may see. Non-members get "organisation not found".
 pub async fn organisation_scope(
     app: &App,
     caller: &Caller,
@@ -384,7 +385,7 @@ pub(crate) fn may_create_organisation(caller: &Caller) -> bool {
     caller.role == Role::Founder || Permission::Manage.is_granted_to_role(caller.role)
 }
 
-/// Returns the organisation that will own a new resource, if the caller may manage it.
+/// Returns the organisation that will own a new resource. Fails unless the caller may manage that organisation.
 pub async fn authorise_owner(
     app: &App,
     caller: &Caller,

@@ -93,7 +93,7 @@ pub async fn sign_in(
         return Err(wrong_credentials());
     }
     // Unknown addresses get a lookup too, so that the response time doesn't reveal which addresses exist. The
-    // password's version is read before the password: if the password changes in between, the session doesn't start.
+    // password's version is read before its hash, so that no session starts if the password changes in between.
     let id = found_id.unwrap_or_else(|| UserId(rand::random()));
     let passwords = app.inventory.account(id).await?.value.passwords;
     let found = match app.inventory.user(id).await {
@@ -134,7 +134,7 @@ pub async fn change_password(
     let (mut passwords, keys) = (account.passwords, account.api_keys.len());
     let entry = app.inventory.user(user).await?.value;
     let hash = app.passwords.hash(new, request.salt(&user.to_bytes())).await?;
-    // The salt comes from the request, so an equal hash means that this same request was carried out before.
+    // The salt is derived from the request, so an equal hash means that this is a retry of a completed request.
     if entry.user.password_hash != hash {
         check_password(app, &entry, current).await?;
         app.inventory.set_password(user, hash, PasswordProof::Passwords(passwords)).await?;
@@ -163,7 +163,8 @@ fn session_seed(app: &App, request: &Request) -> [u8; 32] {
 
 /// Deletes a user's personal data; their bookings stay, under an anonymous id.
 pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Problem> {
-    // If the account is deleted already, this is a repeat: the answer was lost, or only half of the work was done.
+    // If the account is deleted already, this request is a retry: the response was lost, or the first attempt stopped
+    // halfway.
     if !app.inventory.account(user).await?.value.deleted {
         let entry = app.inventory.user(user).await?.value;
         check_password(app, &entry, password).await?;
@@ -179,14 +180,15 @@ pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Pro
 /// Time after signing in during which users aren't asked for their password again.
 const RECENT_SIGN_IN_MS: u64 = 10 * 60 * 1_000;
 
-/// Asks users who signed in a while ago for their password again, before they do something that outlasts their
-/// session: somebody else may be at their screen.
+/// Requires the password again unless the user signed in recently. Call it before an action whose effect outlasts the
+/// session, since somebody else may be using the user's device.
 pub async fn reauthenticate(
     app: &App,
     caller: &Caller,
     password: Option<String>,
 ) -> Result<(), Problem> {
-    // A token without a session was not issued for a password. An ended session is refused by another check.
+    // Tokens without a session were not issued by a password sign-in, so there is no password to ask for. Ended
+    // sessions are refused by a separate check.
     let Some(session) = caller.session else { return Ok(()) };
     let account = app.inventory.account(caller.user).await?;
     let session = account.value.sessions.iter().find(|it| it.session == session);

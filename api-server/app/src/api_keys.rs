@@ -1,5 +1,5 @@
-//! API keys, with which programs act for a user or an organisation, within scopes. They are looked up at every
-//! request, so that revoking one takes effect at once.
+//! API keys, which let programs act for a user or an organisation within the key's scopes. A key is looked up on every
+//! request, so that revoking it takes effect at once.
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -100,7 +100,8 @@ fn may_grant(role: Role, requested: Role) -> bool {
     }
 }
 
-/// Creates an API key for the caller, and returns its text, which has to be shown now: nobody can read it again.
+/// Creates an API key for the caller, and returns it with its token. Only a hash is stored, so the token can't be read
+/// again later.
 pub async fn create(
     app: &App,
     caller: &Caller,
@@ -112,7 +113,7 @@ pub async fn create(
         let what = "a key can't have a role with more rights than yours";
         return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "role".into()));
     }
-    // The same request again gets the same secret, which only our servers can derive.
+    // A retry of the request gets the same secret, which only our servers can derive.
     let (id, user) = (request.id(), caller.user.to_bytes());
     let secret = app.tokens.derive_secret("api key", &[&user, &request.seed()]);
     let grant = ApiKey { secret: hash(&secret), role: requested.as_str().to_owned(), ..grant };
@@ -123,7 +124,8 @@ pub async fn create(
         }
         error => error.into(),
     })?;
-    // The session is checked after the key is stored: a later password reset then revokes this key with the others.
+    // The session is checked after the key is stored. A concurrent password reset therefore either fails this check,
+    // or comes later and revokes the stored key.
     if let Err(problem) = sessions::require_active(app, caller).await {
         if problem.code() == ErrorCode::SessionEnded {
             app.inventory.set_api_key(caller.user, id, None).await?;

@@ -39,8 +39,8 @@ use crate::traces::Traces;
 use crate::visits::Visits;
 use crate::webhook_sender::Sender;
 
-/// Limit of concurrent requests, most of which wait for other servers. Beyond it the answer is 503, at once.
-/// `overload` refuses requests earlier if the processors don't keep up.
+/// Limit of concurrent requests, most of which wait for other servers. Further requests get a 503 at once. If the CPUs
+/// are saturated, `overload` refuses requests before this limit is reached.
 const IN_FLIGHT_MAX: usize = 4_096;
 /// Limit of emails that are sent at once. Beyond it, requests that would send an email get 503.
 const EMAILS_MAX: usize = 64;
@@ -59,7 +59,7 @@ pub struct Options {
     /// Number of waiting room entries per minute above which each entry needs a proof of work; `None` means never.
     pub proof_of_work_from: Option<u32>,
     pub mailer: Arc<dyn Mailer>,
-    /// `None`: this server sends no SMS.
+    /// The SMS sender; `None` if this server sends no SMS.
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
     /// Prefix of the links in responses, for shops that are hosted elsewhere. If it is empty, links are plain paths.
@@ -72,14 +72,14 @@ pub struct Options {
     pub apple_wallet: Option<AppleWallet>,
     /// True if /metrics is served on a separate address.
     pub has_metrics_listener: bool,
-    /// Sends traces.
+    /// Exporter of traces; `None` disables tracing.
     pub traces: Option<Traces>,
     /// Calls the webhooks of organisations.
     pub webhooks: Option<Arc<Sender>>,
     /// Counts searches and page views of events.
     pub visits: Option<Arc<Visits>>,
-    /// Seller of events without an organisation, line by line as on receipts. If it is empty, these events have no
-    /// receipts.
+    /// Seller of events without an organisation, as the lines that are printed on receipts. If it is empty, those
+    /// events have no receipts.
     pub seller: String,
 }
 
@@ -113,7 +113,7 @@ pub struct App(Arc<Parts>);
 #[derive(Debug)]
 pub struct Parts {
     pub inventory: Client,
-    /// Client for reads from followers: results are still current, and the leaders are spared.
+    /// Client that reads from followers to take load off the leaders. Its reads are still linearizable.
     pub replicas: Client,
     pub provider: Arc<dyn Provider>,
     pub index: Index,
@@ -158,7 +158,7 @@ pub struct Parts {
     pub webhooks: Option<Arc<Sender>>,
     pub visits: Option<Arc<Visits>>,
     pub seller: String,
-    /// One permit for each further request that may be accepted.
+    /// Limits concurrent requests: each running request holds one permit.
     pub in_flight: Semaphore,
     pub(crate) overload: Overload,
     stopping: CancellationToken,
@@ -227,7 +227,7 @@ impl App {
         format!("{}{path}", self.link_prefix)
     }
 
-    /// Makes this server report from now on that it is not ready for more requests.
+    /// Marks the server as stopping, so that its readiness probe fails from now on.
     pub fn stop(&self) {
         self.stopping.cancel();
     }

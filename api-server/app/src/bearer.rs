@@ -28,7 +28,7 @@ pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> 
             match api_keys::authenticate(&app, token).await {
                 Ok(Some(caller)) => check_scopes(caller, &request),
                 Ok(None) => Credentials::Invalid("the key is not valid here"),
-                // The key can't be checked now.
+                // The key lookup failed, so it is unknown whether the key is valid.
                 Err(problem) => return problem.into_response(),
             }
         }

@@ -1,5 +1,5 @@
-//! The bill of a booking: its places, what a promotion takes off, the fees by name, and the taxes. The lines always add
-//! up to the cluster's total.
+//! The bill of a booking: its places, the discount of a promotion, the fees by name, and the taxes. The lines always
+//! add up to the cluster's total.
 
 use api_base::i18n::{decimal, t};
 use api_base::money;
@@ -27,12 +27,14 @@ impl Line {
     }
 }
 
-/// Returns the fees that the event has now, or none if they can't be read: the bill then shows them without names.
+/// Returns the event's current fees. If they can't be read, the list is empty, and the bill shows one combined fee
+/// line.
 async fn current_fees(inventory: &Client, event: EventId) -> Vec<Fee> {
     inventory.terms(event, 0, 0).await.map(|found| found.value.fees).unwrap_or_default()
 }
 
-/// Returns the fees whose names a booking's bill needs.
+/// Returns the event's fees, which give the fee lines of a bill their names. Skips the read if the booking has no
+/// fees.
 pub async fn fees_of(inventory: &Client, booking: &Booking) -> Vec<Fee> {
     if booking.extras.fees == 0 { Vec::new() } else { current_fees(inventory, booking.event).await }
 }
@@ -90,8 +92,8 @@ fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     lines.into_iter().filter(|line| line.minor != 0).collect()
 }
 
-/// Returns what the cluster charges for a fee. Returns `None` if the amount depends on how a discount is split between
-/// categories.
+/// Returns the amount that the cluster charges this booking for a fee. Returns `None` if the amount depends on how a
+/// discount is split between categories.
 fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
     let is_for = |kind: PlaceKind| {
         let category = layout.category_of(kind);

@@ -1,12 +1,12 @@
-//! Expiry tracker: remembers the holds that this server made until the feeds report their end. So only one server
-//! counts an expired hold in its metrics, although all read the same feeds.
+//! Expiry tracker: remembers the holds that this server created until the feeds report that they ended. All servers
+//! read the same feeds, so this ensures that only one of them counts an expired hold in its metrics.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
 
 use rowlock_client::types::{Booking, BookingId, BookingState, ChangeKind};
 
-/// Limit of remembered holds. Beyond it all are forgotten, and their ends are not counted.
+/// Limit of tracked holds. When it is reached, all are dropped, and their expiries are not counted.
 const HOLDS_MAX: usize = 1 << 19;
 
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl ExpiryTracker {
     }
 
     fn record_end(&self, booking: BookingId, state: BookingState) -> u64 {
-        // Only some places were returned or paid for, and the hold goes on.
+        // Only some places were returned or paid for, and the rest is still held.
         if matches!(state, BookingState::Held | BookingState::Paying | BookingState::Capturing) {
             return 0;
         }

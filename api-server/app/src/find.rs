@@ -33,10 +33,10 @@ pub(crate) async fn event(app: &App, id: &str) -> Result<Answered<Event>, Proble
 
 /// Returns the layout of an event's seats.
 pub async fn layout_of(app: &App, event: EventId) -> Result<Arc<Layout>, Problem> {
-    // The map of an event never changes, so the cached event will do.
+    // The map of an event never changes, so the cached event is sufficient.
     let map = match app.events.get(&app.inventory, event).await {
         Ok(known) => known.spec.map,
-        // The same answer as for a draft, whose existence is secret.
+        // A missing event gets the same response as a draft, whose existence is secret.
         Err(Error::Refused(_)) => return Err(Problem::event_not_found()),
         Err(error) => return Err(error.into()),
     };
@@ -52,7 +52,7 @@ pub async fn venue(app: &App, id: &str) -> Result<Answered<VenueEntry>, Problem>
     }
 }
 
-/// Returns the booking with this id or reference, whoever holds it.
+/// Returns the booking with this id or reference, without checking who owns it.
 pub async fn booking(app: &App, id: &str) -> Result<Answered<Booking>, Problem> {
     let found = if let Ok(id) = id.parse::<BookingId>() {
         app.inventory.booking(id).await
@@ -67,10 +67,10 @@ pub async fn booking(app: &App, id: &str) -> Result<Answered<Booking>, Problem> 
     }
 }
 
-/// Returns the booking of the ticket, whoever holds it.
+/// Returns the booking of the ticket, without checking who owns it.
 pub async fn booking_of_ticket(app: &App, ticket: TicketId) -> Result<Answered<Booking>, Problem> {
     match app.inventory.booking_by_locator(ticket.locator()).await {
-        // Ticket ids contain a part that can't be guessed from another ticket's id.
+        // The whole ticket id must match, since it contains a part that can't be guessed from another ticket's id.
         Ok(found) if found.value.id.ticket(ticket.item()) == ticket => Ok(found),
         Ok(_) | Err(Error::Refused(_)) => Err(Problem::ticket_not_found()),
         Err(error) => Err(error.into()),

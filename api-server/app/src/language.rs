@@ -23,7 +23,7 @@ pub async fn email_language(app: &App, event: &Event) -> Language {
     chosen_language(app, event).await.unwrap_or_else(|| Language::of_venue(event))
 }
 
-/// Returns the language of tickets to print: that of the user who prints them, unless the organisation has chosen one.
+/// Returns the language of printed tickets: the organisation's choice, or else the language of the current request.
 pub async fn print_language(app: &App, event: &Event) -> Language {
     chosen_language(app, event).await.unwrap_or_else(Language::current)
 }

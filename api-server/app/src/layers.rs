@@ -71,7 +71,7 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
     if let Some((visits, view)) = view {
         visits.count(view, response.status(), time::now_ms());
     }
-    // Never log the path itself or a body: ids are not secret, but what people send may be.
+    // Never log the actual path or a body, since user input may contain secrets.
     tracing::debug!(
         method,
         route,
@@ -98,8 +98,8 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
     response
 }
 
-/// Returns the method's name, or `UNKNOWN` for a method that no route has. Labels and logs must not repeat what callers
-/// invent: their cardinality would be unbounded.
+/// Returns the method's name, or `UNKNOWN` for a method that no route has. Arbitrary method names would make the
+/// cardinality of metric labels unbounded.
 const fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
@@ -113,8 +113,8 @@ const fn method_label(method: &Method) -> &'static str {
     }
 }
 
-/// Returns the caller's own id if it is harmless, and a new one otherwise. The id is logged and sent back, so it must
-/// not be a card number.
+/// Returns the request id that the caller sent if it is valid, and a random one otherwise. The id is logged and
+/// echoed, so it must not contain a card number.
 fn request_id(request: &Request) -> HeaderValue {
     let given = request.headers().get(&REQUEST_ID).filter(|value| {
         let bytes = value.as_bytes();
@@ -155,7 +155,8 @@ pub fn cors() -> CorsLayer {
             header::CONTENT_TYPE,
             header::IF_NONE_MATCH,
             HeaderName::from_static("idempotency-key"),
-            // For scripts that read a stream themselves, since the browser's own reader can't send a token.
+            // Scripts that read an event stream with `fetch` send this header. They can't use `EventSource`, which
+            // sends no token.
             HeaderName::from_static("last-event-id"),
             HeaderName::from_static("traceparent"),
             REQUEST_ID,

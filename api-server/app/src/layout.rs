@@ -1,4 +1,4 @@
-//! Cache of seat maps: decoded once, and named by hash, so never stale.
+//! Cache of decoded seat maps. A map is identified by its hash, so an entry is never stale.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -12,7 +12,7 @@ use serde::Serialize;
 use tokio::sync::OnceCell;
 use utoipa::ToSchema;
 
-/// Size of the cache. Beyond it all layouts are evicted, and read again when they are needed.
+/// Size of the cache. When the cache is full, all layouts are evicted, and read again when they are needed.
 const LAYOUTS_MAX: usize = 256;
 
 /// A seat map in which a seat is found by its index.

@@ -4,7 +4,7 @@
 //! reads the seats again, at most a few times a second, and sends the differences. So viewers always see the cluster's
 //! state at one revision, and a thousand viewers cost no more than one viewer.
 //!
-//! A viewer that names the last revision it has seen gets the changes since then, if the broadcaster still knows them,
+//! A viewer that names the last revision it has seen gets the changes since then, if the broadcaster still has them,
 //! and otherwise the whole state. The viewer ends up with the same seats either way.
 //!
 //! Waiting rooms work in the same way, with one read for all waiting users. The state of both is in `broadcasters`.
@@ -24,8 +24,8 @@ use crate::broadcasters::too_many_viewers;
 use crate::broadcasters::waiting_room::{self, RETRY_PAUSE, Waiter, WaitingRoomBroadcaster};
 use crate::supervisor::supervise;
 
-/// Time between two reads without a change. Statuses such as `ON_SALE` depend on the time, and a change may have been
-/// missed.
+/// Interval at which a broadcaster reads even if no change was reported. Statuses such as `ON_SALE` depend on the
+/// time, and a change may have been missed.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Subscribes to an event's seats; `seen` is the revision that the viewer has.
@@ -112,8 +112,8 @@ async fn refresh_waiting_room(app: App, broadcaster: Arc<WaitingRoomBroadcaster>
     }
 }
 
-/// Waits until it is time for the next read: once something has happened, but no earlier than `pause` after the last
-/// read. Returns false if the server stops.
+/// Waits until `dirty` is notified or the poll interval has passed, but at least for `pause`. Returns false if the
+/// server is stopping.
 async fn wait_for_next_read(app: &App, dirty: &Notify, pause: Duration) -> bool {
     let earliest = Instant::now() + pause;
     tokio::select! {

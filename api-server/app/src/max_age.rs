@@ -40,11 +40,11 @@ const SECONDS_MAX: u32 = 3_600;
 pub struct MaxAge(Duration);
 
 impl MaxAge {
-    /// The answer may not miss any change.
+    /// Requires a linearizable read, which reflects every completed change.
     pub const CURRENT: Self = Self(Duration::ZERO);
 
-    /// Returns the greatest age for callers that don't give one. Authenticated callers may look for something that they
-    /// have just changed, on any server.
+    /// Returns the age limit for requests without `maxAge`. Authenticated callers get current reads, since they may be
+    /// reading something that they have just changed through another server.
     pub const fn default_for(is_known: bool) -> Self {
         if is_known { Self::CURRENT } else { Self(ANONYMOUS_AGE_MAX) }
     }
@@ -78,7 +78,8 @@ impl Reads<'_> {
         self.age_max.is_zero()
     }
 
-    /// Calls `read` with a client that may ask followers, and perhaps again with one that accepts older answers.
+    /// Calls `read` with a client that allows stale reads from followers. If no recent enough data is available,
+    /// retries with the caller's full age limit.
     pub async fn read<T, F>(&self, read: impl Fn(Client) -> F) -> Result<Answered<T>, Error>
     where
         F: Future<Output = Result<Answered<T>, Error>>,
@@ -104,8 +105,8 @@ impl Reads<'_> {
         found
     }
 
-    /// Like `read`, for something that the caller names: if a stale read doesn't find it, repeats the read with current
-    /// data.
+    /// Like `read`, for a resource that the caller requests by id. If the stale read doesn't find it, retries with a
+    /// current read.
     pub async fn find<T, F>(&self, read: impl Fn(Client) -> F) -> Result<Answered<T>, Error>
     where
         F: Future<Output = Result<Answered<T>, Error>>,
@@ -130,7 +131,7 @@ impl Reads<'_> {
         let found = self.app.stale_seat_cache.get_with(event, read).await?;
         let age_ms = found.seats.at.age_ms.unwrap_or(0);
         if Duration::from_millis(age_ms.into()) > self.age_max {
-            // These seats were read for callers that accept older ones.
+            // The shared read was made for another caller with a higher age limit.
             return Err(Error::Unavailable {
                 reason: "there are only older answers now".to_owned(),
             });

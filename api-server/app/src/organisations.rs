@@ -37,7 +37,7 @@ pub fn parse_role(text: &str) -> Result<MemberRole, Problem> {
     known.ok_or_else(|| Problem::field("role", "must be owner, manager, seller or door"))
 }
 
-/// Returns the organisation to its members and to administrators.
+/// Returns the organisation if the caller is one of its members or an administrator.
 pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Answered<Organisation>, Problem> {
     let found =
         find::organisation(app, id.parse().map_err(|_| Problem::organisation_not_found())?).await?;
@@ -45,7 +45,7 @@ pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Answered<Organ
     if sees { Ok(found) } else { Err(Problem::organisation_not_found()) }
 }
 
-/// Returns the organisation to callers that may change it, with the principal in whose name they do.
+/// Returns the organisation if the caller is an owner or an administrator, with the principal to use for changing it.
 pub async fn find_as_owner(
     app: &App,
     caller: &Caller,
@@ -60,12 +60,13 @@ pub async fn find_as_owner(
             return Err(Problem::new(ErrorCode::NotAllowed, what));
         }
     };
-    // The session must be active, since the members and keys that an owner adds outlast it.
+    // The session must be active, since the members and keys that an owner adds outlast the session.
     sessions::require_active(app, caller).await?;
     Ok((found, principal))
 }
 
-/// Like `find_as_owner`, but for managers too. The core only knows owners, so managers act as the cluster.
+/// Like `find_as_owner`, but also allows managers. The core lets only owners make changes, so this returns a seller
+/// principal, which has full rights.
 pub async fn find_as_manager(
     app: &App,
     caller: &Caller,
@@ -78,7 +79,7 @@ pub async fn find_as_manager(
         let what = "only owners and managers of the organisation can do this";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
     }
-    // The session must be active, since the webhooks that a manager sets up outlast it.
+    // The session must be active, since the webhooks that a manager sets up outlast the session.
     sessions::require_active(app, caller).await?;
     Ok((found, Principal::seller(caller.user)))
 }
@@ -177,7 +178,8 @@ pub async fn invite(
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
     let Organisation { id: organisation, name, language, .. } = found.value;
     let invitation = request.id();
-    // Derived from the whole request, so that another request with the same key is detected.
+    // The secret is derived from the whole request, so that reusing the idempotency key for another invitation is
+    // detected.
     let parts: [&[u8]; 4] =
         [&organisation.to_bytes(), &request.seed(), email.as_bytes(), role_name(role).as_bytes()];
     let secret = app.tokens.derive_secret("invitation", &parts);
@@ -227,7 +229,8 @@ pub async fn accept(
     if open.is_some_and(|open| open.email != user.email) {
         return Err(invitation_invalid());
     }
-    // An invitation that is no longer open may have been accepted by this same request.
+    // The command is sent even if the invitation is no longer open, since an earlier try of this request may have
+    // accepted it.
     let order = OrganisationOrder::Accept { invitation, secret: hash(&secret), user: caller.user };
     let at = change(app, id, order, caller.user.into(), key::request_key()).await;
     let at = at.map_err(|problem| {
@@ -237,8 +240,8 @@ pub async fn accept(
     find::organisation(app, id).await.map_err(Problem::after_side_effect)
 }
 
-/// Takes a user out of all organisations when the account ends. If that would leave an organisation's other members
-/// without an owner, fails and removes the user from none.
+/// Removes a user from all organisations when the account is deleted. If the user is the last owner of an organisation
+/// with other members, this fails before any removal.
 pub(crate) async fn leave_all(app: &App, user: UserId) -> Result<(), Problem> {
     let all = find::organisations_of(app, user).await?;
     let last_owner = |id: OrganisationId, problem: Problem| {
@@ -254,7 +257,7 @@ pub(crate) async fn leave_all(app: &App, user: UserId) -> Result<(), Problem> {
         left.map_err(|problem| {
             // Another owner may have left since the check.
             let problem = last_owner(id, problem);
-            // The user may have left other organisations already.
+            // After the first removal the request has had an effect, which the error must reflect.
             if before == 0 { problem } else { problem.after_side_effect() }
         })?;
     }

@@ -24,7 +24,7 @@ const WINDOW: Duration = Duration::from_millis(200);
 const EXEMPT_ROUTES: [&str; 8] =
     ["/payment", "/authenticate", "/pay", "/redeem", "/scans", "/healthz", "/readyz", "/metrics"];
 
-/// True while new requests are refused.
+/// The overload flag. While it is set, new requests are refused.
 #[derive(Debug, Default)]
 pub(crate) struct Overload(AtomicBool);
 
@@ -49,7 +49,7 @@ impl Overload {
     }
 }
 
-/// Time since which the timer has been late, if it is late now.
+/// Detects a standing queue of tasks, by tracking since when the timer has been continuously late.
 #[derive(Default)]
 struct Queue {
     late_since: Option<Instant>,

@@ -77,7 +77,7 @@ impl Passwords {
         })?;
         let running = Arc::clone(&self.running).acquire_owned().await;
         let running = running.map_err(|_| Problem::internal())?;
-        // The work goes on if the caller goes away, and keeps its permits until it is done.
+        // The work continues even if the caller is cancelled, so it holds the permits until it finishes.
         let work = move || {
             let done = job();
             drop((running, waiting_permit));

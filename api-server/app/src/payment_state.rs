@@ -1,11 +1,11 @@
-//! What this server remembers of payments: those that it is working on, and refunds that a provider has not paid yet.
+//! This server's in-memory payment state: the payments that it is running, and refunds that are pending at a provider.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rowlock_client::types::BookingId;
 
-/// The bookings whose payment this server is working on, each with the number of tasks that do.
+/// The bookings whose payment this server is working on, each with its number of running tasks.
 #[derive(Clone, Debug, Default)]
 pub struct RunningPayments(Arc<Mutex<BTreeMap<BookingId, u32>>>);
 
@@ -50,7 +50,7 @@ impl PendingRefunds {
         self.lock().insert(booking);
     }
 
-    /// Removes a booking. Returns true if it was there.
+    /// Removes a booking. Returns true if the set contained it.
     pub(crate) fn remove(&self, booking: BookingId) -> bool {
         self.lock().remove(&booking)
     }

@@ -75,10 +75,12 @@ fn new_challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Ch
     Challenge { algorithm: ALGORITHM, challenge, maxnumber: NUMBER_MAX, salt, signature }
 }
 
-/// Returns a token for browsers that can't compute a proof. It is accepted instead of one after [`WAIT_S`] seconds.
+/// Returns a token for browsers that can't compute a proof. After [`WAIT_S`] seconds, the token is accepted in place
+/// of a proof.
 pub fn wait_token(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> String {
     let signature = sign(tokens, subject, &format!("from {now_ms}"));
-    // The time is written in hexadecimal, since forms with a number that looks like a card's are refused.
+    // The time is written in hexadecimal, since its decimal digits could be mistaken for a card number, and the form
+    // refused.
     format!("{now_ms:x}.{signature}")
 }
 
@@ -108,9 +110,9 @@ fn is_solved(tokens: &Tokens, subject: (UserId, EventId), proof: &str, now_ms: u
 /// Decides when a proof is required.
 #[derive(Debug)]
 pub struct ProofOfWork {
-    /// Entries per minute above which a proof is required; `None`: never.
+    /// Number of entries per minute above which a proof is required; `None` if a proof is never required.
     threshold: Option<u32>,
-    /// The latest minute with entries, and their number.
+    /// The minute of the latest entry, and the number of entries in that minute.
     minute: Mutex<(u64, u32)>,
 }
 

@@ -59,8 +59,8 @@ pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Resp
     CLIENT_PREFIX.scope(from, next.run(request)).await
 }
 
-/// Refuses a hold by a user who holds places again and again. For users without risk points it makes no call to the
-/// cluster.
+/// Refuses a hold if the user's unpaid holds give a risk score at or above the organiser's limit. Makes no call to the
+/// cluster for users with a score of zero.
 pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), Problem> {
     if let Ok(Some(prefix)) = CLIENT_PREFIX.try_with(|from| *from) {
         app.risk.tracker.record_address(user, prefix);
@@ -69,7 +69,7 @@ pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), 
     if score == 0 {
         return Ok(());
     }
-    // Orders are let through if the limits can't be read: the payment is checked too.
+    // If the limits can't be read, the hold is allowed, since the order is checked again at payment.
     let limits = app.risk.limits(&app.inventory, event).await.unwrap_or_default();
     if reaches_limit(score, limits.refuse_from) { Err(order_refused()) } else { Ok(()) }
 }
@@ -115,8 +115,8 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
     }
 }
 
-/// Asks the payment provider for its risk score of a payment, if the organiser wants to review orders. The money is
-/// already there, so a high score can lead to a review, but never to a refusal.
+/// Asks the payment provider for its risk score of a payment, if the organiser wants to review orders. The order is
+/// already paid, so a high score can lead to a review, but never to a refusal.
 pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answered<Booking> {
     let booking = &paid.value;
     let known = booking.extras.risk.as_deref().cloned().unwrap_or_default();

@@ -41,7 +41,7 @@ pub struct Taxed {
 /// Amounts in minor units.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sums {
-    /// Bookings that were sold, whatever became of them.
+    /// Number of bookings that were sold, including those refunded later.
     pub bookings: u64,
     pub complimentary: u64,
     pub tickets: u64,
@@ -192,12 +192,12 @@ impl<'a> ReportBuilder<'a> {
     }
 }
 
-/// Returns what one booking adds to a report.
+/// Returns one booking's contribution to the sums of a report.
 fn booking_sums(booking: &Booking) -> Sums {
     let charged = booking.extras.charged;
     match booking.state {
         BookingState::Confirmed | BookingState::Refunded => {}
-        // The payment came after the places were gone.
+        // The payment arrived after the places were no longer available, so it is refunded in full.
         BookingState::RefundDue => {
             return Sums { gross: charged, refunded: charged, ..Sums::default() };
         }

@@ -33,7 +33,7 @@ async fn restart_on_panic(
     app.metrics.count_panics(task, 0);
     let (mut again, mut pause) = (false, Duration::ZERO);
     loop {
-        // While the server stops, one more try may finish the work properly, but no further ones.
+        // During shutdown a task is restarted only once more, to give it a chance to finish cleanly.
         let (began, is_last) = (Instant::now(), app.is_stopping());
         let working = work(again);
         if AssertUnwindSafe(working).catch_unwind().await.is_ok() {
@@ -54,7 +54,8 @@ async fn restart_on_panic(
     }
 }
 
-/// Returns the pause after a task that ran for `worked`. `last` is the previous pause.
+/// Returns the backoff before a restart. `last` is the previous backoff, and `worked` is how long the task ran; a long
+/// run resets the backoff.
 fn next_pause(last: Duration, worked: Duration) -> Duration {
     let last = if worked < PAUSE_MAX { last } else { Duration::ZERO };
     (last * 2).clamp(PAUSE_MIN, PAUSE_MAX)

@@ -1,4 +1,4 @@
-//! Keeps the lists of users' bookings up to date: one consumer per shard, which one API server at a time runs.
+//! Keeps each user's list of bookings up to date. Each shard has one consumer, which runs on one API server at a time.
 
 use futures_util::FutureExt as _;
 use rowlock_client::Client;
@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::app::App;
 use crate::supervisor::supervise;
 
-/// Starts one loop per shard; each gives its lease back once it is told to stop.
+/// Starts one consumer loop per shard. Each loop releases its lease when `stop` is cancelled.
 pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     // Unique to this run of this process.

@@ -20,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Interval between writes: a server that dies loses its counts since the last one.
 const WRITE_EVERY: Duration = Duration::from_secs(60);
-/// Limit of counters, so that made-up campaigns don't fill the memory: beyond it campaigns are no longer told apart.
+/// Limit of counters, so that invented campaign names can't exhaust memory. Once it is reached, visits with new
+/// campaigns are counted without their campaign.
 const KEYS_MAX: usize = 20_000;
 const CAMPAIGN_CHARS_MAX: usize = 64;
 

@@ -20,7 +20,7 @@ use self::public::{Resolver, may_be_public};
 use crate::trace;
 
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
-/// Limit of an answer's size.
+/// Limit of a response body's size.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 
@@ -28,7 +28,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 pub enum Error {
     #[error("no answer in {0:?}")]
     Timeout(Duration),
-    /// Nothing was sent.
+    /// The connection could not be established, so nothing was sent.
     #[error("no connection: {0}")]
     Unreachable(String),
     #[error("the connection broke: {0}")]

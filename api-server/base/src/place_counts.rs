@@ -9,7 +9,7 @@ pub struct PlaceCounts {
     pub free: u32,
     pub held: u32,
     pub sold: u32,
-    /// Free places that are allocated to channels; `None`: no place is allocated, free or not.
+    /// Number of free places that are allocated to channels; `None` if the event has no allocated places at all.
     pub allocated: Option<u32>,
 }
 

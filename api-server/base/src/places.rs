@@ -95,7 +95,7 @@ impl BookedPlace<'_> {
         self.ticket.and_then(|ticket| ticket.holder).unwrap_or(booking.user)
     }
 
-    /// Returns how often the ticket changed hands.
+    /// Returns the number of times that the ticket was transferred.
     pub fn version(&self) -> u32 {
         self.ticket.map_or(0, |ticket| ticket.version)
     }
@@ -111,7 +111,7 @@ pub fn ticket_item(place: u32) -> u8 {
     u8::try_from(place).unwrap_or(u8::MAX)
 }
 
-/// Returns true if the risk review bars the tickets: the organiser has yet to review the order, or has rejected it.
+/// Returns true if the tickets are withheld, because the order's risk review is pending or has rejected it.
 pub fn are_tickets_withheld(booking: &Booking) -> bool {
     booking.extras.risk.as_ref().is_some_and(|note| note.bars_tickets())
 }

@@ -99,7 +99,7 @@ impl Problem {
         self
     }
 
-    /// Returns an extra member, added by `with`, as JSON.
+    /// Returns the JSON text of an extension member that was added by `with`; empty if there is none.
     pub fn extra(&self, name: &str) -> String {
         self.extras.get(name).map(Value::to_string).unwrap_or_default()
     }

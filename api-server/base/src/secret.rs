@@ -1,4 +1,4 @@
-//! A secret text: it is never printed, not even by `{:?}`.
+//! A wrapper for secret strings that is never printed, not even by `{:?}`.
 
 use serde::Deserialize;
 

@@ -153,7 +153,7 @@ pub(crate) fn parse_rfc2822(text: &str) -> Option<u64> {
     u64::try_from(at.as_millisecond()).ok()
 }
 
-/// Returns true if the bound of a range is a date without a time.
+/// Returns true if `text` is short enough to be a date without a time, such as `2026-11-24`.
 pub const fn is_day(text: &str) -> bool {
     text.len() <= 10
 }

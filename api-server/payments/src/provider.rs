@@ -14,7 +14,7 @@ const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
 pub struct CardForm {
     /// URL of the provider's script, which must not be served from anywhere else.
     pub script_url: &'static str,
-    /// The key by which the provider knows this shop. It is public.
+    /// The publishable key that identifies this shop to the provider.
     pub key: String,
     /// The price, in the unit that the provider counts in.
     pub amount: u64,
@@ -88,12 +88,12 @@ pub struct NewIntent {
     pub previous: String,
 }
 
-/// The intents of a request as far as one provider knows them.
+/// The intents that one provider has for a request.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct IntentChain {
     /// The intents of the request's attempts at this provider, oldest first.
     pub intents: Vec<Intent>,
-    /// Intent at another provider at which the chain continues; empty: none.
+    /// Id of the next earlier intent if it belongs to another provider, where the search continues; otherwise empty.
     pub continues_at: String,
 }
 
@@ -134,7 +134,7 @@ pub struct RefundSummary {
 pub struct FraudSignals {
     /// The provider's own estimate, 0 to 100.
     pub risk: Option<u32>,
-    /// Identifies the card, whoever pays with it. Not its number.
+    /// A fingerprint of the card, which is the same for every user who pays with it. It is not the card number.
     pub card: Option<String>,
 }
 
@@ -194,14 +194,14 @@ pub enum Error {
     /// of money.
     #[error("the payment provider has accepted refund {0}, and not paid it yet")]
     Pending(String),
-    /// The provider will never do what it was asked.
+    /// The provider has permanently refused the request.
     #[error("the payment provider refuses: {0}")]
     Refused(String),
 }
 
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Error>>;
 
-/// Waits for an answer, but no longer than the timeout of a provider.
+/// Awaits a provider call in a tracing span. Returns `NoResponse` if the call takes longer than `PROVIDER_TIME_MAX`.
 pub async fn with_timeout<T>(answer: Answer<'_, T>) -> Result<T, Error> {
     let answer = async {
         let answer = tokio::time::timeout(PROVIDER_TIME_MAX, answer).await;
@@ -210,7 +210,7 @@ pub async fn with_timeout<T>(answer: Answer<'_, T>) -> Result<T, Error> {
     trace::client_span(|| "payment provider".into(), answer).await
 }
 
-/// A payment provider. Every call can be repeated.
+/// A payment provider. Every call is safe to retry.
 pub trait Provider: Send + Sync + std::fmt::Debug {
     fn name(&self) -> &'static str;
     /// True if the provider is in test mode. Its tickets are then marked as test tickets.
@@ -237,8 +237,8 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn card_form(&self, _amount: u64, _currency: &str) -> Option<CardForm> {
         None
     }
-    /// Returns true if the provider deletes this intent when no customer approves it. If such a provider no longer
-    /// knows an intent, that intent was never authorised.
+    /// Returns true if the provider deletes this intent when no customer approves it. If such a provider no longer has
+    /// an intent, that intent was never authorised.
     fn expires_unapproved(&self, _intent: &str) -> bool {
         false
     }
@@ -248,13 +248,15 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move { Err(Error::Refused(format!("{intent} is not captured apart"))) })
     }
-    /// Cancels an intent that is not charged. A charged one stays charged, and the answer says so.
+    /// Cancels an intent that is not charged. An intent that is already charged is returned unchanged.
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent>;
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent>;
-    /// Returns the intents of a request, oldest first. `last` is the last intent of the request's booking in the log,
-    /// or empty. If a provider can't search by request, the search goes back from there.
+    /// Returns the intents that were created for an API request, oldest first. `last` is the booking's latest intent
+    /// in the log, or empty. A provider that can't search by request follows the chain of previous intents from
+    /// `last`.
     fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>>;
-    /// Like `find`, for one of several providers: returns what this one knows, and where to go on searching.
+    /// Like `find_intents`, for use with several providers: returns this provider's intents, and the intent of another
+    /// provider at which the search continues.
     fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(async move {
             Ok(IntentChain {
@@ -267,7 +269,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// deducts what was refunded manually.
     fn refund(&self, new: NewRefund) -> Answer<'_, String>;
 
-    /// Returns how long the provider of this method should not be called; `None`: it can be called.
+    /// Returns how long to wait before calling the provider of this method, or `None` if it can be called now.
     fn down_for(&self, _method: &str) -> Option<Duration> {
         None
     }
@@ -275,7 +277,8 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn health(&self) -> Vec<(&'static str, bool)> {
         vec![(self.name(), self.down_for("").is_none())]
     }
-    /// Completes or fails the customer's authentication. Only for providers without a real bank.
+    /// Completes the customer's 3-D Secure challenge, successfully if `done` is set. Only test providers without a
+    /// real bank implement this.
     fn authenticate<'a>(
         &'a self,
         intent: &'a str,
@@ -284,11 +287,11 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     ) -> Answer<'a, Intent> {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
     }
-    /// Fetches the key that signs a webhook of the provider `of`, if it is not known yet.
+    /// Fetches the signing key for a webhook of the provider named `of`, unless the key is cached.
     fn fetch_webhook_key<'a>(&'a self, _of: &'a str, _signature: &'a str) -> Answer<'a, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// Reads a message as a webhook of the provider `of`, if its signature is valid at `now_s`.
+    /// Verifies a webhook's signature at the time `now_s`, and parses its body. `of` names the provider that sent it.
     fn parse_webhook(
         &self,
         _of: &str,

@@ -1,4 +1,4 @@
-//! Decides what to ask a provider for to pay a refund. Pure.
+//! Computes the request that a provider needs to pay a refund. This module does no I/O.
 //!
 //! A part of the charge may have been refunded manually, in the provider's dashboard. That amount is deducted from our
 //! own refunds, and only the rest is paid.
@@ -46,7 +46,8 @@ pub(crate) struct Charge {
     /// Charged amount in minor units.
     pub(crate) amount: u64,
     pub(crate) currency: String,
-    /// The smallest amount that the provider pays in this currency; all others are multiples of it.
+    /// The smallest unit that the provider pays in this currency, in minor units. Every amount must be a multiple of
+    /// it.
     pub(crate) amount_step: u64,
     pub(crate) refunds: Vec<Entry>,
     /// True if `refunds` contains chargebacks too.
@@ -73,7 +74,7 @@ pub(crate) struct RefundRequest {
 }
 
 impl Charge {
-    /// Returns the next step to pay `new`. `refused` is true if the provider has just refused a request for it.
+    /// Returns the next step to pay `new`. `refused` is true if the provider has just refused this refund.
     pub(crate) fn next_step(&self, new: &NewRefund, refused: bool) -> Next {
         let named = |refund: &&Entry| refund.name == new.key;
         if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.is_effective) {
@@ -122,8 +123,8 @@ impl Charge {
         }
     }
 
-    /// Returns the refund totals before and with `new`, rounded down to what the provider can pay; `None`: the whole
-    /// charge is refunded.
+    /// Returns the total of decided refunds without and with `new`, each rounded down to an amount that the provider
+    /// can pay. Returns `None` if `new` refunds the whole charge.
     fn decided_totals(&self, new: &NewRefund) -> Option<(u64, u64)> {
         let amount = new.amount?;
         let mut before = new.before.refunded;
@@ -162,8 +163,9 @@ fn split_key(key: &str) -> Option<(&str, u32)> {
     Some((of, number.parse().ok()?))
 }
 
-/// Returns the key of a refund after `failed` failures. It has to be a new one, since a provider that remembers its
-/// answers would only repeat the failure. All servers count the same failures, so the refund is paid once.
+/// Returns the idempotency key for a refund that has failed `failed` times. Each retry needs a new key, since the
+/// provider would replay the failure for the old one. All servers count the same failures, so the refund is paid only
+/// once.
 fn retry_key(key: &str, failed: usize) -> String {
     if failed == 0 { key.to_owned() } else { format!("{key}:{failed}") }
 }

@@ -1,6 +1,6 @@
-//! Several providers as one. A new payment goes to the provider of its method, and calls about an older one to the
-//! provider that made its id. So a shop may offer cards and PayPal side by side, and a shop that has changed its
-//! provider can still finish and refund what the former one began.
+//! A provider that routes calls to several others. A new payment goes to the provider of its payment method, and a
+//! call about an existing payment goes to the provider that created its id. So a shop can offer both cards and PayPal,
+//! and can still finish and refund the payments of a former provider.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use crate::provider::{
 };
 use crate::saga::METHOD_UNKNOWN;
 
-/// Largest number of changes from one provider to another among the attempts of one booking.
+/// Limit of provider switches that are followed when searching the attempts of one booking.
 const CHANGES_MAX: usize = 10;
 
 #[derive(Debug)]
 pub struct Routed {
-    /// Providers that take new payments, then those that took them before.
+    /// The providers that accept new payments, followed by the former providers.
     all: Vec<Arc<dyn Provider>>,
     /// Number of providers that take new payments.
     current: usize,
@@ -24,7 +24,8 @@ pub struct Routed {
 }
 
 impl Routed {
-    /// Combines providers. If two know a payment method, the first gets it. Those in `former` take no new payments.
+    /// Combines providers. If several support a payment method, the first one is used. Providers in `former` accept no
+    /// new payments.
     pub fn new(current: Vec<Arc<dyn Provider>>, former: Vec<Arc<dyn Provider>>) -> Self {
         let offered = current.iter().flat_map(|it| it.offered_methods().iter().copied()).collect();
         let count = current.len();
@@ -62,7 +63,8 @@ impl Routed {
     async fn find_across_providers(&self, request: &str, last: &str) -> Result<Vec<Intent>, Error> {
         let mut found = Vec::new();
         if last.is_empty() {
-            // Some providers find their intents by the request alone.
+            // Without a last intent there is no chain to follow. Every current provider is asked instead, since some
+            // can search by the request id.
             for provider in self.current() {
                 found.extend(provider.find(request, last).await?);
             }
@@ -107,7 +109,8 @@ impl Provider for Routed {
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
         self.current().find_map(|it| it.card_form(amount, currency))
     }
-    /// Returns false if no configured provider owns the intent: it has not expired, it just can't be looked up.
+    /// Returns false if no configured provider owns the intent, since such an intent has not expired but only can't be
+    /// looked up.
     fn expires_unapproved(&self, intent: &str) -> bool {
         self.owner(intent).is_some_and(|it| it.expires_unapproved(intent))
     }

@@ -31,13 +31,13 @@ pub enum Step {
     Attach {
         intent: String,
     },
-    /// Close the attempt to all intents that are not in the log yet: a late server that brings one is fenced.
+    /// Attach a placeholder intent, so that a slow server that later tries to attach a real intent is fenced.
     Close,
     /// Confirm the intent at the provider: from here on money may move.
     Charge {
         intent: String,
     },
-    /// Tell the cluster that the money is authorised, so that the booking keeps its seats while it is captured.
+    /// Record in the log that the money is authorised, so that the booking keeps its seats while it is captured.
     Commit {
         intent: String,
     },
@@ -50,15 +50,15 @@ pub enum Step {
         intent: String,
         reason: String,
     },
-    /// Tell the cluster that the intent was charged.
+    /// Record in the log that the intent was charged.
     Record {
         intent: String,
     },
-    /// Tell the cluster that nothing was charged, or ever will be.
+    /// Record in the log that the attempt was not charged and never will be.
     Fail {
         reason: String,
     },
-    /// Give the money back.
+    /// Refund the charge in full.
     Refund {
         intent: String,
     },
@@ -78,7 +78,7 @@ pub enum StepResult {
     Fenced,
     /// The seats are sold to the booking.
     Sold,
-    /// The charge came too late for its seats.
+    /// The charge arrived too late, and the seats are no longer available.
     SeatsGone,
     /// The attempt is over in the log; the booking is held, or has expired.
     Failed,
@@ -97,7 +97,7 @@ pub enum Outcome {
     Declined {
         reason: String,
     },
-    /// The customer has to do something.
+    /// The customer has to take an action, such as 3-D Secure.
     Action {
         intent: String,
         action: Action,
@@ -106,7 +106,7 @@ pub enum Outcome {
     Overtaken,
     /// Charged too late, and refunded.
     Refunded,
-    /// The outcome is not known yet. The reconciler finds it out later.
+    /// The outcome is not known yet. The reconciler resolves the payment later.
     Open,
 }
 
@@ -179,7 +179,7 @@ pub fn next(step: Step, result: StepResult) -> Step {
         },
 
         (Step::Commit { intent }, StepResult::Committed) => Step::Capture { intent },
-        // Another attempt pays, or the event is cancelled: the authorised money is released.
+        // Another attempt has replaced this one, or the event was cancelled, so the authorisation is released.
         (Step::Commit { intent }, StepResult::Fenced) => {
             Step::Cancel { intent, reason: OVERTAKEN.to_owned() }
         }
@@ -220,7 +220,8 @@ pub fn next(step: Step, result: StepResult) -> Step {
 
         (Step::End(outcome), _) => Step::End(outcome),
 
-        // No response, or a result that doesn't belong to the step: nothing may be concluded.
+        // There was no response, or the result doesn't match the step. The outcome is unknown, so the payment stays
+        // open.
         (
             Step::Create
             | Step::Attach { .. }
@@ -263,7 +264,8 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
     let Some(Intent { id: intent, state, .. }) = attached else {
         return match why {
             ResumeReason::Poll => open,
-            // No intent is in the log, so nothing was charged. But the attempt's server may still attach one.
+            // No intent is in the log, so nothing was charged. The attempt is closed first, because its server may
+            // still attach an intent.
             ResumeReason::Stale | ResumeReason::Overdue => Step::Close,
         };
     };
@@ -283,7 +285,7 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
         (IntentState::Approved, _) => Step::Charge { intent },
         // The bank has not answered, so the payment stays open.
         (IntentState::Processing, _) => open,
-        // A late server could still confirm the intent, but not once it is cancelled.
+        // The intent is cancelled, because a slow server could otherwise still confirm it.
         (IntentState::Refused(reason), _) => Step::Cancel { intent, reason },
         (IntentState::Authorized, _) => Step::Commit { intent },
         (IntentState::Succeeded, _) => Step::Record { intent },
@@ -292,8 +294,8 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
     }
 }
 
-/// Like [`resume`], for an intent that the provider no longer knows, if it is a provider that deletes unapproved
-/// intents. `None`: nothing may be concluded.
+/// Like [`resume`], for a missing intent of a provider that deletes unapproved intents. Returns `None` if the outcome
+/// is still unknown.
 ///
 /// P6: a server that has not committed the seats has not captured the money, and will not once the attempt has failed.
 /// If the seats are committed, the money was authorised, and may be charged: a missing intent is then an alarm.

@@ -254,13 +254,13 @@ impl Ledger {
         })
     }
 
-    /// Records the customer's answer to the bank.
+    /// Records the result of the customer's 3-D Secure challenge.
     fn authenticate(&mut self, id: &str, secret: &str, done: bool) -> Result<Intent, Error> {
         let known = self.get(id)?;
         match &known.state {
             IntentState::RequiresAction(action) if action.client_secret.reveal() == secret => {}
             IntentState::RequiresAction(_) => return Err(Error::NoIntent(id.to_owned())),
-            // The answer is a repeat or comes too late, so the intent is returned unchanged.
+            // The challenge has already ended, so the intent is returned unchanged.
             IntentState::RequiresConfirmation
             | IntentState::Approved
             | IntentState::Processing

@@ -90,7 +90,7 @@ impl LiveCounts {
         self.entries.get(usize::try_from(number).ok()?)
     }
 
-    /// Stores the event as it was at `revision`. Returns false if a newer version is known.
+    /// Stores the event as it was at `revision`. Returns false if a newer version is stored already.
     pub(crate) fn put(
         &mut self,
         event: EventId,
@@ -114,8 +114,8 @@ impl LiveCounts {
         true
     }
 
-    /// Stores the counts of the event at `revision`, unless newer ones are known. Returns false if the event is
-    /// unknown.
+    /// Stores the counts of the event at `revision`, unless newer counts are stored already. Returns false if the
+    /// event is unknown.
     pub(crate) fn recount(&mut self, event: EventId, revision: u64, counts: PlaceCounts) -> bool {
         let Some(number) = self.number(event) else { return false };
         let Some(entry) = self.entries.get_mut(to_index(number)) else { return false };
@@ -160,9 +160,9 @@ impl LiveCounts {
         }
     }
 
-    /// Changes the counts of an event whose places changed hands at `revision`. Returns false if the event has to be
-    /// read: it is unknown, or some of its places are allocated to channels, and changes don't say whether those were
-    /// affected.
+    /// Applies `change` to the counts of an event whose places changed at `revision`. Returns false if the event has
+    /// to be read from the cluster: either it is unknown, or it has places allocated to channels, whose count can't be
+    /// derived from the feed.
     pub(crate) fn adjust(
         &mut self,
         event: EventId,

@@ -1,4 +1,4 @@
-//! The columns of one segment as plain arrays, read once: a search looks at them millions of times.
+//! The columns of one segment as plain arrays, read once, because a search accesses them millions of times.
 //!
 //! A segment never changes, so neither do its columns; documents that were deleted since are in the view (`view.rs`).
 //! Documents are sorted by date, so a range of dates is a slice.
@@ -39,16 +39,16 @@ pub(crate) struct Columns {
     /// Number of each event's organisation. Events without one have a number too.
     pub(crate) organisations: Vec<u32>,
     pub(crate) sale_starts: Vec<u64>,
-    /// (Document, end of sale) for the few events that are still sold after they have begun.
+    /// Pairs of document index and end of sale, for the few events that are still on sale after they have started.
     sold_late: Vec<(usize, u64)>,
-    /// (Document, end time) for events that searches still find after they have begun.
+    /// Pairs of document index and end time, for events that searches still find after they have started.
     found_late: Vec<(usize, u64)>,
     pub(crate) cards: Cards,
 }
 
 impl Columns {
-    /// Reads the columns. Adds events to `live` that are unknown there, as after a start from disk. Slow work is done
-    /// before `live` is locked.
+    /// Reads the columns of a segment, and adds its events to `live` if they are missing there, as after a restart.
+    /// The slow work is done before `live` is locked.
     pub(crate) fn read(
         segment: &SegmentReader,
         live: &RwLock<LiveCounts>,
@@ -118,7 +118,7 @@ impl Columns {
         Ok(columns)
     }
 
-    /// Returns true if everybody may find the document.
+    /// Returns true if the document appears in public searches.
     pub(crate) fn is_public(&self, index: usize) -> bool {
         self.states.get(index).is_some_and(|state| is_public(*state))
     }

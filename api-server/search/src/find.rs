@@ -26,7 +26,7 @@ pub struct Facets {
     pub categories: Vec<(String, usize)>,
 }
 
-/// Filter for everything about a document but its words and its date.
+/// Filter on all properties of a document except its words and its date.
 #[derive(Debug)]
 pub(crate) struct Filter {
     city: Option<u32>,
@@ -34,9 +34,9 @@ pub(crate) struct Filter {
     price_min: u64,
     price_max: u64,
     near: Option<Near>,
-    /// True if only documents with a distance pass.
+    /// True if documents without coordinates are excluded, because the search sorts or filters by distance.
     needs_distance: bool,
-    /// Filter of a staff search; none: a public search.
+    /// Filter of a staff search; `None` for a public search.
     pub(crate) staff: Option<StaffFilter>,
 }
 
@@ -124,7 +124,7 @@ pub(crate) struct Candidate {
 pub(crate) struct Matches {
     /// Documents of the page, in order.
     pub(crate) page: Vec<Candidate>,
-    /// True if something comes after the page.
+    /// True if more results follow this page.
     pub(crate) more: bool,
     pub(crate) total: usize,
     /// Number of events found in each city, indexed by the city's number. `categories` is the same for categories.
@@ -154,11 +154,12 @@ fn most_frequent_names(counts: &[usize], names: &Names) -> Vec<(String, usize)> 
 struct Search<'a> {
     query: &'a SearchQuery,
     filter: &'a Filter,
-    /// True if the search has nothing but words and dates.
+    /// True if the search filters only by words and dates.
     is_unfiltered: bool,
     /// True if dates are compared with the local time of each venue.
     by_local_time: bool,
-    /// The live counts. Present only if the search sorts or filters by them, since count updates wait for their lock.
+    /// The live counts. They are locked only if the search sorts or filters by them, since holding the lock blocks
+    /// count updates.
     live: Option<&'a LiveCounts>,
     /// Number of candidates to keep: those before the page, and those on it.
     keep: usize,
@@ -169,7 +170,7 @@ struct Search<'a> {
     matches: Matches,
 }
 
-/// Returns the events that have all of `words` (none: all events) and pass the filter.
+/// Returns the events that contain all of `words` and pass the filter. An empty `words` matches all events.
 pub(crate) fn find(
     view: &View,
     fields: &Fields,
@@ -255,8 +256,8 @@ impl Search<'_> {
             && self.after.is_none()
     }
 
-    /// Keeps the document if it is among the best. Returns false if it is not, and so no document with a lower score,
-    /// or the same score and a later date, can be.
+    /// Keeps the document if it is among the best results so far. Returns false otherwise; the caller can then stop,
+    /// since no document with a lower score, or the same score and a later date, can qualify.
     fn offer_ranked(&mut self, number: u32, part: &Part, doc: DocId, score: u16) -> bool {
         let Ok(index) = usize::try_from(doc) else { return false };
         let date_ms = part.columns.dates.get(index).copied().unwrap_or(u64::MAX);
@@ -373,7 +374,7 @@ impl Search<'_> {
         self.keep_if_among_best(number, columns, index, doc, score);
     }
 
-    /// Keeps the document if it is among the best.
+    /// Keeps the document if it is among the best results so far.
     fn keep_if_among_best(
         &mut self,
         part: u32,
@@ -393,7 +394,7 @@ impl Search<'_> {
         let is_full = self.best.len() >= self.keep;
         let worst = self.best.peek().filter(|_| is_full && self.after.is_none());
         let worst = worst.map(|worst| worst.key);
-        // Most documents are worse than all that are kept, and `first` alone usually shows that.
+        // Most documents rank below all kept candidates, which comparing the primary sort value `first` usually shows.
         if worst.is_some_and(|worst| first > worst.first) {
             self.after_cursor += 1;
             return;

@@ -6,7 +6,7 @@ const METRES_PER_DEGREE_MIN: f64 = 111_000.0;
 /// A place that distances are measured from.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Near {
-    /// Latitude in degrees, as is `longitude`.
+    /// Latitude in degrees. `longitude` is in degrees too.
     pub(crate) latitude: f64,
     pub(crate) longitude: f64,
     /// Places further away are left out.
@@ -26,7 +26,8 @@ impl Near {
         if north * METRES_PER_DEGREE_MIN > radius_m {
             return true;
         }
-        // Of all latitudes within reach, meridians are closest at the one nearest to a pole.
+        // Use the latitude within the radius that is nearest to a pole, because a degree of longitude is shortest
+        // there.
         let latitude = (self.latitude.abs() + radius_m / METRES_PER_DEGREE_MIN).min(90.0);
         let east = (self.longitude - f64::from(longitude_e6) / 1e6).abs();
         let east = east.min(360.0 - east);

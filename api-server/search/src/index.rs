@@ -49,7 +49,7 @@ pub struct Hit {
 pub struct Found {
     pub hits: Vec<Hit>,
     pub total: usize,
-    /// Cursor of the next page; none if this is the last.
+    /// Cursor of the next page; `None` on the last page.
     pub next: Option<String>,
     pub facets: Option<Facets>,
     /// True if no event had the words as they were written, so typos were allowed.
@@ -61,7 +61,7 @@ pub struct Found {
 struct Queue {
     /// Latest version of each event, with its revision.
     events: BTreeMap<EventId, (Event, u64)>,
-    /// Times of the changes that wait here.
+    /// Times at which the queued changes were made, for the lag metrics.
     changed_ms: Vec<u64>,
     positions: Vec<Option<u64>>,
     /// Shards that were loaded completely, and become searchable with the next commit.
@@ -153,7 +153,7 @@ impl Index {
         let mut queue = lock(&self.queue);
         let listed = (is_listed(&event) && is_public(event.state))
             .then_some((event.spec.city.as_str(), event.spec.category.as_str()));
-        // Within the queue's lock, so that the queue and `live` have the same latest version.
+        // `live` is updated under the queue's lock, so that both have the same latest version.
         if !self.live_mut().put(event.id, revision, count_places(&event), listed) {
             return;
         }
@@ -189,8 +189,8 @@ impl Index {
         }
     }
 
-    /// Changes the counts of an event whose seats changed hands at `revision`. Returns false if the caller has to read
-    /// the event from the cluster to get correct counts.
+    /// Changes the counts of an event whose places were held, sold or released at `revision`. Returns false if the
+    /// caller has to read the event from the cluster to get correct counts.
     pub fn adjust(
         &self,
         event: EventId,
@@ -200,13 +200,13 @@ impl Index {
         self.live_mut().adjust(event, revision, change)
     }
 
-    /// Returns the revision from which the feed of a shard continues; `None`: the shard has to be read.
+    /// Returns the revision at which the shard's feed resumes; `None` if the whole shard has to be loaded first.
     pub fn position(&self, shard: ShardId) -> Option<u64> {
         let index = usize::try_from(shard.0).ok()?;
         lock(&self.queue).positions.get(index).copied().flatten()
     }
 
-    /// Notes that the index was given all changes of the shard up to `revision`.
+    /// Records that the index has received all changes of the shard up to `revision`.
     pub fn advance_to(&self, shard: ShardId, revision: u64) {
         let mut queue = lock(&self.queue);
         let index = usize::try_from(shard.0).ok();
@@ -242,12 +242,12 @@ impl Index {
             && ready.0.len() >= usize::try_from(ready.1).unwrap_or(usize::MAX)
     }
 
-    /// Marks the index as failed. Searches go on with the data that it has, but this server is no longer ready.
+    /// Marks the index as failed. Searches continue on its existing data, but this server is no longer ready.
     pub fn mark_failed(&self) {
         self.has_failed.store(true, Ordering::Relaxed);
     }
 
-    /// Releases the directory for the next process. Searches go on.
+    /// Releases the directory's lock for the next process. Searches keep working.
     pub fn close(&self) {
         lock(&self.storage).close();
     }
@@ -278,8 +278,8 @@ impl Index {
         self.live().events_with_holds()
     }
 
-    /// Makes everything that was put visible to searches. It takes a while, so don't call it on a thread that serves
-    /// requests.
+    /// Commits all queued changes, and makes them visible to searches. It blocks, so don't call it on a thread that
+    /// serves requests.
     pub fn commit(&self) -> tantivy::Result<()> {
         let mut storage = lock(&self.storage);
         let (events, changed_ms, positions, read) = {
@@ -346,15 +346,14 @@ impl Index {
         self.lag.snapshot(self.view().public_document_count())
     }
 
-    /// Returns the names that are in use, for the choices that pages offer: cities, then categories.
+    /// Returns the cities and the categories that public events have, for the filter choices of the search page.
     pub fn filter_choices(&self) -> (BTreeSet<String>, BTreeSet<String>) {
         let live = self.live();
         let set = |names: &crate::availability::Names| names.in_use().map(str::to_owned).collect();
         (set(&live.cities), set(&live.categories))
     }
 
-    /// Searches the index, and allows typos if nothing matches exactly. Takes up to milliseconds, and waits for
-    /// nothing.
+    /// Searches the index, and allows typos if nothing matches exactly. It is CPU-bound, and may take milliseconds.
     pub fn search(&self, query: &SearchQuery) -> tantivy::Result<Found> {
         let typos = query.cursor.is_some_and(|cursor| cursor.typos);
         let found = self.search_with(query, typos)?;

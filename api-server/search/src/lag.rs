@@ -51,19 +51,19 @@ impl Lag {
         }
     }
 
-    /// Records that a change made at `ms` waits to be shown.
+    /// Records that a change made at `ms` is not visible to searches yet.
     pub(crate) fn record_pending(&self, ms: u64) {
         let mut inner = self.inner();
         inner.oldest_ms = Some(inner.oldest_ms.map_or(ms, |oldest| oldest.min(ms)));
     }
 
-    /// Notes that the waiting changes are being committed.
+    /// Records that the pending changes are being committed.
     pub(crate) fn begin_commit(&self) {
         let mut inner = self.inner();
         inner.committing_ms = inner.oldest_ms.take();
     }
 
-    /// Notes that searches show the commit, whose changes were made at `changed_ms`.
+    /// Records that a commit is visible to searches. `changed_ms` has the times at which its changes were made.
     pub(crate) fn end_commit(&self, changed_ms: &[u64]) {
         let now_ms = time::now_ms();
         let mut inner = self.inner();

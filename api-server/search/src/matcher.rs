@@ -24,12 +24,12 @@ const TYPO_SCORE: u8 = 1;
 
 /// Shortest word that also matches as a prefix. A single `s` would match half of all events.
 const PREFIX_CHARS_MIN: usize = 2;
-/// Shortest word that may have one typo. From the next constant's length on, a word may have two typos, and also
-/// matches as a prefix. The first letter must always be right.
+/// Length of the shortest word that may have one typo. Words of at least `TYPOS_CHARS_MIN` characters may have two
+/// typos, and also match as a prefix. The first letter must always match.
 const TYPO_CHARS_MIN: usize = 4;
 const TYPOS_CHARS_MIN: usize = 8;
-/// Longest word that may have typos: the automaton that finds them takes 27 KiB a letter, and the two hundred
-/// characters of a search can become three thousand letters.
+/// Length of the longest word that may have typos. The Levenshtein automaton takes 27 KiB per letter, and
+/// transliteration can turn a query of 200 characters into 3,000 letters.
 const TYPO_CHARS_MAX: usize = 64;
 /// Limit of terms that one word can match in a field of a segment.
 const TERMS_MAX: usize = 5_000;
@@ -95,7 +95,8 @@ impl Word {
         for ((field, index), whole) in (0..).zip(fields).zip(EXACT_SCORES) {
             let dictionary = index.terms();
             for text in std::iter::once(&self.text).chain(&self.others) {
-                // Optional words are short: as prefixes they would match half of the dictionary.
+                // Optional words must match exactly. They are short, so as prefixes they would match half of the
+                // dictionary.
                 if text.chars().count() < PREFIX_CHARS_MIN || !self.is_required {
                     if let Some(term) = dictionary.get(text)? {
                         found.add(field, whole, term);
@@ -164,7 +165,7 @@ pub(crate) fn matches(
             return Ok(Vec::new());
         }
     }
-    // The rarest word first: only documents that have it are checked for the others.
+    // Start with the rarest word, so that only its documents have to be checked for the other words.
     all.sort_by_key(|(is_required, terms)| (!is_required, terms.documents));
     let mut postings = Postings::new(texts, range);
     let mut rest = all.iter();
@@ -232,7 +233,7 @@ impl Postings {
         }
     }
 
-    /// Returns the score of each document in the range; 0: it has none of the terms.
+    /// Returns the score of each document in the range. The score is 0 if the document has none of the terms.
     fn scores(&mut self, terms: &Terms) -> io::Result<Vec<u8>> {
         let start = self.range.start;
         let mut term_scores = vec![0_u8; self.range.len()];
@@ -274,7 +275,8 @@ impl Postings {
         Ok(found)
     }
 
-    /// Raises the scores of documents that have one of the terms. If the terms are required, drops all others.
+    /// Raises the scores of documents that have one of the terms. If the terms are required, drops the documents that
+    /// have none.
     fn intersect(
         &mut self,
         terms: &Terms,

@@ -43,7 +43,7 @@ impl Sort {
 /// Sort key of an event: the lowest comes first. It ends in the id, so no two are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key {
-    /// Value to sort by.
+    /// The primary sort value, such as the score, price or distance.
     pub first: u64,
     pub date_ms: u64,
     pub event: EventId,
@@ -53,7 +53,7 @@ pub struct Key {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
     pub sort: Sort,
-    /// True if the page before had to allow for typos.
+    /// True if the previous page was searched with typo tolerance.
     pub typos: bool,
     pub after: Key,
 }

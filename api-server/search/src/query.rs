@@ -28,7 +28,7 @@ pub struct SearchQuery {
     pub city: String,
     pub category: String,
     pub dates: Dates,
-    /// Lower price bound, in thousandths of the event's currency, as is `price_max`.
+    /// Lower price bound, in thousandths of the event's currency. `price_max` has the same unit.
     pub(crate) price_min: u64,
     pub price_max: u64,
     pub(crate) near: Option<Near>,
@@ -38,7 +38,7 @@ pub struct SearchQuery {
     pub page: usize,
     pub limit: usize,
     pub cursor: Option<Cursor>,
-    /// Filter of a staff search; none: a public search.
+    /// Filter of a staff search; `None` for a public search.
     pub(crate) staff: Option<StaffSearch>,
 }
 
@@ -49,7 +49,7 @@ pub struct Dates {
     to_ms: u64,
     from_is_day: bool,
     to_is_day: bool,
-    /// True if the search has no first date: an event that has begun matches until it is over.
+    /// True if the search has no `date_from`. An event that has started then matches until it is over.
     includes_running: bool,
 }
 
@@ -169,7 +169,7 @@ fn parse_dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
 }
 
 fn parse_price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {
-    // The bound is parsed in thousandths, as KWD has them. No currency has more decimal places, so no bound is rounded.
+    // KWD is used as the currency because it has three decimal places. No currency has more, so no bound is rounded.
     let minor = |text: &str| Decimal::from_text(text).minor("KWD");
     query.get(name).map(|text| minor(text).map_err(|error| Problem::field(name, error))).transpose()
 }

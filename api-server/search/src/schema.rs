@@ -256,8 +256,8 @@ const fn sold_until(event: &Event) -> u64 {
     }
 }
 
-/// Returns until when searches find an event that has begun: the later of its end and the end of its sale. 0 if its
-/// duration is unknown and it is not sold after it has begun.
+/// Returns the time until which searches find an event that has started: the later of its end and the end of its sale.
+/// Returns 0 if its duration is unknown and its sale ends when it starts.
 fn found_until(event: &Event) -> u64 {
     let lasts_ms = event.life.lasts_ms;
     let ends_ms = match event.state {
@@ -279,7 +279,7 @@ const fn encode_state(state: EventState) -> u64 {
     }
 }
 
-/// The inverse of [`encode_state`]. Unknown numbers become drafts, which the fewest people see.
+/// The inverse of [`encode_state`]. Unknown numbers become drafts, the state with the least visibility.
 pub(crate) const fn decode_state(number: u64) -> EventState {
     match number {
         1 => EventState::Published,
@@ -297,7 +297,7 @@ fn encode_utc_offset(minutes: i32) -> u64 {
     u64::try_from(minutes + DAY_MIN).unwrap_or(0)
 }
 
-/// The opposite of [`encode_utc_offset`].
+/// The inverse of [`encode_utc_offset`].
 pub(crate) fn decode_utc_offset(number: u64) -> i32 {
     i32::try_from(number).map_or(0, |number| number - DAY_MIN)
 }
@@ -308,7 +308,7 @@ fn encode_allocated(allocated: Option<u32>) -> u64 {
     allocated.map_or(0, |allocated| u64::from(allocated) + 1)
 }
 
-/// The opposite of [`encode_allocated`].
+/// The inverse of [`encode_allocated`].
 pub(crate) fn decode_allocated(number: u64) -> Option<u32> {
     number.checked_sub(1).and_then(|allocated| u32::try_from(allocated).ok())
 }
@@ -345,7 +345,7 @@ fn encode_position(position_e6: Option<(i64, i64)>) -> u64 {
     both.map_or(NOWHERE, |(latitude, longitude)| u64::from(latitude) << 32 | u64::from(longitude))
 }
 
-/// The opposite of [`encode_position`].
+/// The inverse of [`encode_position`].
 pub(crate) fn decode_position(position: u64) -> Option<(i64, i64)> {
     if position == NOWHERE {
         return None;

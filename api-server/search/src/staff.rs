@@ -12,7 +12,7 @@ use crate::words::name_key;
 /// A set of events that a staff member may see.
 #[derive(Clone, Copy, Debug)]
 pub struct EventScope {
-    /// Organisation of the events; none: events of no organisation.
+    /// The organisation that owns the events; `None` selects events without an organisation.
     pub organisation: Option<OrganisationId>,
     /// True if the scope includes drafts, which only managers see.
     pub drafts: bool,
@@ -21,7 +21,7 @@ pub struct EventScope {
 /// Parameters of a staff search.
 #[derive(Clone, Debug)]
 pub struct StaffSearch {
-    /// Events that the user works with; none: all events.
+    /// The sets of events that the user may see; `None` allows all events.
     pub scopes: Option<Vec<EventScope>>,
     /// If set, only events with this API status, such as `ON_SALE`, are found.
     pub status: Option<&'static str>,
@@ -32,7 +32,7 @@ pub struct StaffSearch {
 #[derive(Clone, Debug)]
 pub struct StaffDetails {
     pub status: &'static str,
-    /// Id of the organisation; empty: none.
+    /// Id of the event's organisation; empty if it has none.
     pub organisation: String,
     pub places: PlaceCounts,
     /// Places that are left.
@@ -49,7 +49,7 @@ pub(crate) struct StaffFilter {
 }
 
 impl StaffFilter {
-    /// Builds the filter. Organisations that the index doesn't know are left out, since they have no events.
+    /// Builds the filter. Organisations that are not in the index are left out, since they have no events.
     pub(crate) fn of(search: &StaffSearch, live: &LiveCounts) -> Self {
         let number = |scope: &EventScope| {
             let name = name_key(&organisation_key(scope.organisation));

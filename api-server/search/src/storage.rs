@@ -35,7 +35,8 @@ pub struct Identity {
 struct Payload {
     version: u32,
     identity: Identity,
-    /// For each shard, the revision up to which the documents are complete; none: read the whole shard again.
+    /// For each shard, the revision up to which the documents are complete; `None` if the whole shard has to be
+    /// loaded.
     positions: Vec<Option<u64>>,
 }
 
@@ -116,7 +117,8 @@ impl Storage {
         if index.schema() != *schema || *index.settings() != settings() {
             return Err(Unusable::Foreign);
         }
-        // Takes the writer's lock first: files that another process is writing would look damaged.
+        // The writer's lock is taken before the checksums are validated, since files that another process is writing
+        // would look damaged.
         let payload = index.load_metas()?.payload;
         let storage = Self::of(index, identity.clone(), true)?;
         let damaged = storage.index.validate_checksum()?;

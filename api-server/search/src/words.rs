@@ -71,7 +71,7 @@ fn tokenise(text: &str) -> impl Iterator<Item = Token> {
     text.split_whitespace().flat_map(|name| {
         let mut parts = words(name);
         if parts.is_empty() {
-            // Some names have only signs: `!!!`.
+            // Some names consist only of punctuation, such as `!!!`. They are kept as one word.
             let signs: String = deunicode(name).split_whitespace().collect();
             parts.extend(Some(signs).filter(|signs| !signs.is_empty()));
         }

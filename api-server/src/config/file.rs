@@ -26,7 +26,7 @@ pub(super) enum Error {
     Kind { path: PathBuf, name: String, expected: &'static str },
 }
 
-/// Returns the arguments, plus the settings of the file that they or the environment name.
+/// Returns the command line arguments, followed by flags for the settings in the configuration file, if there is one.
 pub(super) fn with_file(
     arguments: Vec<OsString>,
     env: impl Fn(&str) -> Option<OsString>,
@@ -67,7 +67,8 @@ fn flags_from_toml(
     Ok(added)
 }
 
-/// Returns the argument for a setting of the file. The file can't name another file.
+/// Returns the command line argument that corresponds to a setting in the file. `config` is excluded, so that the file
+/// can't name another file.
 fn argument_for_setting<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let long = |arg: &&Arg| arg.get_long() == Some(name);
     command.get_arguments().find(long).filter(|arg| arg.get_long() != Some("config"))
@@ -80,7 +81,7 @@ fn as_flags(argument: &Arg, name: &str, value: &toml::Value) -> Result<Vec<Strin
         toml::Value::Integer(number) => Some(format!("--{name}={number}")),
         _ => None,
     };
-    // A flag that may stand alone, and takes a value to switch it off.
+    // A switch is a flag whose value is optional, such as `--rate-limit` or `--rate-limit=false`.
     let is_switch = argument.get_num_args().is_some_and(|count| count.min_values() == 0);
     match (argument.get_action(), value) {
         (ArgAction::Set, toml::Value::Boolean(value)) if is_switch => {

@@ -25,23 +25,23 @@ pub struct Config {
     /// this machine only.
     #[arg(long, env = "ROWLOCK_API_METRICS_LISTEN")]
     pub metrics_listen: Option<SocketAddr>,
-    /// Address to send traces to, by OTLP over HTTP, such as http://collector:4318/v1/traces. Without it there are
-    /// none.
+    /// Address to send traces to, by OTLP over HTTP, such as http://collector:4318/v1/traces. Without it, tracing is
+    /// off.
     #[arg(long, env = "ROWLOCK_API_OTLP_URL")]
     pub otlp_url: Option<String>,
     /// Percentage of requests to trace.
     #[arg(long, env = "ROWLOCK_API_OTLP_PERCENT", default_value = "100",
         value_parser = clap::value_parser!(u8).range(0..=100))]
     pub otlp_percent: u8,
-    /// Addresses of some nodes. The server learns the others from them.
+    /// Addresses of some cluster nodes. The server discovers the other nodes through them.
     #[arg(long, env = "ROWLOCK_API_CLUSTER_ENDPOINTS", value_delimiter = ',', required = true)]
     pub cluster_endpoints: Vec<String>,
-    /// PEM file with the certificate of the CA that nodes have theirs from, for TLS between this
-    /// server and them. `rowctl cert` makes it and the next two. All are read again when they
-    /// change. Browsers and shops get their TLS from a proxy.
+    /// PEM file with the certificate of the CA that signed the nodes' certificates, for TLS between this server and
+    /// the nodes. `rowctl cert` creates this file and those for --tls-cert and --tls-key. All three are reloaded when
+    /// they change. TLS for browsers and shops is left to a proxy.
     #[arg(long, env = "ROWLOCK_API_TLS_CA", requires_all = ["tls_cert", "tls_key"])]
     pub tls_ca: Option<PathBuf>,
-    /// PEM file with the certificate that this server shows nodes.
+    /// PEM file with the certificate that this server presents to nodes.
     #[arg(long, env = "ROWLOCK_API_TLS_CERT", requires = "tls_ca")]
     pub tls_cert: Option<PathBuf>,
     /// PEM file with the key of that certificate.
@@ -67,15 +67,14 @@ pub struct Config {
     /// replaced.
     #[arg(long, env = "ROWLOCK_API_TICKET_KEY", value_delimiter = ',', required = true)]
     pub ticket_key: Vec<PathBuf>,
-    /// Payment providers. If there are several, customers choose. There is no default, so that
-    /// play money is never taken by accident.
+    /// Payment providers. If there are several, customers choose. There is no default, so that a shop never runs in
+    /// test mode by accident.
     #[arg(long, env = "ROWLOCK_API_PAYMENT", value_enum, value_delimiter = ',', required = true)]
     pub payment: Vec<PaymentProvider>,
-    /// Former payment providers. They take no new payments, but finish those they began and pay
-    /// refunds.
+    /// Former payment providers. They accept no new payments, but finish their open payments and pay refunds.
     #[arg(long, env = "ROWLOCK_API_PAYMENT_FORMER", value_enum, value_delimiter = ',')]
     pub payment_former: Vec<PaymentProvider>,
-    /// File with the sandbox's books, shared by all servers of a playground.
+    /// File with the sandbox's ledger, shared by all servers of a playground.
     #[arg(
         long,
         env = "ROWLOCK_API_SANDBOX_LEDGER",
@@ -89,7 +88,7 @@ pub struct Config {
         required_if_eq_any([("payment", "stripe"), ("payment_former", "stripe")])
     )]
     pub stripe_key_file: Option<PathBuf>,
-    /// Stripe's publishable key. With it the shop's page takes cards, in Stripe's own form.
+    /// Stripe's publishable key. With it, the shop's page accepts cards in Stripe's own form.
     #[arg(long, env = "ROWLOCK_API_STRIPE_PUBLISHABLE_KEY")]
     pub stripe_publishable_key: Option<String>,
     /// Address of Stripe's API.
@@ -98,12 +97,12 @@ pub struct Config {
     /// Authorise first and capture once the seats are committed, or charge at once.
     #[arg(long, env = "ROWLOCK_API_STRIPE_CAPTURE", value_enum, default_value = "apart")]
     pub stripe_capture: StripeCapture,
-    /// Address that a customer's bank sends the customer to afterwards; the shop's own page for that is /paid. Without
-    /// it, Stripe's scripts in the page take care of that.
+    /// Address to which the bank redirects a customer after 3-D Secure; the shop's own page for this is /paid. Without
+    /// it, Stripe's scripts handle 3-D Secure in the page.
     #[arg(long, env = "ROWLOCK_API_STRIPE_RETURN_URL", default_value = "")]
     pub stripe_return_url: String,
-    /// File with the signing secrets of Stripe's webhook endpoint, one per line, so that a new
-    /// one can stand beside the old. Without it webhooks are refused.
+    /// File with the signing secrets of Stripe's webhook endpoint, one per line, so that the old and the new secret
+    /// both work during a rotation. Without it webhooks are refused.
     #[arg(long, env = "ROWLOCK_API_STRIPE_WEBHOOK_SECRET_FILE")]
     pub stripe_webhook_secret_file: Option<PathBuf>,
     /// PayPal's client id for this shop.
@@ -135,35 +134,34 @@ pub struct Config {
     /// not read all events again. Without it the index is in memory.
     #[arg(long, env = "ROWLOCK_API_DATA")]
     pub data: Option<PathBuf>,
-    /// Limit each user, and each address that is not signed in, to 100 requests a minute, and
-    /// sign-ins to fewer. false: only guesses at accounts and emails to them are limited, for
-    /// tests and playgrounds.
+    /// Limit each user, and each address that is not signed in, to 100 requests a minute, and sign-ins to fewer. With
+    /// false, for tests and playgrounds, only the per-account limits on guesses and emails apply.
     #[arg(long, env = "ROWLOCK_API_RATE_LIMIT", action = clap::ArgAction::Set,
         num_args = 0..=1, require_equals = true, default_value = "true",
         default_missing_value = "true")]
     pub rate_limit: bool,
-    /// Only users with a confirmed email address can hold seats, enter waiting rooms and join
-    /// waitlists, so that one person can't easily be many.
+    /// Only users with a confirmed email address can hold seats, enter waiting rooms and join waitlists, so that one
+    /// person can't easily use many accounts.
     #[arg(long, env = "ROWLOCK_API_VERIFIED_BUYERS")]
     pub verified_buyers: bool,
-    /// Once more users than this enter waiting rooms on this server within a minute, each has to
-    /// do a small calculation first, which costs robots more than people. 0: always. Without it
-    /// nobody has to.
+    /// Once more users than this enter waiting rooms on this server within a minute, each has to solve a proof of work
+    /// first, which costs bots more than people. With 0, a proof is always required. Without this setting, it never
+    /// is.
     #[arg(long, env = "ROWLOCK_API_PROOF_OF_WORK_FROM")]
     pub proof_of_work_from: Option<u32>,
     /// Proxies in front of this server, as addresses or networks, whose X-Forwarded-For is
     /// trusted.
     #[arg(long, env = "ROWLOCK_API_TRUSTED_PROXIES", value_delimiter = ',')]
     pub trusted_proxies: Vec<Network>,
-    /// File with the key of the Google service account that signs links for saving tickets in
-    /// Google Wallet. Without it there are none.
+    /// File with the key of the Google service account that signs links for saving tickets in Google Wallet. Without
+    /// it, Google Wallet is not offered.
     #[arg(long, env = "ROWLOCK_API_GOOGLE_WALLET_KEY_FILE", requires = "google_wallet_issuer")]
     pub google_wallet_key_file: Option<PathBuf>,
     /// The organiser's issuer number at Google Wallet.
     #[arg(long, env = "ROWLOCK_API_GOOGLE_WALLET_ISSUER", requires = "google_wallet_key_file")]
     pub google_wallet_issuer: Option<String>,
-    /// File with the certificate that signs passes for Apple Wallet, followed by Apple's
-    /// intermediate certificate, in PEM. Without it there are none.
+    /// File with the certificate that signs passes for Apple Wallet, followed by Apple's intermediate certificate, in
+    /// PEM. Without it, Apple Wallet is not offered.
     #[arg(
         long,
         env = "ROWLOCK_API_APPLE_WALLET_CERTIFICATE_FILE",
@@ -201,35 +199,34 @@ pub struct Config {
     /// (MG…).
     #[arg(long, env = "ROWLOCK_API_SMS_FROM")]
     pub sms_from: Option<String>,
-    /// Beginnings of the phone numbers that get text messages, such as +46,+49. Without it all do.
+    /// Prefixes of the phone numbers that may get text messages, such as +46,+49. Without it, all numbers may.
     #[arg(long, env = "ROWLOCK_API_SMS_COUNTRIES", value_delimiter = ',', value_parser = country)]
     pub sms_countries: Vec<String>,
     /// Address of Twilio's API, or of a service with the same API.
     #[arg(long, env = "ROWLOCK_API_SMS_URL", default_value = TWILIO_URL)]
     pub sms_url: String,
-    /// Address of this server as seen from outside, for links in emails and in answers. By
-    /// default emails link to http:// and the value of --listen, and answers name paths alone.
+    /// Public address of this server, for links in emails and in responses. By default, emails link to http:// and the
+    /// value of --listen, and responses contain only paths.
     #[arg(long, env = "ROWLOCK_API_PUBLIC_URL", value_parser = web_address)]
     pub public_url: Option<String>,
     /// Name, address and tax number on receipts for events that belong to no organisation, as lines. Without it those
     /// events have no receipts.
     #[arg(long, env = "ROWLOCK_API_SELLER", default_value = "")]
     pub seller: String,
-    /// File with 64 hexadecimal digits that the secrets of organisations' webhooks are made
-    /// from. If given more than once, the first makes new secrets and all sign, so that a key
-    /// can be replaced. Without it there are no webhooks.
+    /// File with 64 hexadecimal digits from which the secrets of organisations' webhooks are derived. If given more
+    /// than once, new secrets come from the first key and messages are signed with all, so that a key can be replaced.
+    /// Without it there are no webhooks.
     #[arg(long, env = "ROWLOCK_API_WEBHOOK_KEY", value_delimiter = ',')]
     pub webhook_key: Vec<PathBuf>,
-    /// Also call webhooks at http:// and at addresses of inner networks, for tests and
-    /// playgrounds.
+    /// Also call webhooks at http:// URLs and at private network addresses, for tests and playgrounds.
     #[arg(long, env = "ROWLOCK_API_WEBHOOK_ANYWHERE", requires = "webhook_key")]
     pub webhook_anywhere: bool,
-    /// Directory where searches and looks at events are counted by hour, without anything about
-    /// who they are. Servers may share it. `rowctl feed export --visits` reads it.
+    /// Directory where searches and page views of events are counted by hour, without any data about the visitors.
+    /// Servers may share it. `rowctl feed export --visits` reads it.
     #[arg(long, env = "ROWLOCK_API_VISITS_DIR")]
     pub visits_dir: Option<PathBuf>,
-    /// Seconds from the order to stop until no more connections are taken. Meanwhile /readyz
-    /// says 503: give a load balancer more than the time between two of its checks.
+    /// Seconds from the stop signal until the server stops accepting connections. Meanwhile /readyz returns 503, so
+    /// set this to more than the load balancer's health check interval.
     #[arg(long, env = "ROWLOCK_API_STOP_DELAY", default_value = "0",
         value_parser = clap::value_parser!(u64).range(0..=300))]
     pub stop_delay: u64,
@@ -261,7 +258,7 @@ fn unknown_env_names(names: impl Iterator<Item = String>) -> Vec<String> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum PaymentProvider {
-    /// Play money.
+    /// Built-in test provider, which moves no real money.
     Sandbox,
     Stripe,
     Paypal,
@@ -276,8 +273,8 @@ pub enum StripeCapture {
 }
 
 impl Config {
-    /// Reads the process's arguments, its environment and the file that they name. If something is wrong, says so and
-    /// ends the process.
+    /// Reads the configuration from the arguments, the environment and the configuration file. On an error, prints it
+    /// and exits the process.
     pub fn read() -> Self {
         let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         if let Some(name) = unknown_env_names(names).first() {

@@ -27,8 +27,8 @@ const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Limit of booking links in one email, newest first.
 const LINKS_MAX: u32 = 20;
 
-/// Sends an email for resetting a forgotten password, if there is such an account. Its link leads on to `next`, a path
-/// of the shop.
+/// Sends an email for resetting a forgotten password, if there is such an account. After the reset, the user is
+/// redirected to the shop path `next`.
 pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
     require_mailer(app)?;
     let email = key::normal_email(email);
@@ -44,7 +44,7 @@ pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
     })
 }
 
-/// Sends the user an email to confirm that the address is theirs.
+/// Sends the user an email with a link that verifies their address.
 pub(crate) fn send_verification(app: &App, user: &UserEntry) {
     if !app.mailer.is_configured() {
         return;
@@ -141,7 +141,7 @@ pub(crate) enum Change {
     PhoneChanged,
 }
 
-/// Tells the user by email, in the background, what has changed in their account.
+/// Emails the user, in the background, about a security-relevant change to their account.
 pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     if !app.mailer.is_configured() {
         return;
@@ -149,7 +149,7 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     drop(send_in_background(app, move |app| async move {
         let user = match app.inventory.user(user).await {
             Ok(found) => found.value.user,
-            // Users of other issuers have no address here.
+            // Users of external OIDC issuers have no stored email address.
             Err(Error::Refused(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
@@ -178,7 +178,8 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     }));
 }
 
-/// Sends the link of a booking to its buyer, whose address was added or corrected, and tells the previous address.
+/// Emails a booking's link to its buyer after the buyer's address was added or corrected. The previous address,
+/// `before`, is notified of the change.
 pub fn send_booking_link(app: &App, booking: &Booking, before: Option<&str>) {
     let Some((to, link)) = orders::buyer_email(booking).zip(orders::link(app, booking)) else {
         return;
@@ -276,7 +277,7 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     })
 }
 
-/// Tells the owners of an organisation that one of its webhooks is disabled. Names only the host, since the URL may
+/// Notifies the owners of an organisation that one of its webhooks is disabled. Names only the host, since the URL may
 /// contain a secret.
 pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url: &str) {
     if !app.mailer.is_configured() {
@@ -292,7 +293,7 @@ pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url:
             for owner in owners {
                 let user = match app.inventory.user(owner).await {
                     Ok(found) => found.value.user,
-                    // Users of other issuers have no address here.
+                    // Users of external OIDC issuers have no stored email address.
                     Err(Error::Refused(_)) => continue,
                     Err(error) => return Err(error.into()),
                 };
@@ -393,9 +394,8 @@ pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
     }
 }
 
-/// Sets a new password with the token of an email. The cluster also revokes what was accessible with the old password
-/// (sessions, API keys and the phone number), since somebody else may have opened the account with this address, or
-/// stolen the account.
+/// Sets a new password with the token from a reset email. The cluster also revokes the account's sessions, API keys
+/// and phone number, since somebody else may have registered or stolen the account.
 pub async fn reset(
     app: &App,
     token: &str,

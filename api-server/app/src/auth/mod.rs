@@ -1,4 +1,4 @@
-//! Sessions, secret links and checks of personal details: how a server that keeps no state authenticates users.
+//! Sessions, secret links and checks of personal details: the means by which the stateless server authenticates users.
 
 pub mod emails;
 pub mod orders;

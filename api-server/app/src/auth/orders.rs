@@ -41,8 +41,8 @@ pub fn buyer_email(booking: &Booking) -> Option<&str> {
     buyer.map(|buyer| buyer.email.as_str()).filter(|email| !email.is_empty())
 }
 
-/// Returns the token for the link that is sent to `email`. With an empty `email` it is the token of a guest who holds
-/// places and has not given a name yet.
+/// Returns the token for the booking link that is sent to `email`. For a guest who holds places but has not entered
+/// their details yet, `email` is empty.
 pub fn token(app: &App, booking: BookingId, email: &str) -> String {
     let secret = app.tokens.derive_secret(PURPOSE, &[&booking.to_bytes(), email.as_bytes()]);
     OrderToken { booking, secret }.text()
@@ -93,7 +93,7 @@ pub fn is_path_of_booking(path: &str, booking: BookingId) -> bool {
         (Some("tickets"), Some(id), _) => {
             id.parse::<TicketId>().is_ok_and(|ticket| ticket.locator() == booking.locator())
         }
-        // The payment's own secret proves whose payment it is.
+        // This route checks ownership itself, by the payment's client secret.
         (Some("payments"), Some(_), Some("authenticate")) => true,
         _ => false,
     }
@@ -160,8 +160,8 @@ pub async fn check_purchase_limit(
     Ok(())
 }
 
-/// Returns the guest bookings with the address of the caller's account, each with its token. Returns none until the
-/// address is confirmed: otherwise anybody could open an account with it and take the tickets.
+/// Returns the guest bookings that were made with the caller's email address, each with its token. The list is empty
+/// until the address is verified, since otherwise anybody could register with that address and take the tickets.
 pub async fn guest_bookings_of_account(
     app: &App,
     caller: &Caller,

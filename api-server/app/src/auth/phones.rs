@@ -104,8 +104,8 @@ pub async fn update_user(
         let number = sms_number(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
         check_code(app, user.id, &number, given)?;
     }
-    // SMS messages must not go to an unconfirmed number even for a moment, and another request may have enabled SMS
-    // meanwhile.
+    // SMS is disabled before the number changes, so that no message ever goes to an unverified number. This is done
+    // even if SMS was off, since another request may have enabled it meanwhile.
     if number_changed {
         app.inventory.set_texts(user.id, false).await?;
     }

@@ -1,5 +1,5 @@
-//! Secrets that users carry: refresh tokens, API keys, and the tokens in links of emails. The cluster only knows their
-//! hashes.
+//! Secrets that users carry: refresh tokens, API keys, and the tokens in links of emails. The cluster stores only
+//! their hashes.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

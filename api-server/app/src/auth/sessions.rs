@@ -1,7 +1,7 @@
 //! Sessions: their start, refresh and end.
 //!
 //! An access token is accepted for an hour without a lookup. The refresh token is a secret whose hash the cluster
-//! knows. Each refresh token can be exchanged for a new one only once. If a used token is presented again later, the
+//! stores. Each refresh token can be exchanged for a new one only once. If a used token is presented again later, the
 //! session ends, since two parties have it, and one of them should not.
 
 use api_base::problem::Problem;
@@ -65,7 +65,7 @@ pub(crate) async fn open(
 }
 
 /// Exchanges a refresh token for new tokens. The next refresh token is derived from the old one and the
-/// Idempotency-Key, so a repeated request gets the same tokens, as long as the cluster accepts it as a repeat.
+/// Idempotency-Key, so a repeated request gets the same tokens, as long as the cluster recognises it as a retry.
 pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Session, Problem> {
     let refused = |detail: &str| Problem::new(ErrorCode::NotSignedIn, detail);
     let presented =
@@ -135,7 +135,7 @@ pub(crate) async fn check_password(
     if password.len() <= BYTES_MAX && app.passwords.verify(password, hash).await? {
         return Ok(());
     }
-    // Not 401: the token is good, and signing in again would not help.
+    // The status is not 401, because the token is valid and signing in again would not help.
     Err(Problem::new(ErrorCode::NotAllowed, "the password is wrong")
         .with("field", "password".into()))
 }

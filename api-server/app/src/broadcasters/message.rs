@@ -66,7 +66,7 @@ impl Snapshot {
         })
     }
 
-    /// Returns the message for viewers who have `before`; `None` if nothing differs.
+    /// Returns the message that updates a viewer from the snapshot `before` to this one; `None` if they are equal.
     pub fn diff_since(&self, before: &Self, revision: u64) -> Option<Message> {
         let seats = (0_u32..).zip(self.states.iter().zip(&before.states));
         let seats: Vec<Value> = seats

@@ -19,7 +19,7 @@ use crate::http::serve::CONNECTIONS_MAX;
 
 /// Limit of events that have a broadcaster at once.
 const EVENTS_MAX: usize = 1_000;
-/// Largest number of viewers at once. Each may keep a connection, and buyers need connections too.
+/// Limit of concurrent viewers. Each may occupy a connection, so the limit leaves connections for buyers.
 const VIEWERS_MAX: usize = 8_000;
 const _: () = assert!(VIEWERS_MAX < CONNECTIONS_MAX as usize);
 
@@ -46,8 +46,8 @@ impl<T> Registry<T> {
         self.with_locked(|by_event| by_event.values().cloned().collect())
     }
 
-    /// Subscribes to an event. Also returns the event's broadcaster if this call created it, so that the caller starts
-    /// to refresh it. Returns `None` if `EVENTS_MAX` other events have a broadcaster.
+    /// Subscribes to an event. Also returns the event's broadcaster if this call created it, in which case the caller
+    /// must start its refresh loop. Returns `None` if `EVENTS_MAX` other events have a broadcaster.
     pub fn subscribe<L>(
         &self,
         event: EventId,
@@ -110,14 +110,14 @@ impl Broadcasters {
         Arc::clone(&self.viewers).try_acquire_owned().map_err(|_| too_many_viewers())
     }
 
-    /// Tells the broadcaster that the seats of this event may have changed.
+    /// Notifies the broadcaster that the seats of this event may have changed.
     fn mark_dirty(&self, event: EventId) {
         if let Some(broadcaster) = self.seats.get(event) {
             broadcaster.mark_dirty();
         }
     }
 
-    /// Tells all broadcasters that they may have missed changes.
+    /// Notifies all broadcasters that they may have missed changes.
     pub(crate) fn mark_all_dirty(&self) {
         self.seats.all().iter().for_each(|broadcaster| broadcaster.mark_dirty());
         self.waiting_rooms.all().iter().for_each(|room| room.mark_dirty());
@@ -150,7 +150,8 @@ impl Broadcasters {
                     room.observe(change);
                 }
             }
-            // These change no seats, or a separate change reports their effect on the seats.
+            // These changes either affect no seats, or come with a separate change that reports their effect on the
+            // seats.
             ChangeKind::PaymentStarted { .. }
             | ChangeKind::IntentAttached { .. }
             | ChangeKind::PaymentFailed { .. }

@@ -30,11 +30,12 @@ struct State {
     revision: u64,
     /// The last revision at which the seats were known to be in this state.
     read_revision: u64,
-    /// Number of changes so far. Revisions can't replace it: the status also changes with time, without a new revision.
+    /// Number of changes published so far. A revision can't serve as this counter, because the event's status also
+    /// changes over time without a new revision.
     count: u64,
     snapshot: Snapshot,
     full_message: OnceLock<Message>,
-    /// Changes, the oldest first, each with the revision before it.
+    /// Recent changes, oldest first, each with the revision that it applies to.
     changes: VecDeque<(u64, Message)>,
 }
 
@@ -48,10 +49,10 @@ impl State {
         message.clone()
     }
 
-    /// Returns the messages that lead from revision `seen` to this state.
+    /// Returns the messages that update a viewer from revision `seen` to this state.
     fn messages_since_revision(&self, seen: Option<u64>) -> Vec<Message> {
-        // Resume only from a revision that this broadcaster has published. Between two of them a seat may have changed
-        // and changed back, and a viewer who saw that needs the full state.
+        // Resume only from a revision that this broadcaster has published. A viewer at any other revision may have
+        // seen a seat change that was undone since, and so needs the full state.
         let from = seen.and_then(|seen| self.changes.iter().position(|(from, _)| *from == seen));
         match from {
             Some(from) => self.changes.iter().skip(from).map(|(_, it)| it.clone()).collect(),
@@ -160,7 +161,7 @@ pub struct Viewer {
     broadcaster: Arc<SeatBroadcaster>,
     state: watch::Receiver<Option<Arc<State>>>,
     seen: Option<u64>,
-    /// Number of the broadcaster's changes that the viewer knows; `None` before the first message.
+    /// Number of the broadcaster's changes that the viewer has received; `None` before the first message.
     count: Option<u64>,
     /// True once the broadcaster was asked to catch up with the revision that the viewer has seen.
     requested_refresh: bool,

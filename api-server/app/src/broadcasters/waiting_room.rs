@@ -22,13 +22,14 @@ use tokio::time::Instant;
 pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Pause after the cluster did not answer.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Bounds of the time for which a position is cached. Users ahead may leave, which the shared read doesn't show.
-/// Positions near the front expire sooner.
+/// Bounds of the time for which a position is cached. It must be read again eventually, because the shared read
+/// doesn't show users ahead who have left. Positions near the front expire sooner.
 const POSITION_TTL_MIN: Duration = Duration::from_secs(5);
 const POSITION_TTL_MAX: Duration = Duration::from_secs(5 * 60);
-/// Cache time for users who are not waiting: the feed reports every change to them.
+/// Cache time of the position for users who are not waiting. It is long, since the feed reports every change to their
+/// entries.
 const POSITION_TTL_IDLE: Duration = Duration::from_secs(10 * 60);
-/// Limit of position reads per millisecond after a draw, when all users need one.
+/// Limit of position reads per millisecond after a draw, when every user has to read their new position.
 const DRAWN_READS_PER_MS: u64 = 4;
 /// Longest time between two messages that only report progress.
 const UPDATE_INTERVAL_MAX: Duration = Duration::from_secs(30);
@@ -51,7 +52,7 @@ impl Snapshot {
         Self { revision, phase: queue.phase, admitted: queue.admitted, paused, entries }
     }
 
-    /// True if all users need an update at once.
+    /// True if the phase or the pause state has changed since `before`, so that all users need an update at once.
     fn is_urgent_after(&self, before: &Self) -> bool {
         (self.phase, self.paused) != (before.phase, before.paused)
     }
@@ -219,7 +220,7 @@ impl CachedPosition {
 pub struct PositionUpdate {
     /// Revision at which the position was read.
     pub revision: u64,
-    /// `None`: the event has no waiting room any more, so there is nothing to wait for.
+    /// The user's position; `None` if the event's waiting room has closed.
     pub place: Option<QueuePlace>,
 }
 
@@ -241,7 +242,7 @@ pub struct Waiter {
 }
 
 impl Waiter {
-    /// Waits for the next update; `None`: the stream has ended.
+    /// Waits for the next update. Returns `None` once the stream has ended.
     pub async fn next(&mut self, inventory: &Client) -> Option<PositionUpdate> {
         while !self.ended {
             if Instant::now() >= self.reload_at {

@@ -1,5 +1,5 @@
-//! Cache of recently requested events: use it for what never changes (seat map, currency), never for the number of
-//! places left.
+//! Cache of recently requested events. Use it only for data that never changes (seat map, currency), never for the
+//! number of places left.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Client, Error};
 
-/// Size of the cache. Beyond it all events are evicted, and read again when they are needed.
+/// Size of the cache. When the cache is full, all events are evicted, and read again when they are needed.
 const EVENTS_MAX: usize = 4_096;
 
 #[derive(Debug, Default)]

@@ -1,5 +1,5 @@
-//! Idempotency cache: keys of the requests that the change feeds report as applied. With it a repeated request is
-//! recognised on any server (P4).
+//! Idempotency cache: keys of the requests that the change feeds report as applied. It lets any server recognise a
+//! retried request (P4).
 //!
 //! Most repeats are recognised by the state itself: a hold has its key, new things have ids that are derived from it,
 //! and a refund has its number. For some effects the state does not record the request, or not for ever: an extended
@@ -25,7 +25,7 @@ use crate::http::idempotency::Request;
 const KEYS_MAX: usize = 65_536;
 /// Timeout for a feed to catch up with the state.
 const FEED_TIME_MAX: Duration = Duration::from_secs(3);
-/// The command that creates an event. Later commands that change it have other names.
+/// Name of the command that creates an event. It distinguishes the creation from later `EventChanged` changes.
 const CREATE_EVENT: &str = "create-event";
 
 #[derive(Debug, Default)]
@@ -99,7 +99,8 @@ impl IdempotencyCache {
         })
     }
 
-    /// Handles a refusal: returns the state `now` if this same request was applied before, and the refusal otherwise.
+    /// Handles the cluster's refusal of a possible retry. Returns the current state, read by `now`, if the same
+    /// request was applied before; otherwise returns the refusal.
     pub async fn replay_or_refuse<T>(
         &self,
         request: &Request,

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 /// Lifetime of a cached organisation. A member who is removed or gets another role keeps the old rights for this long
 /// on the other servers.
 const TTL: Duration = Duration::from_secs(5);
-/// Size of the cache. Beyond it all organisations are evicted, and read again when they are needed.
+/// Size of the cache. When the cache is full, all organisations are evicted, and read again when they are needed.
 const ORGANISATIONS_MAX: usize = 4_096;
 
 /// A cached organisation (`None` if it doesn't exist), and the time at which its read began.
@@ -52,8 +52,8 @@ impl OrganisationCache {
             Err(error) => return Err(error),
         };
         let mut entries = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        // A change made through this server meanwhile may be newer than what was read: caching the read could restore a
-        // removed member.
+        // The result is not cached if this server changed an organisation during the read. The result may predate that
+        // change, and caching it could restore a removed member.
         if entries.invalidations == invalidations {
             if entries.by_id.len() >= ORGANISATIONS_MAX {
                 entries.by_id.clear();

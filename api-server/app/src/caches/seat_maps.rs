@@ -7,7 +7,7 @@ use api_base::problem::Problem;
 use bytes::Bytes;
 use tokio::sync::Mutex;
 
-/// Limit of the cache in bytes. Beyond it all maps are evicted, and rendered again when they are needed.
+/// Limit of the cache in bytes. When the cache is full, all maps are evicted, and rendered again when they are needed.
 const CACHE_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Debug, Default)]

@@ -54,7 +54,8 @@ impl Default for SeatCache {
     }
 }
 
-/// A request for an event's seats. When the last one ends, the event's `SharedRead` is removed.
+/// Guard that a request holds while it reads an event's seats. Dropping the last guard removes the event's
+/// `SharedRead`.
 struct ReadGuard<'a> {
     cache: &'a SeatCache,
     event: EventId,
@@ -81,7 +82,7 @@ impl SeatCache {
         self.get_with(event, || inventory.seats(event)).await
     }
 
-    /// Returns the same as [`get`](Self::get), with another way to `read` the seats.
+    /// Like [`get`](Self::get), but reads the seats with the given function.
     pub(crate) async fn get_with<F>(
         &self,
         event: EventId,
@@ -109,8 +110,8 @@ impl SeatCache {
         found
     }
 
-    /// Returns a response body. A large one waits for the memory budget, and counts towards the limit until every
-    /// client has received it.
+    /// Converts `answer` to a response body. A large body first waits for room in the memory budget, and occupies that
+    /// room until every client has received it.
     pub async fn reserve_memory(&self, answer: Vec<u8>) -> Result<Bytes, Problem> {
         if answer.len() < LARGE_BYTES {
             return Ok(answer.into());

@@ -75,8 +75,8 @@ pub fn is_local_request(request: &Request) -> bool {
     peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) && !is_forwarded(request)
 }
 
-/// True if a proxy on this machine or in a private network has passed the request on. A client elsewhere can write the
-/// same headers, but does not have such an address.
+/// True if a proxy on this machine or in a private network has passed the request on. A client on the Internet can
+/// forge the forwarding headers, but not a private peer address.
 pub(crate) fn is_from_a_proxy(request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
     let is_private = |address: IpAddr| match address {

@@ -28,7 +28,8 @@ pub const BODY_BYTES_MAX: usize = 64 << 10;
 pub const BOOKING_BYTES_MAX: usize = 512 << 10;
 pub const IMPORT_BYTES_MAX: usize = 4 << 20;
 pub const VENUE_BYTES_MAX: usize = 32 << 20;
-/// Bytes of an oversized body that are still read, so that the sender gets to see the answer.
+/// Number of bytes of an oversized body that are read and discarded, so that the client can receive the error
+/// response.
 const DRAIN_BYTES_MAX: usize = 40 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -36,7 +37,7 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct Json<T, const MAX: usize = BODY_BYTES_MAX> {
     pub value: T,
-    /// SHA-256 of the bytes: tells a repeat from another request with the same key.
+    /// SHA-256 of the body. It distinguishes a retry from a different request with the same idempotency key.
     pub fingerprint: [u8; 32],
 }
 
@@ -159,7 +160,7 @@ fn check(
             "the body has what looks like a card number; send a payment method's id instead",
         ),
     })?;
-    // Serde would take the items of an array for the fields of the object, in their order.
+    // Arrays are refused here, because serde would accept an array's items as the struct's fields.
     if text.trim_start().starts_with('[') {
         let object = schema().map_or_else(|| "an object".to_owned(), |it| it.describe_object(&[]));
         return Err(Problem::malformed(format!("expected {object}, not an array")));

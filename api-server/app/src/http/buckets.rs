@@ -22,7 +22,7 @@ impl Quota {
         u64::try_from(self.window.as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Returns the share of the window that one request takes.
+    /// Returns the cost of one request: the time in microseconds in which the bucket regains one token.
     fn cost_us(self) -> u64 {
         (self.window_us() / u64::from(self.requests)).max(1)
     }
@@ -40,7 +40,8 @@ pub(crate) struct Taken {
 }
 
 /// Token buckets in two generations. A bucket that is used moves to the young generation. When the young generation is
-/// full, it replaces the old one. So a bucket is only forgotten, and full again, after many others were used.
+/// full, it replaces the old one. So a bucket is evicted, which resets it to full, only after many other buckets were
+/// used.
 #[derive(Debug)]
 pub(crate) struct Buckets<K> {
     young: HashMap<K, u64>,

@@ -15,9 +15,9 @@ pub enum CachePolicy {
     Minutes,
     /// Replies whose URL is derived from their content, so that they never change.
     Forever,
-    /// Only for this caller, who has to revalidate the reply each time.
+    /// Only the caller's own cache may store the reply, and must revalidate it on each use.
     Private,
-    /// Replies that must be current: seats as they are this moment.
+    /// Replies that must never be cached, such as current seat states.
     Never,
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn etag(body: &[u8]) -> String {
     format!("\"{}\"", hex::encode(head))
 }
 
-/// Returns true if the caller has the version that `tag` names.
+/// Returns true if the request's `If-None-Match` header matches `tag`.
 pub fn matches_etag(request: &HeaderMap, tag: &str) -> bool {
     let values = request.get_all(header::IF_NONE_MATCH).iter();
     values.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).any(|given| {

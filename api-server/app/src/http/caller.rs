@@ -14,23 +14,23 @@ use super::scopes::Scope;
 use crate::tokens::oidc::{ExternalUser, Profile};
 use crate::tokens::{Claims, Role};
 
-/// Someone with a valid token.
+/// An authenticated caller.
 #[derive(Clone, Debug)]
 pub struct Caller {
     pub subject: String,
     pub user: UserId,
     pub role: Role,
-    /// Time at which the token was issued, in seconds since 1970. `None`: the token is not one of ours.
+    /// Time at which the token was issued, in seconds since 1970; `None` unless it is one of our own access tokens.
     pub(crate) token_issued_s: Option<u64>,
     /// The session that the token belongs to.
     pub session: Option<u128>,
-    /// Scopes of an API key; `None`: a person, limited only by role.
+    /// Scopes of the caller's API key; `None` if the caller uses no API key, and so is limited only by role.
     pub scopes: Option<Vec<Scope>>,
     /// For an organisation's API key: the organisation, and the key's role in it.
     pub(crate) organisation_role: Option<(OrganisationId, MemberRole)>,
     /// The user's profile, from the token of an outside issuer.
     pub profile: Option<Box<Profile>>,
-    /// The one booking that the caller has access to: they came by its secret link, and have no account here.
+    /// For a guest who authenticated with a booking's secret link: the only booking that they may access.
     pub order: Option<BookingId>,
 }
 
@@ -95,8 +95,8 @@ impl Caller {
         }
     }
 
-    /// Returns the principal for a command to the cluster. If `sells`, the principal is a seller, which has the
-    /// cluster's rights but still records the user.
+    /// Returns the principal for a command to the cluster. If `sells` is set, it is a seller principal, which has full
+    /// rights in the cluster but still records the user.
     pub fn principal(&self, sells: bool) -> Principal {
         if sells { Principal::seller(self.user) } else { self.user.into() }
     }
@@ -111,11 +111,11 @@ impl Caller {
     }
 }
 
-/// The caller, if there is one: for public requests.
+/// Extractor for public routes: the caller, or `None` if the token is missing or invalid.
 #[derive(Clone, Debug)]
 pub struct MaybeCaller(pub Option<Caller>);
 
-/// The caller, or `None` without a token: for requests that need no account. An invalid token is refused.
+/// Extractor for routes that guests may use: the caller, or `None` without a token. An invalid token is refused.
 #[derive(Clone, Debug)]
 pub struct CallerOrGuest(pub Option<Caller>);
 

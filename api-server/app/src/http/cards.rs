@@ -3,7 +3,7 @@
 /// Smallest and largest number of digits in a card number.
 const DIGITS_MIN: usize = 13;
 const DIGITS_MAX: usize = 19;
-/// Most digits between two spaces or hyphens of a card number. The parts of a UUID have more.
+/// Largest number of digits in one group of a card number. The groups of a UUID are longer.
 const GROUP_DIGITS_MAX: usize = 6;
 
 /// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or hyphens between,
@@ -44,7 +44,7 @@ fn has_card_grouping(written: &[u8]) -> bool {
     written.iter().all(u8::is_ascii_digit) || groups.all(|group| group.len() <= GROUP_DIGITS_MAX)
 }
 
-/// True if all of `text` is a card number: the narrower check, for texts that are full of ids.
+/// True if the whole of `text` is a card number. This check has fewer false positives in texts with many ids.
 pub(super) fn is_card_number(text: &str) -> bool {
     let mut digits = Vec::new();
     for byte in text.trim().bytes() {

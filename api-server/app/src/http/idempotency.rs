@@ -59,7 +59,7 @@ impl Request {
         Self { digest, ..*self }
     }
 
-    /// Returns the id for the thing that this request creates.
+    /// Returns the id of the resource that this request creates.
     pub fn id(&self) -> u128 {
         self.derive_number(1)
     }
@@ -71,8 +71,8 @@ impl Request {
         self.with_body(&digest).bytes(2)
     }
 
-    /// Returns bytes for a secret that outlasts the servers' keys. A thief of those keys can't derive the bytes without
-    /// the Idempotency-Key, which is stored nowhere.
+    /// Returns a seed for long-lived secrets. An attacker who steals the servers' keys can't derive it without the
+    /// Idempotency-Key, which is stored nowhere.
     pub fn seed(&self) -> [u8; 32] {
         Sha256::new().chain_update(self.digest).chain_update(b"seed").finalize().into()
     }

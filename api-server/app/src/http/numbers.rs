@@ -24,8 +24,8 @@ fn next_zero_fraction(text: &[u8], from: usize) -> Option<(usize, usize)> {
         if byte == b'"' {
             at = end_of_string(text, at);
         } else if byte.is_ascii_digit() {
-            // Takes all that could be the rest of the number: text with two fractions is not a number, and stays as it
-            // is.
+            // Consumes every character that could belong to the number, so that invalid text with two fractions stays
+            // unchanged.
             let is_part = |byte: &&u8| byte.is_ascii_digit() || b".eE+-".contains(byte);
             let end = at + text[at..].iter().take_while(is_part).count();
             let digits = text[at..end].iter().take_while(|byte| byte.is_ascii_digit()).count();

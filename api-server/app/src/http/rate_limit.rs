@@ -1,5 +1,5 @@
-//! Rate limits: by user, by address, and for guesses at passwords by route and by account. Replies say what is left,
-//! in the fields of draft-ietf-httpapi-ratelimit-headers.
+//! Rate limits: by user, by address, and for guesses at passwords by route and by account. Replies report the
+//! remaining quota in the fields of draft-ietf-httpapi-ratelimit-headers.
 //!
 //! A request takes from all buckets that apply to it, and is refused if one of them is empty. Servers count separately:
 //! with N servers a caller gets up to N times the quota.
@@ -25,10 +25,10 @@ pub(crate) const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 pub(crate) const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 /// Number of buckets in one generation. Two generations are kept, which take about ten megabytes.
 const BUCKETS_MAX: usize = 100_000;
-/// Route of signed webhooks, which have no limit: the provider sends many from one address, and is known by its
-/// signature.
+/// Route of signed webhooks. It has no rate limit, because the provider sends many webhooks from one address and is
+/// authenticated by its signature.
 const SIGNED_WEBHOOK_ROUTE: &str = "/webhooks/stripe";
-/// Route of unsigned webhooks, with which anybody can cause a call to a provider.
+/// Route of unsigned webhooks. It is rate-limited, because anybody can use it to trigger a call to the provider.
 const UNSIGNED_WEBHOOK_ROUTE: &str = "/webhooks/paypal";
 
 /// A named rate limit. Each policy has its own quota and its own buckets.
@@ -36,7 +36,8 @@ const UNSIGNED_WEBHOOK_ROUTE: &str = "/webhooks/paypal";
 pub enum Policy {
     /// Requests of one user.
     User,
-    /// One user's requests to the door routes. All phones of an event's door staff may share one key, and so one user.
+    /// Requests of one user to the door routes. All door phones of an event may share one API key, and then count as
+    /// one user.
     Door,
     /// Authenticated requests from one address, of all users behind it together.
     Address,
@@ -45,11 +46,11 @@ pub enum Policy {
     /// Sign-in attempts from one address; `SignInAccount` counts those for one account.
     SignIn,
     SignInAccount,
-    /// Codes that are entered for one account.
+    /// Attempts to enter an SMS verification code for one account.
     CodeAccount,
-    /// Codes by SMS to all users of this server together: each costs money.
+    /// SMS verification codes that this server sends, for all users together, since each one costs money.
     PhoneCode,
-    /// Access and promotion codes that do not exist, from one user.
+    /// Attempts by one user to enter access or promotion codes that do not exist.
     WrongCode,
     /// New accounts from one address.
     Register,
@@ -95,7 +96,8 @@ impl Policy {
         match self {
             // This quota is taken from the reference design.
             Self::User | Self::Anonymous => Quota::new(100, 60),
-            // All users in a school or an office may share one address, as all phones at the doors may.
+            // These quotas are high, because a whole school or office may share one address, and all door phones one
+            // key.
             Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
             Self::ProviderWebhook => Quota::new(600, 60),
             Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
@@ -130,7 +132,7 @@ impl Policy {
         }
         match route {
             "/auth/login" | "/sign-in" | "/users/me/password" => Some(Self::SignIn),
-            // Each request costs as much as a sign-in, even if the link is invalid.
+            // A password reset computes a password hash, like a sign-in, even if its link is invalid.
             "/auth/password-reset/confirm" | "/reset-password" => Some(Self::SignIn),
             "/auth/register" | "/register" => Some(Self::Register),
             "/auth/password-reset"
@@ -139,7 +141,7 @@ impl Policy {
             | "/users/me/phone-code" => Some(Self::Mail),
             "/organisations/{organisationId}/invitations" => Some(Self::Mail),
             "/auth/booking-links" | "/find-booking" => Some(Self::Mail),
-            // A guest is a new user each time, so their guesses at codes are also counted by address.
+            // A guest gets a new user id with each hold, so guests are also limited by address.
             "/bookings" | "/events/{eventId}/hold" | "/bookings/{bookingId}/promotion" => {
                 Some(Self::Guest)
             }
@@ -193,9 +195,9 @@ impl Limiter {
         buckets.take((policy, client), policy.quota(), now_us)
     }
 
-    /// Returns the address that a request comes from. `None` if addresses have no limits, or if the request comes
-    /// through a proxy that is not in `--trusted-proxies`: all users would share its address, and lock one another
-    /// out.
+    /// Returns the rate limit key for the request's address. Returns `None` if limits by address are off, or if the
+    /// request comes through a proxy that is not in `--trusted-proxies`. All users would share that proxy's address,
+    /// and lock one another out.
     fn address_client(&self, request: &Request) -> Option<Client> {
         let proxies = self.proxies.as_ref()?;
         if proxies.is_empty() && address::is_from_a_proxy(request) {
@@ -216,7 +218,7 @@ impl Limiter {
         }
     }
 
-    /// Returns the buckets that a request takes from.
+    /// Returns the token buckets that a request counts against.
     fn buckets_for(&self, request: &Request) -> Vec<(Policy, Client)> {
         let (from, route) = (self.address_client(request), route_of(request));
         let by_address = |policy| from.clone().map(|from| (policy, from));
@@ -255,8 +257,8 @@ pub fn refund(limiter: &Limiter, policy: Policy, account: &str) {
     buckets.refund(&(policy, Client::account(account)), policy.quota());
 }
 
-/// Runs `work`, which uses an access or promotion code that `user` has entered. Users who have entered too many unknown
-/// codes have to wait: codes are words that people can remember, and so can be guessed.
+/// Runs `work`, which uses an access or promotion code that `user` has entered. Refuses users who have entered too
+/// many unknown codes, since codes are ordinary words and can be guessed.
 pub async fn limit_code_guesses<T>(
     limiter: &Limiter,
     user: UserId,

@@ -32,7 +32,7 @@ fn encoding_failed(error: &serde_json::Error) -> Response {
     Problem::internal().into_response()
 }
 
-/// Returns `value` as JSON that may be cached, or only the headers if the caller has it already.
+/// Returns `value` as cacheable JSON, or a 304 without a body if the caller's entity tag matches.
 pub fn cacheable(request: &HeaderMap, value: &impl Serialize, policy: CachePolicy) -> Response {
     match serde_json::to_vec(value) {
         Ok(text) => {

@@ -44,7 +44,7 @@ impl Scope {
 /// Permission that a key needs for a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Requirement {
-    /// The route is public, or only says who the caller is.
+    /// The route is public, or only returns the caller's own profile.
     Nothing,
     Scope(Scope),
     /// The route refuses all API keys, as the account routes do.
@@ -96,8 +96,9 @@ pub(crate) fn requirement(method: &Method, route: &str) -> Requirement {
     }
 }
 
-/// True if a valid token is not enough, and its session must not have ended: for requests that can't be undone or that
-/// others rely on, and for answers with codes of tickets. Anybody who has seen a code can be admitted with it.
+/// True if the route requires an active session in addition to a valid token. That applies to requests that can't be
+/// undone or that others rely on, and to responses with ticket codes, since anybody who has seen a code can use it at
+/// the door.
 pub(crate) fn needs_session(method: &Method, route: &str) -> bool {
     let parts: Vec<&str> = route.trim_matches('/').split('/').collect();
     let reads = *method == Method::GET || *method == Method::HEAD;

@@ -83,7 +83,7 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Out of file descriptors, for example: another try may succeed, but not at once.
+                // An error such as running out of file descriptors may clear up, so retry after a pause.
                 tracing::warn!(%error, "accept a connection");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
@@ -99,7 +99,7 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
             drop(permit);
         });
     }
-    // Closes the socket, so that new clients are sent to another server.
+    // Closes the socket, so that the load balancer sends new clients to another server.
     drop(listener);
     // All permits are free once the last connection has ended.
     let empty = permits.acquire_many(limits.connections);

@@ -17,7 +17,7 @@ const WINDOW_BYTES_MIN: usize = 256 << 10;
 pub(super) struct SlowClientTimeout<S> {
     stream: S,
     time_max: Duration,
-    /// Set while data waits for the peer.
+    /// The current measurement window; `Some` while writes are blocked by the peer.
     window: Option<Window>,
 }
 

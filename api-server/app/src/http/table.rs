@@ -51,7 +51,7 @@ impl Csv {
         format!("{mark}{}\r\n", names.join(self.separator))
     }
 
-    /// Joins cells from [`Csv::text`] and [`Csv::amount`], or others that can't contain a separator.
+    /// Joins cells into a line. Each cell must come from [`Csv::text`] or [`Csv::amount`], or be free of separators.
     pub fn line(self, cells: &[String]) -> String {
         cells.join(self.separator) + "\r\n"
     }
@@ -61,7 +61,7 @@ impl Csv {
         if self.separator == ";" { decimal.replace('.', ",") } else { decimal }
     }
 
-    /// Writes text from users as one cell that no spreadsheet takes for a formula.
+    /// Escapes user-supplied text as one cell, so that no spreadsheet interprets it as a formula.
     pub fn text(self, text: &str) -> String {
         let escaped = escape_formulas(text);
         if escaped.contains(['"', '\n', '\r']) || escaped.contains(self.separator) {
@@ -72,12 +72,13 @@ impl Csv {
     }
 }
 
-/// Marks formulas as text, also after a semicolon: some spreadsheets begin a new cell there, even inside quotes.
+/// Prefixes formulas with an apostrophe, so that they are read as text. It does so after semicolons too, because some
+/// spreadsheets start a new cell there, even inside quotes.
 fn escape_formulas(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len() + 1);
     let mut begins = true;
     for character in text.chars() {
-        // A line break may be two characters, which stay together.
+        // The second character of a CRLF line break is not escaped, so that the two stay together.
         let breaks = character.is_control() && !escaped.is_empty();
         if begins && !breaks && FORMULAS.contains(&character) {
             escaped.push('\'');

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
 
-/// Interval between the beginnings of two commits. With the duration of a commit, it bounds the lag of searches.
+/// Interval between the starts of two commits. The search lag is at most this interval plus the duration of a commit.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
 /// The commit interval while shards are read for the first time. It is longer, to get fewer and larger segments.
 const COMMIT_INTERVAL_WHILE_LOADING: Duration = Duration::from_secs(3);
@@ -41,8 +41,7 @@ pub(crate) async fn run(app: App, stop: CancellationToken) {
     }
 }
 
-/// Merges the segments of the first read once all shards were read. If another merge is running, they stay as they
-/// are.
+/// Merges the segments that the initial load of all shards produced. If another merge is running, they stay unmerged.
 fn merge_segments(app: &App) {
     if let Err(error) = app.index.merge_segments() {
         tracing::debug!(%error, "the search index stays in several segments");

@@ -23,12 +23,13 @@ const PAGE_EVENTS: u32 = 200;
 const READ_BACK_MAX: u64 = 10_000;
 const READ_BACK_TIME_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(500);
-/// Interval at which events with outdated counts are read again; `REFRESH_MAX` limits how many each time.
+/// Interval at which events with outdated counts are read again; `REFRESH_MAX` limits the number of events per
+/// refresh.
 const REFRESH_EVERY: Duration = Duration::from_secs(2);
 const REFRESH_MAX: usize = 20;
 
-/// Follows one shard until `stop`. After a panic, the shard is read `from_scratch`: the list of events to read again is
-/// lost, and the change that caused the panic may still be the next.
+/// Follows one shard's feed until `stop`. After a panic, `from_scratch` is set and the whole shard is reloaded,
+/// because the list of stale events is lost and the feed may deliver the change that caused the panic again.
 pub(crate) async fn follow(
     app: App,
     shard: ShardId,
@@ -37,7 +38,7 @@ pub(crate) async fn follow(
     from_scratch: bool,
 ) {
     let endless = async {
-        // An index on disk continues from its revision of the feed.
+        // A persistent index resumes the feed at its stored revision.
         if let Some(revision) = app.index.position(shard).filter(|_| !from_scratch) {
             tracing::debug!(shard = shard.0, revision, "resuming the feed of a shard");
             app.index.mark_shard_loaded(shard);
@@ -74,7 +75,7 @@ async fn load_shard(
     loop {
         app.index.wait_for_room().await;
         let page = app.replicas.events_of(shard, after, PAGE_EVENTS).await?;
-        // The first page is the oldest: the feed resumes at its revision, and applies all later changes.
+        // The feed resumes at the revision of the oldest page, so that it delivers every change that any page lacks.
         from = from.min(page.at.revision);
         after = page.value.items.last().map(|event| event.id);
         for event in page.value.items {
@@ -90,8 +91,8 @@ async fn load_shard(
     }
 }
 
-/// Replays the last changes before `revision` into the idempotency cache: a client may repeat here what it has just
-/// sent to another server.
+/// Replays the last changes before `revision` into the idempotency cache, since a client may retry a request here that
+/// another server has just applied.
 async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
     let after = revision.saturating_sub(READ_BACK_MAX);
     let mut feed = app.inventory.watch(shard, after);
@@ -102,7 +103,7 @@ async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
         {
             let before = batch.changes.iter().take_while(|change| change.revision <= revision);
             before.for_each(|change| app.idempotency_cache.observe(change));
-            // A batch without changes proves nothing: its sender may lag behind.
+            // An empty batch does not advance the position, because the replica that sent it may lag behind.
             read = batch.changes.last().map_or(read, |change| change.revision);
         }
     };
@@ -114,7 +115,7 @@ async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
 
 /// Follows the feed until it has a gap.
 async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reconciler) {
-    // The feed doesn't report refunds that were owed before `revision`.
+    // The feed doesn't report refunds that were owed before `revision`, so the shard is scanned for them.
     reconciler.schedule_shard_scan(shard);
     let mut feed = app.inventory.watch(shard, revision);
     let mut pending = Pending::new(app.index.is_persistent());
@@ -136,7 +137,8 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                 }
                 app.idempotency_cache.advance_to(shard, seen);
                 for event in changed {
-                    // Seats may have been held or sold in the same batch, before the index had the event.
+                    // Seats may have been held or sold in this batch before the index contained the event. In that
+                    // case the event is marked as recently active after it is loaded.
                     let is_sold = pending.is_stale(event);
                     reload_event(app, event, &mut pending, ReloadReason::Changed).await;
                     if is_sold {
@@ -224,13 +226,14 @@ fn apply_change(
             }
         }
         ChangeKind::SeatsSold { event, .. } => {
-            // The seats were held, or free if the payment came late: only a new read gives the right counts.
+            // The sold seats were held before, or free if the payment came late. The change doesn't say which, so the
+            // event is read again.
             app.index.adjust(*event, 0, |_| {});
             pending.mark_changed(*event, revision);
             pending.mark_stale(*event);
         }
-        // Sold seats came back, free ones were taken out of sale, or other places are on public sale: only a new read
-        // gives the right counts.
+        // These changes return sold seats, block free ones, or alter which places are on public sale. The new counts
+        // can't be derived from the change, so the event is read again.
         ChangeKind::SeatsBlocked { event, .. }
         | ChangeKind::SeatsUnblocked { event, .. }
         | ChangeKind::PlacesBlocked { event, .. }
@@ -290,7 +293,8 @@ async fn reload_event(app: &App, event: EventId, pending: &mut Pending, reason: 
         Ok(found) => {
             app.events.refresh(&found.value);
             match reason {
-                // On disk the document needs the new counts too, or the stored position could not advance.
+                // A persistent index also rewrites the document with the new counts, or its stored feed position could
+                // not advance.
                 ReloadReason::Counts if !app.index.is_persistent() => {
                     app.index.update_counts(found.value, found.at.revision)
                 }

@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::payment::reconcile::Reconciler;
 use crate::supervisor::supervise;
 
-/// Follows every shard until `stop`; the handle ends when the last commit is done.
+/// Starts the tasks that follow every shard until `stop`. The returned handle completes after the last commit.
 pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> JoinHandle<()> {
     for event in app.index.events_with_holds() {
         reconciler.schedule_event_scan(event);

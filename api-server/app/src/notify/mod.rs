@@ -50,7 +50,7 @@ use crate::{bill, find, receipts};
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
-/// Limit of changes per batch, and so of those that are handled twice after a server dies.
+/// Limit of changes per batch. At most this many changes are handled twice after a server dies.
 const STEP_MAX: usize = 64;
 /// Page size for reading the bookings of a rescheduled event.
 const PAGE_BOOKINGS: u32 = 256;
@@ -60,10 +60,10 @@ const CONCURRENCY_MAX: usize = 16;
 const PAUSE_FACTOR: u32 = 2;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Means by which messages are sent.
+/// Transport by which notifications are sent.
 #[derive(Clone, Debug)]
 pub enum Transport {
-    /// Emails by the app's mailer, to everybody.
+    /// Email through the app's mailer. Every recipient gets it.
     Email,
     /// SMS messages, to users who want them and have a number.
     Sms(Arc<dyn SmsSender>),
@@ -199,7 +199,7 @@ impl Notifier {
             return Ok(());
         };
         let waiter = if_exists(self.app.inventory.waiter(skipped.event, skipped.user).await)?;
-        // A user who has rejoined the waitlist knows already.
+        // A user who has rejoined the waitlist since needs no notification.
         let is_last =
             |entry, standing| entry == skipped.entry && standing == WaitStanding::PassedOver;
         if !waiter.is_some_and(|waiter| is_last(waiter.entry, waiter.standing)) {
@@ -278,7 +278,7 @@ async fn pause_after_batch(began: Instant) {
     tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
 }
 
-/// Returns the value of a read, or `None` if the cluster no longer has it.
+/// Returns the value of a read, or `None` if the resource does not exist.
 fn if_exists<T>(found: Result<rowlock_client::Answered<T>, Error>) -> Result<Option<T>, Error> {
     match found {
         Ok(found) => Ok(Some(found.value)),
@@ -315,7 +315,8 @@ impl Handle for Notifier {
             this.notify_rescheduled(event, reschedule).await?;
         }
         result?;
-        // These changes are done, but a sale of two changes may have its second one in the next batch.
+        // The keys of this batch are kept for one more batch, because a sale can consist of two changes that fall into
+        // consecutive batches.
         self.lock_sent_keys().rotate();
         pause_after_batch(began).await;
         Ok(())
@@ -343,7 +344,7 @@ pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), 
     Notifier::new(app.clone(), Transport::Email).notify(booking, Trigger::Sold).await
 }
 
-/// Starts one loop for each shard and transport. Each loop releases its lease once it is told to stop.
+/// Starts one consumer loop for each shard and transport. Each loop releases its lease when `stop` is cancelled.
 pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     // Identifies this run of this process.

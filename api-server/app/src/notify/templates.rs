@@ -38,7 +38,8 @@ impl Notification<'_> {
         self.event.state == EventState::Cancelled
     }
 
-    /// Returns the places that the message is about: a buyer's, or those that the recipient has tickets for.
+    /// Returns the places that the message is about: all places for the buyer, and otherwise those whose tickets the
+    /// recipient holds.
     fn places(&self) -> impl Iterator<Item = BookedPlace<'_>> {
         places(self.booking).filter(move |place| match self.trigger {
             Trigger::Received { place: number, .. } => place.number == number,
@@ -71,7 +72,8 @@ impl Notification<'_> {
         };
         match self.trigger {
             Trigger::Offered => format!("{page}?offer"),
-            // Tickets that are transferred back to the buyer all lead to one page.
+            // The query keeps the link unique, since all tickets that are transferred back to the buyer link to the
+            // same page.
             Trigger::Received { place, version } => format!("{page}?passed={place}-{version}"),
             Trigger::Refunded { .. } if self.is_cancelled() => format!("{page}?cancelled"),
             Trigger::Rescheduled(Reschedule { revision, .. }) => format!("{page}?moved={revision}"),

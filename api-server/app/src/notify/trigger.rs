@@ -24,7 +24,7 @@ pub(super) enum Trigger {
     Refunded { refund: u32, amount: u64 },
     /// A refund that was owed is paid.
     PaidBack { refund: u32 },
-    /// The user paid when the places were gone, and gets the money back.
+    /// The payment arrived after the places were no longer available, and is refunded.
     TooLate,
     /// The event was moved to another date.
     Rescheduled(Reschedule),
@@ -33,7 +33,7 @@ pub(super) enum Trigger {
 /// Move of an event to another date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Reschedule {
-    /// Revision of the change. It tells two moves between the same dates apart.
+    /// Revision of the change. It distinguishes two reschedules between the same dates.
     pub(super) revision: u64,
     /// Time of the change. Later buyers saw the new date, and are not notified.
     pub(super) at_ms: u64,
@@ -94,7 +94,7 @@ impl Batch {
 
 fn booking_trigger(change: &ChangeKind) -> Option<(BookingId, Trigger)> {
     let (booking, trigger) = match change {
-        // Places in areas have a change of their own.
+        // A sale of places in standing areas is reported as `PlacesChanged`, not as `SeatsSold`.
         ChangeKind::SeatsSold { booking, .. }
         | ChangeKind::PlacesChanged { booking, state: BookingState::Confirmed, .. } => {
             (booking, Trigger::Sold)

@@ -1,4 +1,4 @@
-//! The thin loop around the saga: carries out a step, reports the result to the saga, and goes on with the next step.
+//! The loop that runs the saga: it executes a step, passes the result to the saga, and continues with the next step.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use rowlock_proto::ErrorCode;
 use super::refunds;
 use crate::app::App;
 
-/// Attempts to reach an unresponsive cluster, under the same key, before the payment is left open.
+/// Number of tries to send a command to an unresponsive cluster, all with one key, before the payment is left open.
 const TRIES_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -28,7 +28,7 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    /// Returns the current attempt of a booking, for a server that continues it.
+    /// Returns the booking's current attempt, for resuming a payment that another request started.
     pub(crate) fn current(booking: Booking) -> Self {
         Self {
             number: booking.attempt,
@@ -112,7 +112,7 @@ async fn execute_step(
                 Err(error) => return provider_failure(attempt, &error),
             };
             let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
-            // If the log does not get the refund now, the next reconciler requests the same refund again.
+            // If recording the refund in the log fails, the reconciler later repeats the refund under the same key.
             match refunds::settle_late(app, booking, id, &reference).await {
                 true => StepResult::Refunded,
                 false => StepResult::NoCluster,
@@ -136,7 +136,8 @@ async fn execute_step(
     }
 }
 
-/// Attaches an intent. If the answer is lost, the booking itself says which intent it has.
+/// Attaches an intent to the attempt. If the response is lost, reads the booking to check whether the intent was
+/// attached.
 async fn attach_and_verify(
     app: &App,
     attempt: &Attempt,

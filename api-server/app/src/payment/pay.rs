@@ -1,4 +1,4 @@
-//! One request to pay: begins an attempt, or joins the one that is running.
+//! Handles a request to pay: starts a payment attempt, or joins the one that is running.
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ pub enum Paid {
     Action { booking: Answered<Booking>, action: Action },
 }
 
-/// Pays, and returns the booking. The work goes on if the caller disconnects.
+/// Pays for a booking and returns it. The payment runs in its own task, so it continues if the caller disconnects.
 pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     let (app, trace) = (app.clone(), trace::current());
     let work = async move {
@@ -86,7 +86,8 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
     {
         return Err(declined(&reason, &found.value));
     }
-    // Risk is checked before any money moves, but after repeated requests have got their earlier answer.
+    // The risk check runs before any money moves, but after the retry check above, so that a retry gets its original
+    // response.
     risk_checks::before_payment(app, &found.value).await?;
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
@@ -112,7 +113,8 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
             }
             BookingState::Held => {}
         }
-        // Refused before the hold is changed: its price and its time stay as they are.
+        // If the provider is down, refuse before the payment starts, so that the hold's price and deadline stay
+        // unchanged.
         if let Some(wait) = app.provider.down_for(&payment.method) {
             return Err(provider_down(wait));
         }
@@ -120,7 +122,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
         let previous = attached(&booking.intent).unwrap_or_default().to_owned();
         let amount = booking.total;
         match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
-            // Another request was quicker, and has paid: nothing may be charged again.
+            // A concurrent request has already paid the booking, so nothing may be charged again.
             Ok(begun) if begun.value.booking.state == BookingState::Confirmed => {
                 return Ok(Paid::Done(begun.map(|begun| begun.booking)));
             }
@@ -144,7 +146,8 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingExpired => {
                 return Err(expired_problem(app));
             }
-            // The next read shows whether the attempt has begun; the same key finds the same attempt again.
+            // The outcome is unknown. The next read shows whether the attempt has started, and a retry with the same
+            // key gets the same attempt.
             Err(Error::Unknown) if Instant::now() < deadline => may_have_begun = true,
             Err(Error::Unavailable { .. }) if may_have_begun => return Err(Error::Unknown.into()),
             Err(error) => return Err(error.into()),
@@ -199,9 +202,8 @@ async fn result_of_attempt(
     }
 }
 
-/// Waits for the end of an attempt that another request is working on, and returns the same answer. If nobody works on
-/// the attempt, continues it with what the provider has decided since. `None` if nothing was charged, and another
-/// attempt may begin.
+/// Waits for an attempt that another request started, and returns its result. If no task on this server is running the
+/// attempt, resumes it from the provider's state. Returns `None` if nothing was charged and a new attempt may start.
 async fn join_attempt(
     app: &App,
     payment: &Payment,
@@ -347,7 +349,7 @@ fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
         .with("currency", json!(booking.currency)))
 }
 
-/// Returns the last intent that this same request has created, on any server.
+/// Returns the last intent that an earlier try of this request created, on any server.
 async fn find_earlier_intent(
     app: &App,
     payment: &Payment,
@@ -377,8 +379,8 @@ async fn find_earlier_intent(
     Ok(earlier.into_iter().next_back())
 }
 
-/// Returns why an earlier attempt was declined, if it was. The log has the reason for the last attempt, and the
-/// provider for the others.
+/// Returns why an earlier attempt was declined, if it was. The log stores only the last attempt's reason; earlier
+/// reasons come from the provider.
 fn earlier_decline_reason(earlier: &Intent, booking: &Booking) -> Option<String> {
     if booking.state == BookingState::Confirmed {
         return None;

@@ -22,7 +22,8 @@ use crate::app::App;
 pub async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> {
     match webhook {
         ProviderWebhook::Intent { id, booking } => {
-            // Providers report each step of a payment, but allow few calls a second.
+            // Paid bookings are skipped without a call to the provider, which sends a webhook for every step of a
+            // payment but has a low rate limit.
             if is_already_paid(app, &id, &booking).await? {
                 return Ok(());
             }
@@ -45,7 +46,7 @@ pub async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> 
     }
 }
 
-/// Returns the provider's answer; `None` if it doesn't know the object.
+/// Returns the provider's response; `None` if the provider has no such object.
 fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
     match answer {
         Ok(value) => Ok(Some(value)),
@@ -116,7 +117,8 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
                 return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
             }
         }
-        // The guard excludes a paid booking's own intent, which was captured after it was fetched.
+        // The condition excludes a paid booking's own intent: that intent was captured after it was fetched above, and
+        // must not be cancelled.
         IntentState::Authorized if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "authorised out of turn");
             if_found(with_timeout(app.provider.cancel(&intent.id)).await)?;
@@ -197,7 +199,8 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         return Ok(());
     };
     let decided: u64 = match booking.state {
-        // No attempt of this booking made the charge: all of it is refunded, and no booking records that.
+        // The charge belongs to no attempt of this booking. Such a charge is refunded in full, without a record in any
+        // booking.
         _ if booking.intent != intent.id => intent.amount,
         // Charged too late: all of it is refunded.
         BookingState::RefundDue => booking.total,

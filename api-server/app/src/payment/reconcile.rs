@@ -36,7 +36,7 @@ const STALE_AFTER: Duration = Duration::from_secs(30);
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has paid.
 const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
-/// Longest time that a customer has to authenticate, measured by this server's clock from when it first saw the
+/// Longest time that a customer has to authenticate, measured by this server's clock from the first check of the
 /// payment.
 const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
 /// Limit of bookings that are settled in one round; `EVENTS_MAX` limits the events that are scanned.
@@ -58,8 +58,8 @@ struct Backlog {
     authenticating: BTreeMap<BookingId, Instant>,
     /// Bookings that owe a refund.
     owing: BTreeSet<BookingId>,
-    /// Bookings whose refunds the provider had all accepted when it was last asked. Nobody can do more about them now,
-    /// so they raise no alert, but a refund may still fail.
+    /// Bookings whose refunds were all pending at the provider at the last check. They raise no alert, since an
+    /// operator can do nothing about them, but such a refund may still fail.
     accepted: BTreeSet<BookingId>,
     /// Events to scan, since they have bookings that this server has not seen in the feed.
     events: VecDeque<EventId>,
@@ -72,7 +72,8 @@ impl Reconciler {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Schedules a scan of an event: bookings from before this server followed the feed may be in payment.
+    /// Schedules a scan of an event for open payments, which may have started before this server began to follow the
+    /// feed.
     pub fn schedule_event_scan(&self, event: EventId) {
         let mut open = self.lock_backlog();
         if !open.events.contains(&event) {
@@ -150,8 +151,8 @@ impl Reconciler {
         open.owing.difference(&open.accepted).count()
     }
 
-    /// Records that the last check found nothing left to do. A refund that was decided since has its own check
-    /// scheduled, and stays owed.
+    /// Records that the last check found nothing left to do. If a new refund has scheduled another check meanwhile,
+    /// the booking stays marked as owing.
     fn mark_settled(&self, booking: BookingId) {
         let mut open = self.lock_backlog();
         open.authenticating.remove(&booking);
@@ -160,8 +161,8 @@ impl Reconciler {
         }
     }
 
-    /// Returns true if the booking's customer may no longer authenticate. An idle shard's clock stands still, so the
-    /// remaining time is measured with this server's clock.
+    /// Returns true if the customer's deadline for authenticating has passed. The replicated clock of an idle shard
+    /// does not advance, so the remaining time is measured with this server's clock.
     fn is_overdue(&self, found: &Answered<Booking>, now: Instant) -> bool {
         let left = found.value.payment_deadline_ms.saturating_sub(found.at.log_time_ms);
         let left = Duration::from_millis(left).min(AUTHENTICATE_TIME_MAX);
@@ -182,8 +183,8 @@ impl Reconciler {
         self.lock_backlog().owing.insert(booking);
     }
 
-    /// Returns the bookings that are due, the longest waiting first: one that can't be settled is due again and again,
-    /// and must not keep the others from their turn.
+    /// Returns the bookings whose check is due, the longest overdue first. That order prevents bookings that can never
+    /// be settled from starving the others.
     fn due_bookings(&self, now: Instant) -> Vec<BookingId> {
         let open = self.lock_backlog();
         let due = open.payments.iter().filter(|(_, at)| **at <= now);
@@ -246,9 +247,11 @@ impl Reconciler {
                 true => ResumeReason::Overdue,
                 false => ResumeReason::Stale,
             };
-            // Removed first, so that a payment that begins during the check gets a check of its own.
+            // The scheduled check is removed first, so that a payment that starts during this check can schedule a new
+            // one.
             self.lock_backlog().payments.remove(&booking);
-            // Only the answers to this check count, not those to an earlier request or webhook.
+            // Clear the pending mark that an earlier request or webhook may have left, so that it reflects only this
+            // check.
             app.pending_refunds.remove(booking);
             let is_settled = settle(app, booking, resume_reason).await;
             if !is_settled && app.pending_refunds.remove(booking) {
@@ -266,7 +269,7 @@ impl Reconciler {
         app.metrics.set_refunds_owed(self.owed_count());
     }
 
-    /// Checks a page of a shard's events. Returns the last of them, if there are more.
+    /// Checks one page of a shard's events for open payments. Returns the page's last event id if more pages follow.
     async fn scan_shard_page(
         &self,
         app: &App,
@@ -363,8 +366,8 @@ pub async fn settle(
     }
 }
 
-/// Returns the step at which a booking in payment resumes, and the method that it is paid with; `None` while the
-/// provider doesn't respond: the booking keeps its seats, and an error is logged.
+/// Returns the step at which an open payment resumes, and its payment method. Returns `None` and logs an error if the
+/// intent can't be fetched from the provider; the booking then keeps its seats.
 pub(crate) async fn resume_step(
     app: &App,
     booking: &Booking,
@@ -373,7 +376,7 @@ pub(crate) async fn resume_step(
     let Some(attached) = saga::attached(&booking.intent) else {
         return Some((saga::resume(None, resume_reason), String::new()));
     };
-    // Without a timeout, one call that never ends would hold up everybody's payments.
+    // Without a timeout, one call that never ends would block the reconciliation of all other payments.
     let retrieved = with_timeout(app.provider.retrieve(attached)).await;
     if let Err(api_payments::provider::Error::NoIntent(_)) = retrieved
         && app.provider.expires_unapproved(attached)

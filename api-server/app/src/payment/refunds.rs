@@ -23,7 +23,8 @@ use rowlock_client::types::{Booking, Refund};
 
 use crate::app::App;
 
-/// Returns the refunds of a booking that a provider pays, with their numbers. Payments at the desk are refunded there.
+/// Returns the booking's refunds that go through a payment provider, with their numbers. Refunds at the desk are left
+/// out.
 fn provider_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
     let money = booking.extras.money.as_deref();
     let at_desk = move |number: &u32| money.is_some_and(|it| it.desk_refunds.contains(number));
@@ -35,13 +36,13 @@ fn owed_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
     provider_refunds(booking).filter(|(_, refund)| refund.reference.is_empty())
 }
 
-/// Returns true if a provider has to pay anything back.
+/// Returns true if the booking has a refund that a provider has not paid yet.
 pub(crate) fn owes_refund(booking: &Booking) -> bool {
     booking.owes_late() || owed_refunds(booking).next().is_some()
 }
 
-/// Records in the log that the charge of `intent` was refunded, if its booking owes that. Returns false if the record
-/// may not have been written.
+/// Records in the log that the late charge of `intent` was refunded, if the booking owes that refund. Returns false if
+/// the record may not have been written.
 pub(crate) async fn settle_late(
     app: &App,
     booking: &Booking,
@@ -102,7 +103,7 @@ pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
     )
 }
 
-/// Pays what a booking owes. Returns the settled booking; `None` while a refund is still owed.
+/// Pays the refunds that a booking owes. Returns the settled booking, or `None` if a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
     let (mut settled, mut is_pending, mut is_refused) = (booking.clone(), false, false);
     for (number, refund) in owed_refunds(booking) {

@@ -19,8 +19,8 @@ use crate::{bill, find};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     Sale,
-    /// Payment at the desk for an exchange into more expensive places, by its number among the booking's payments
-    /// there.
+    /// A desk payment for an exchange into more expensive places. The number is its index among the booking's desk
+    /// payments.
     Payment(u16),
     /// A refund, by its number among the booking's refunds.
     Refund(u16),
@@ -57,7 +57,7 @@ pub(super) struct Due {
     pub(super) subject: Subject,
     amount: u64,
     at_ms: u64,
-    /// Means of payment at the desk; `None`: a payment provider.
+    /// Means of payment at the desk; `None` if the money went through a payment provider.
     tender: Option<Tender>,
     reason: String,
 }
@@ -163,8 +163,8 @@ pub(super) struct Inputs<'a> {
 }
 
 impl Inputs<'_> {
-    /// Returns the content of a receipt that is `due`. `before` are the taxes on the receipts of all other payments of
-    /// the booking; it is `None` if several payments have no receipt yet.
+    /// Returns the content of a receipt that is `due`. `before` holds the taxes on the receipts of the booking's other
+    /// payments, or is `None` if several payments have no receipt yet.
     pub(super) fn content(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
         let (spec, amount) = (&self.event.spec, to_signed(due.amount));
         let language = self.language;
@@ -207,8 +207,8 @@ impl Inputs<'_> {
         }
     }
 
-    /// Returns lines for the places, discounts and fees that make up the price. Places that the booking lost before
-    /// anybody asked for its receipt are one line without their names.
+    /// Returns lines for the places, discounts and fees that make up the price. Places that were returned or exchanged
+    /// before the receipt was issued are combined into one line.
     fn sale_lines(&self, booking: &Booking, paid: i64) -> Vec<Line> {
         let mut lines: Vec<Line> = Vec::new();
         for place in places(booking) {

@@ -102,8 +102,8 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
     Ok(issued.collect())
 }
 
-/// Stores the receipts that are due for a paid booking, before its places are exchanged for more expensive ones:
-/// afterwards the taxes of its payments can't be told apart.
+/// Stores the receipts that are due for a paid booking. Call it before an exchange into more expensive places, because
+/// afterwards the taxes can't be attributed to the individual payments.
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
     let event = app.inventory.event(found.value.event).await?.value;
     let due = if has_seller(app, &event) { content::due(&found.value) } else { Vec::new() };
@@ -141,7 +141,7 @@ async fn store_missing(
         let receipt = Paper { place: due.subject.key(), content };
         app.inventory.keep_paper(booking.id, receipt).await?;
     }
-    // Another request may have stored one first.
+    // Read the receipts back, since a concurrent request may have stored its own version first.
     decode_receipts(app.inventory.papers(booking.id).await?.value)
 }
 

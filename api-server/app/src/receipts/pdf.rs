@@ -13,7 +13,7 @@ const RIGHT: f32 = WIDTH - LEFT;
 const TOP: f32 = HEIGHT - 56.0;
 const BOTTOM: f32 = 64.0;
 const TEXT_WIDTH: f32 = RIGHT - LEFT;
-/// Right edge of quantities, and width of descriptions.
+/// X coordinate of the quantity column's right edge. `DESCRIPTION` is the width of the description column.
 const QUANTITY: f32 = RIGHT - 120.0;
 const DESCRIPTION: f32 = TEXT_WIDTH - 180.0;
 const TEXT: (f32, bool) = (10.5, false);

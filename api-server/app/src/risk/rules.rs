@@ -14,12 +14,13 @@
 
 use rowlock_client::risk::Reason;
 
-/// Facts that are known of an order.
+/// Inputs of the risk rules for one order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Signals {
     /// Holds for this event that the buyer did not pay for, within the hour.
     pub(crate) unpaid: u32,
-    /// Holds from the same address that ended within the hour, by any user: unpaid and paid ones.
+    /// Number of holds from the buyer's IP address, by any user, that ended unpaid within the hour. `address_paid`
+    /// counts the paid ones.
     pub(crate) address_unpaid: u32,
     pub(crate) address_paid: u32,
     /// Time from the hold to the payment.

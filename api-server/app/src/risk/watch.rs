@@ -80,7 +80,7 @@ impl Tracker {
         hour.address_by_user.insert(user, at);
     }
 
-    /// Records that a user has paid with this card. Returns the number of users who did.
+    /// Records that a user has paid with this card. Returns the number of users who paid with the card this hour.
     pub(crate) fn record_card(&self, user: UserId, card: &str) -> u32 {
         let mut hour = self.current_hour();
         let card = hour.key.hash_one(card);

@@ -22,7 +22,7 @@ use self::verified::Verified;
 
 pub(crate) const ISSUER: &str = "rowlock";
 const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", checks_expiry: true };
-/// Longer tokens are not parsed.
+/// Limit of a token's length. Longer tokens are rejected without being parsed.
 pub(crate) const TOKEN_CHARS_MAX: usize = 4_096;
 pub(crate) const SUBJECT_CHARS_MAX: usize = 255;
 pub const ACCESS_SECONDS: u64 = 60 * 60;
@@ -31,7 +31,7 @@ pub(crate) const PKCS8_HEAD: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
-/// Purpose of a token, which is valid for nothing else.
+/// Purpose of a token. A token is valid only for the purpose that it was signed for.
 #[derive(Clone, Copy, Debug)]
 pub struct Purpose {
     pub(crate) typ: &'static str,
@@ -272,7 +272,7 @@ impl Tokens {
         json!({"keys": self.verifiers.iter().map(key).collect::<Vec<_>>()})
     }
 
-    /// Returns the CSRF token that a form must send back to show that it is ours.
+    /// Returns the CSRF token that a form must submit together with `cookie`.
     pub fn form_token(&self, cookie: &str) -> String {
         let digest = Sha256::new().chain_update(self.secret).chain_update(cookie).finalize();
         hex::encode(&digest[..16])

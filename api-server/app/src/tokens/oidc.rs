@@ -83,7 +83,8 @@ pub struct Issuers {
 struct Issuer {
     issuer: String,
     keys: RwLock<Arc<Keys>>,
-    /// Held while the issuer is asked; all others wait for the result.
+    /// Time of the last fetch of the keys. The lock is held during a fetch, so concurrent requests wait for its
+    /// result.
     last_fetch: tokio::sync::Mutex<Option<Instant>>,
 }
 
@@ -144,7 +145,7 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Reads the claims. Claims of a non-standard type count as missing: nothing depends on them.
+    /// Parses the profile claims. A claim of the wrong type is treated as missing, since the profile is optional.
     fn of(claims: &Map<String, Value>) -> Self {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         Self {
@@ -248,7 +249,7 @@ impl Issuers {
                 let mut place = known.keys.write().unwrap_or_else(PoisonError::into_inner);
                 *place = Arc::new(keys);
             }
-            // Known keys remain trusted: an issuer that is down must not shut its users out.
+            // The cached keys stay valid, so that an outage of the issuer does not lock its users out.
             Err(error) => tracing::warn!(issuer = known.issuer, error, "read an issuer's keys"),
         }
         now()
@@ -289,7 +290,7 @@ fn signing_key(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> 
     Some((kid, (only, DecodingKey::from_jwk(jwk).ok()?)))
 }
 
-/// Returns the claims of a token before any of them is trusted.
+/// Decodes the claims of a token without verifying its signature.
 fn unverified_claims<T: serde::de::DeserializeOwned>(token: &str) -> Option<T> {
     let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
     serde_json::from_slice(&payload).ok()

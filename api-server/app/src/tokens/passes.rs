@@ -25,13 +25,12 @@ struct Claims {
 }
 
 impl Tokens {
-    /// Returns a token that proves, until `until_ms`, which user asks for their position in the waiting room of
-    /// `event`.
+    /// Returns a token that identifies `user` in the waiting room of `event` until `until_ms`.
     pub fn queue_token(&self, event: EventId, user: UserId, until_ms: u64) -> String {
         self.issue(QUEUE, event, user, until_ms)
     }
 
-    /// Returns a token that says that `user` may hold in `event` until `until_ms`.
+    /// Returns a pass, which states that `user` may hold places of `event` until `until_ms`.
     pub fn pass(&self, event: EventId, user: UserId, until_ms: u64) -> String {
         self.issue(PASS, event, user, until_ms)
     }
@@ -41,7 +40,7 @@ impl Tokens {
         self.user_of(QUEUE, event, token)
     }
 
-    /// Returns true if this is a pass that `user` was given for `event`, now or before.
+    /// Returns true if `pass` was issued to `user` for `event`, even if it has expired.
     pub fn is_pass_of(&self, user: UserId, event: EventId, pass: &str) -> bool {
         self.user_of(PASS, event, pass) == Ok(user)
     }

@@ -1,5 +1,5 @@
-//! Tokens whose signatures were checked a moment ago. A check takes a tenth of a millisecond, more than all else that a
-//! server does for a small request, and a page sends the same token again and again.
+//! Cache of recently verified tokens. Verifying a signature takes 0.1 ms, more than all other work for a small
+//! request, and a page sends the same token many times.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};

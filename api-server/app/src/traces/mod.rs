@@ -40,7 +40,7 @@ use crate::metrics::UNKNOWN;
 
 const PARENT: &str = "traceparent";
 
-/// Makes spans and sends them off.
+/// Creates spans and exports them.
 #[derive(Debug)]
 pub struct Traces {
     provider: SdkTracerProvider,
@@ -67,8 +67,8 @@ impl Traces {
         Ok(Self { provider, tracer })
     }
 
-    /// Begins the span of a request if it is sampled: its caller does not forbid it, and its trace is in the
-    /// configured share. All servers with the same share sample the same traces.
+    /// Starts the span of a request if it is sampled: the caller's trace context does not disable sampling, and the
+    /// trace id falls within the sampling ratio. Servers with the same ratio sample the same traces.
     pub fn begin(
         &self,
         method: &'static str,

@@ -69,8 +69,8 @@ fn hmac_sha256(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
 }
 
 impl Sender {
-    /// Secrets are derived from the first of the `keys`; those derived from the others are valid too. With
-    /// `allow_http`, endpoints without TLS are called too.
+    /// Creates a sender. New secrets are derived from the first of `keys`; secrets derived from the other keys stay
+    /// valid. With `allow_http`, endpoints without TLS are called too.
     pub fn new(keys: &[SigningKey], outbound: Outbound, allow_http: bool) -> Self {
         let keys = keys.iter().map(SigningKey::to_bytes).collect();
         Self { keys, outbound, allow_http, pauses: Mutex::default() }

@@ -32,8 +32,9 @@ pub(super) struct Sent {
     pub(super) is_gone: bool,
 }
 
-/// Sends messages in order. Stops and returns false if one is not accepted or time is up. With `may_fail`, one failed
-/// message is skipped if the endpoint accepts the next, even if the next is only sent by a later call.
+/// Sends messages in order. Returns false as soon as a message is not accepted or `until` has passed. With `may_fail`,
+/// a single failed message is skipped if the endpoint accepts the following one, even if that one is sent by a later
+/// call.
 pub(super) async fn send_all(
     app: &App,
     (target, shard): (&Target, ShardId),
@@ -71,8 +72,8 @@ pub(super) async fn send_all(
     true
 }
 
-/// Disables an endpoint that wants no more messages, and records what it was sent. Returns false if its owner has
-/// changed it meanwhile: the failed messages then go to the new URL.
+/// Disables an endpoint that responded with `410 Gone`, and records its deliveries. Returns false if the owner has
+/// edited the endpoint meanwhile; the failed messages then go to the new URL.
 pub(super) async fn disable(
     app: &App,
     target: &Target,
@@ -123,7 +124,7 @@ pub(super) async fn report(
     let reported = app.inventory.change_organisation(id, order, CLUSTER, key).await;
     let is_up_to_date = progress == Progress::Taken;
     if !is_up_to_date {
-        // The dispatcher reads from the cached organisation whether an endpoint is lagging.
+        // The cached organisation is invalidated, because the dispatcher reads from it which endpoints are lagging.
         app.members.invalidate(id);
         notify_if_disabled(app, target).await?;
     }

@@ -1,5 +1,5 @@
 //! The webhook dispatcher: follows the feed of a shard and calls all endpoints that are up to date, concurrently. An
-//! endpoint that does not accept its messages in time is lagging from then on.
+//! endpoint that does not accept its messages in time is marked as lagging, and is served by `retries`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,9 +23,10 @@ use crate::webhook_sender::message::Message;
 pub(super) const CONSUMER: &str = "webhooks";
 /// Largest number of changes that are handled together. They may be delivered again if a server dies.
 const STEP_MAX: usize = 256;
-/// Timeout of a step: endpoints that have not accepted all its messages by then are lagging.
+/// Timeout of one batch. Endpoints that have not accepted all of its messages by then are marked as lagging.
 const STEP_TIME_MAX: Duration = Duration::from_secs(3);
-/// Endpoints that need this long for a step are slow, and not waited for again until [`SLOW_FOR`] is over.
+/// An endpoint that needs this long for one batch counts as slow. The dispatcher then treats it as lagging for
+/// [`SLOW_FOR`].
 const SLOW_TIME: Duration = Duration::from_secs(1);
 const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
 /// Largest number of endpoints that are called concurrently.
@@ -35,8 +36,8 @@ const CONCURRENCY_MAX: usize = 64;
 type EndpointId = (OrganisationId, u128);
 type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
 
-/// Sends new messages to one endpoint. If it `is_lagging`, only records that it has missed these too. Returns the
-/// endpoint's id if it was slow.
+/// Sends new messages to one endpoint. If the endpoint is lagging, the messages are only recorded as missed. Returns
+/// the endpoint's id if it was slow.
 async fn deliver(
     app: App,
     (target, shard): (Target, ShardId),
@@ -49,7 +50,7 @@ async fn deliver(
     if is_lagging {
         sent.first_failed = Some(first.revision);
     } else {
-        // `first_failed` has the first message that was not accepted.
+        // The return value is not needed, because `send_all` records the first failed message in `sent.first_failed`.
         let sending = send_all(&app, (&target, shard), &messages, (until, false), &mut sent);
         if timeout_at(until, sending).await.is_err() {
             // A call was cut off. Its outcome is unknown, so that message is sent again.
@@ -117,7 +118,7 @@ impl Handle for Dispatcher {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
-    /// Changes from before there were webhooks are not sent.
+    /// Starts at the end of the feed, so that changes from before webhooks were enabled are not sent.
     const BEGIN: Option<u64> = None;
 
     async fn changes(&mut self, shard: ShardId, changes: &[Change]) -> Result<(), Error> {

@@ -39,7 +39,7 @@ use crate::supervisor::supervise;
 /// Duration of a lease: other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
 
-/// Starts one loop per shard, and one for retries; each gives its leases back once it is told to stop.
+/// Starts one dispatcher loop per shard, and one loop for retries. Each releases its leases when `stop` is cancelled.
 pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     if app.webhooks.is_none() {

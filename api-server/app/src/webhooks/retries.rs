@@ -1,10 +1,10 @@
-//! Retries messages that endpoints did not accept: with pauses that grow, each endpoint at its own pace, in the order
-//! of the feed.
+//! Retries the webhook messages that endpoints did not accept. Each endpoint gets its messages in feed order, with its
+//! own exponential backoff.
 //!
 //! All state is in the organisations' records and in the feeds. One server at a time runs the retries, and another
-//! takes over where it stopped. The consumer [`CONSUMER`] of each shard keeps the feed for lagging endpoints, but not
-//! for ever. It stays behind the consumer of the dispatcher, since endpoints may also miss messages that the dispatcher
-//! has yet to send.
+//! takes over where it stopped. In each shard, the consumer [`CONSUMER`] retains the feed for lagging endpoints, for
+//! up to five days. Its position never passes the dispatcher's, because a message that the dispatcher has not sent yet
+//! may still need a retry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,8 +32,8 @@ pub(super) const CONSUMER: &str = "webhook-retries";
 const LEASE_SHARD: ShardId = ShardId(0);
 /// Lease timeout, which is longer than a round.
 const LEASE: Duration = Duration::from_secs(60);
-/// Bounds of the pause between two rounds, which otherwise ends when an endpoint is due: each round reads all
-/// organisations.
+/// Bounds of the pause between two rounds. Within them, the next round starts when an endpoint is due. The lower bound
+/// limits the load, since each round reads all organisations.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(5);
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Time after which a round calls no further endpoint.
@@ -56,13 +56,14 @@ fn pause_ms(tries: u32) -> u64 {
     PAUSE_MS_MIN.saturating_mul(4_u64.saturating_pow(tries)).min(PAUSE_MS_MAX)
 }
 
-/// Adds up to a quarter at random, so that endpoints that failed together are not retried together.
+/// Adds up to 25 % of jitter to a pause, so that endpoints that failed together are not retried together.
 fn add_jitter(pause_ms: u64, seed: u64) -> u64 {
     let random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
     pause_ms + random % (pause_ms / 4 + 1)
 }
 
-/// An endpoint that has yet to accept messages of a shard's feed. The client calls its lag `Late`.
+/// An endpoint that has yet to accept some messages from a shard's feed. `Late` is the client crate's type for its
+/// lag.
 #[derive(Clone, Debug)]
 struct Lagging {
     target: Target,
@@ -90,8 +91,8 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Returns the revision up to which no endpoint needs a shard's feed any more, if the dispatcher has sent
-    /// everything up to `dispatched`.
+    /// Returns the revision up to which a shard's feed may be deleted: the lowest position of a lagging endpoint
+    /// within the retention time, and at most the dispatcher's position `dispatched`.
     fn releasable_revision(&self, shard: ShardId, dispatched: u64) -> u64 {
         let is_retained = |it: &&Lagging| {
             it.shard == shard && self.now_ms.saturating_sub(it.lag.since_ms) < RETENTION_MS_MAX
@@ -216,7 +217,8 @@ async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Erro
         to = changes.last().map_or(to, |last| last.revision);
     }
     if sent.is_gone {
-        // If the endpoint was changed meanwhile it is still lagging, and the new one is tried next.
+        // If the owner edited the endpoint meanwhile, it stays enabled and lagging, and the next round tries the new
+        // URL.
         return disable(app, target, *shard, sent.deliveries).await.map(drop);
     }
     let to = sent.first_failed.map_or(to, |left| left.saturating_sub(1));
@@ -239,7 +241,7 @@ pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: 
     worker.yield_leases().await;
 }
 
-/// Manages the leases, and how much of the feeds is kept.
+/// Runs the retry rounds, holds the leases, and releases the parts of the feeds that are no longer needed.
 struct Worker {
     client: Client,
     holder: String,
@@ -261,8 +263,8 @@ impl Worker {
         if self.lease(LEASE_SHARD).await?.is_none() {
             return Ok(ROUND_PAUSE_MAX);
         }
-        // Read the consumers before the organisations: an endpoint that is recorded as lagging after that has missed
-        // only changes after the consumers' positions.
+        // The consumers are read before the organisations. An endpoint that starts lagging after this read has then
+        // missed only changes beyond the consumers' positions, so none of those changes is released.
         let consumers = self.consumers().await;
         let backlog = retries.backlog().await?;
         for (shard, consumers) in consumers {
@@ -290,12 +292,13 @@ impl Worker {
         consumers
     }
 
-    /// Takes the lease and returns its number; `None`: another process holds it.
+    /// Takes the lease and returns its number. Returns `None` if another process holds the lease.
     async fn lease(&self, shard: ShardId) -> Result<Option<u64>, Error> {
         let ask = || self.client.lease_consumer(shard, CONSUMER, &self.holder, LEASE);
         let mut leased = ask().await;
         if leased.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::ConsumerNotFound)) {
-            // Keeps all of the feed: only later is it known which part is needed.
+            // The consumer is registered at revision 0, which retains the whole feed until a round determines the part
+            // that is needed.
             self.client.register_consumer(shard, CONSUMER, Some(0)).await?;
             leased = ask().await;
         }

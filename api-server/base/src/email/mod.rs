@@ -29,9 +29,9 @@ pub fn is_permanent(error: &std::io::Error) -> bool {
 }
 
 pub trait Mailer: Send + Sync + std::fmt::Debug {
-    /// Accepts the email, which does not prove that it arrives. An email that can never be sent is refused with an
-    /// error that [`is_permanent`]; any other error means that no emails are accepted now. Errors end up in logs, so
-    /// they don't name the recipient.
+    /// Accepts an email for delivery, which does not guarantee that it arrives. If the email can never be sent,
+    /// [`is_permanent`] is true for the error; any other error means that the mailer is unavailable. Errors are
+    /// logged, so they must not name the recipient.
     fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>>;
 
     /// Returns true if this mailer can send anything at all.

@@ -128,13 +128,13 @@ impl Failure {
         };
         let reply_text = error.source().map(ToString::to_string).unwrap_or_default();
         match (status, status_subject(&reply_text)) {
-            // The server rejects our login, or the address that emails are from.
+            // The server rejects our login or our sender address.
             (530 | 534 | 535 | 538, _) => Self::Server(cause),
             _ if is_about_sender(&reply_text) => Self::Server(cause),
             // A policy rejection, which an operator on either side may still fix.
             (500.., Some(7)) => Self::Temporary(cause),
             (500.., _) => Self::Permanent(cause),
-            // Enhanced status codes say whose fault it is, if the server sends them.
+            // An enhanced status code, if present, shows whether the problem is with the recipient or with the server.
             (_, Some(1 | 2)) => Self::Temporary(cause),
             (_, Some(3)) | (421 | 432 | 452 | 454, _) => Self::Server(cause),
             (_, _) => Self::Temporary(cause),
@@ -150,7 +150,7 @@ fn status_subject(reply_text: &str) -> Option<u8> {
     if matches!(class, "4" | "5") { subject.parse().ok() } else { None }
 }
 
-/// Returns true if a status is about the address that all our emails are from.
+/// Returns true if the reply's enhanced status code is about the sender address.
 fn is_about_sender(reply_text: &str) -> bool {
     let status = reply_text.split_whitespace().next();
     matches!(status, Some("4.1.7" | "4.1.8" | "5.1.7" | "5.1.8"))

@@ -60,7 +60,7 @@ impl Language {
         Self::ALL.into_iter().find(|it| it.tag().eq_ignore_ascii_case(main))
     }
 
-    /// Returns the language that was chosen in this browser, or else the one that the browser asks for.
+    /// Returns the language from the language cookie, or else from the `Accept-Language` header.
     pub fn from_headers(headers: &HeaderMap) -> Self {
         let lines = |name| headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
         let cookies = lines(header::COOKIE).flat_map(|line| line.split(';'));

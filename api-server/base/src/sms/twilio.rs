@@ -138,7 +138,8 @@ impl Twilio {
             StatusCode::REQUEST_TIMEOUT,
             StatusCode::TOO_MANY_REQUESTS,
         ];
-        // Errors about our account or rate are temporary, so messages are still sent once a wrong token is corrected.
+        // Authentication and rate limit errors count as temporary, so that messages are still sent once a wrong token
+        // is corrected.
         Err(if status.is_client_error() && !is_about_us.contains(&status) {
             Error::Refused(summary)
         } else {

@@ -61,8 +61,8 @@ impl CircuitBreaker {
         })
     }
 
-    /// Like `call`, for a search that goes back from the intent `last`. If that intent belongs to another provider, the
-    /// search makes no request to this one, so it bypasses the breaker.
+    /// Like `call`, for a search through earlier intents that starts at `last`. If `last` belongs to another provider,
+    /// the search sends no request to this provider, and so bypasses the breaker.
     fn call_if_owner<'a, T: Send + 'a>(&'a self, last: &str, call: Answer<'a, T>) -> Answer<'a, T> {
         if self.inner.owns(last) { self.call(call) } else { call }
     }
@@ -132,7 +132,7 @@ impl Provider for CircuitBreaker {
         self.call(self.inner.authenticate(intent, client_secret, done))
     }
     fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
-        // Anybody can trigger this call, so its outcome must not affect payments.
+        // This call bypasses the breaker, because anybody can trigger it and its outcome must not affect payments.
         self.inner.fetch_webhook_key(of, signature)
     }
     fn parse_webhook(

@@ -42,7 +42,7 @@ impl Default for Breaker {
 }
 
 impl Breaker {
-    /// Returns how long calls are refused; `None`: they are allowed. Changes nothing.
+    /// Returns how much longer calls are refused, or `None` if they are allowed.
     pub(super) fn retry_after(&self, now: Duration) -> Option<Duration> {
         match self.0 {
             State::Closed { .. } => None,

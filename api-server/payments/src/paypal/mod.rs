@@ -48,10 +48,10 @@ pub const PAYPAL_URL: &str = "https://api-m.paypal.com";
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// Tokens are renewed this long before they expire.
 const TOKEN_SPARE: Duration = Duration::from_secs(60);
-/// Limit of attempts of one booking that `find` reads.
+/// Limit of attempts of one booking that `find_intents` reads.
 const ATTEMPTS_MAX: usize = 10;
 const ID_CHARS_MAX: usize = 64;
-/// Largest number of certificate keys that are cached. PayPal changes its certificate about once a year.
+/// Limit of certificate keys that are cached. PayPal changes its certificate about once a year.
 const KEYS_MAX: usize = 8;
 
 #[derive(Clone, Debug)]

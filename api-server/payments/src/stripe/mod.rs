@@ -12,8 +12,8 @@
 //! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
 //!   requested once an hour under a new key, the same on all servers.
 //! - Stripe allows some 25 calls a second of each kind: calls beyond that are retried with backoff.
-//! - Searching is eventually consistent: each intent names the one before it, and `find` goes back from the last one
-//!   in the log.
+//! - Searching is eventually consistent: each intent names the one before it, and `find_intents` goes back from the
+//!   last one in the log.
 //! - Some currencies are counted in another unit (`units`).
 //! - Stripe returns an error when an intent that has ended is cancelled or confirmed. The intent is then read instead.
 
@@ -60,7 +60,7 @@ const HOUR_MS: u64 = 60 * 60 * 1000;
 const HOUR_BEGIN_MS: u64 = 60 * 1000;
 /// The version of the API whose fields `wire` reads.
 const VERSION: &str = "2025-03-31.basil";
-/// Limit of attempts of one booking that `find` reads.
+/// Limit of attempts of one booking that `find_intents` reads.
 const ATTEMPTS_MAX: usize = 10;
 /// Limit of pages of refunds that are read for one intent, and Stripe's largest page size.
 const PAGES_MAX: usize = 5;
@@ -72,12 +72,13 @@ pub struct Config {
     /// Base URL of Stripe's API, without a path.
     pub url: String,
     pub key: Secret,
-    /// The publishable key. Empty: the shop's own page takes no cards.
+    /// Stripe's publishable key. If it is empty, the shop's page shows no card form.
     pub publishable_key: String,
-    /// True: authorise, commit the seats, capture. False: charge at once.
+    /// If true, the money is authorised first and captured after the seats are committed. If false, it is charged at
+    /// once.
     pub manual_capture: bool,
-    /// Address that the customer's bank sends the customer to; empty: Stripe's own scripts bring the customer to the
-    /// bank and back.
+    /// URL to which the bank redirects the customer after 3-D Secure. If it is empty, Stripe's scripts handle the
+    /// challenge in the page.
     pub return_url: String,
     pub call_time_max: Duration,
     /// Secrets that Stripe's webhooks are signed with. During a rotation, both the new and the old one are listed.
@@ -94,7 +95,7 @@ pub struct Stripe {
 #[derive(Debug)]
 struct Failed {
     error: Error,
-    /// Stripe has repeated its earlier answer under the same key: nothing was tried now.
+    /// True if Stripe replayed its stored response for this idempotency key, without executing the request again.
     is_replay: bool,
 }
 
@@ -210,7 +211,8 @@ impl Stripe {
         .await
     }
 
-    /// Changes an intent. A refusal only says that the intent is in another state, which is then read.
+    /// Applies `action` to an intent. Stripe refuses if the intent is in another state; the intent is then read and
+    /// returned as it is.
     async fn update_intent(&self, intent: &str, action: &str, form: Form) -> Result<Intent, Error> {
         let path = format!("/v1/payment_intents/{}/{action}", checked_id(intent)?);
         let done = self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
@@ -241,7 +243,7 @@ impl Stripe {
             (wire::FINGERPRINT, &new.fingerprint),
             (wire::PREVIOUS, &new.previous),
         ] {
-            // Stripe takes an empty value for a deletion.
+            // Empty values are left out, because Stripe interprets them as deleting the key.
             if !value.is_empty() {
                 form = form.with(&format!("metadata[{name}]"), value);
             }

@@ -12,10 +12,10 @@ use crate::provider::{Action, Dispute, DisputeState, Error, FraudSignals, Intent
 use crate::refund_plan::Entry;
 use crate::saga::METHOD_UNKNOWN;
 
-/// Time after which to retry, once the backoff for a rate limit has timed out.
+/// Time that callers are told to wait when Stripe still limits our rate after all retries.
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 
-/// Names in an intent's metadata.
+/// Keys of an intent's metadata.
 pub const BOOKING: &str = "rowlock_booking";
 pub(super) const EVENT: &str = "rowlock_event";
 pub(super) const USER: &str = "rowlock_user";
@@ -23,7 +23,7 @@ pub(super) const METHOD: &str = "rowlock_method";
 pub(super) const REQUEST: &str = "rowlock_request";
 pub(super) const FINGERPRINT: &str = "rowlock_fingerprint";
 pub(super) const PREVIOUS: &str = "rowlock_previous";
-/// Name in a refund's metadata.
+/// Key of a refund's metadata.
 pub(super) const REFUND: &str = "rowlock_refund";
 
 #[derive(Debug, Deserialize)]
@@ -203,7 +203,7 @@ impl WireDispute {
 pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error {
     let failure = serde_json::from_slice::<Problem>(body).map(|it| it.error).unwrap_or_default();
     match status {
-        // `NoIntent` only if the intent itself is not there.
+        // A 404 means `NoIntent` only if the request was about an intent.
         404 if what.starts_with("pi_") => Error::NoIntent(what.to_owned()),
         400 | 402 | 404
             if failure.param.as_deref() == Some("payment_method")
@@ -212,7 +212,7 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
             Error::Refused(METHOD_UNKNOWN.to_owned())
         }
         400 | 402 | 404 | 405 | 410 | 413 | 422 => Error::Refused(failure.reason()),
-        // Stripe answers, but has done nothing: that must not open the circuit breaker.
+        // Stripe is reachable and only limits our rate, so this error must not open the circuit breaker.
         429 => Error::Down(RATE_LIMIT_PAUSE),
         // Another call under the same key is running, the API key is wrong, or Stripe is broken.
         status => {

@@ -26,7 +26,8 @@ const NAME_CHARS_MAX: usize = 64;
 const EXAMPLE_CHARS_MAX: usize = 200;
 /// Header that names the ignored fields of the body, each encoded as in a query string.
 const IGNORED: HeaderName = HeaderName::from_static("rowlock-ignored-fields");
-/// Field with which some requests name the caller. Other requests ignore it, and suggest no other route for it.
+/// Field by which some requests identify the caller. Other requests ignore it, without suggesting another route for
+/// it.
 const CALLER: &str = "userId";
 
 /// A function that returns the OpenAPI document.
@@ -41,7 +42,8 @@ tokio::task_local! {
     static CONTEXT: Context;
 }
 
-/// Names the fields that were ignored: in a header, and in the answer itself if it is a JSON object.
+/// Middleware that reports the ignored fields in a response header, and also in the response body if that is a JSON
+/// object.
 pub async fn layer(document: Document, request: Request, next: Next) -> Response {
     let context = Context { document, ignored: RefCell::default() };
     let answering = async {
@@ -203,8 +205,8 @@ impl RequestSchema {
         properties.flat_map(Map::keys).map(String::as_str).collect()
     }
 
-    /// Returns another route of the same resource that accepts the field, or is named after it. For a route that
-    /// creates a resource any field is looked up; for other routes only ids are.
+    /// Returns another route of the same resource that accepts the field or is named after it. On a route that creates
+    /// a resource, every unknown field is looked up; on other routes, only id fields are.
     fn find_other_route(
         &self,
         name: &str,
