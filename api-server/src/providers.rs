@@ -35,7 +35,7 @@ pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<
     // Test and live providers must not be mixed: tickets paid in test mode would admit their holders like any others.
     anyhow::ensure!(
         tests == 0 || tests == count,
-        "play money and money can't be taken side by side"
+        "test and live payment providers can't be combined"
     );
     if count == 1
         && let Some(alone) = current.pop()
@@ -177,7 +177,7 @@ mod tests {
         assert!(twice.contains("twice"), "{twice}");
         let live = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=LIVE"];
         let mixed = provider_for(&[&live[..], &PAYPAL].concat()).unwrap_err();
-        assert!(mixed.contains("play money"), "{mixed}");
+        assert!(mixed.contains("test and live"), "{mixed}");
         let no_secret = provider_for(&["--payment=stripe", "--payment-former=paypal"]).unwrap_err();
         for flag in ["--stripe-key-file", "--paypal-client-id", "--paypal-secret-file"] {
             assert!(no_secret.contains(flag), "{no_secret}");

@@ -113,7 +113,7 @@ pub async fn sign_in(
         }
         (true | false, _) => {
             // Never log the address: people type their password there.
-            tracing::info!(user = found_id.map(tracing::field::display), "a sign-in is refused");
+            tracing::info!(user = found_id.map(tracing::field::display), "a sign-in was refused");
             Err(wrong_credentials())
         }
     }

@@ -77,7 +77,7 @@ async fn refresh_seats(app: App, broadcaster: Arc<SeatBroadcaster>) {
         let pause = match broadcaster.refresh(&app.replicas).await {
             Ok(()) => seats::READ_INTERVAL_MIN,
             Err(error) => {
-                tracing::debug!(event = %broadcaster.event, %error, "refresh a live seat map");
+                tracing::debug!(event = %broadcaster.event, %error, "refreshing a live seat map failed");
                 broadcaster.mark_dirty();
                 RETRY_PAUSE
             }
@@ -96,7 +96,7 @@ async fn refresh_waiting_room(app: App, broadcaster: Arc<WaitingRoomBroadcaster>
         let pause = match broadcaster.refresh(&app.replicas).await {
             Ok(()) => waiting_room::READ_INTERVAL_MIN,
             Err(error) => {
-                tracing::debug!(event = %broadcaster.event, %error, "refresh a waiting room");
+                tracing::debug!(event = %broadcaster.event, %error, "refreshing a waiting room failed");
                 broadcaster.mark_dirty();
                 RETRY_PAUSE
             }

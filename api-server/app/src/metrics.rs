@@ -256,7 +256,7 @@ impl Metrics {
         }
         let mut text = String::new();
         if let Err(error) = encode(&mut text, &self.registry) {
-            tracing::error!(%error, "encode metrics");
+            tracing::error!(%error, "encoding metrics failed");
         }
         text
     }

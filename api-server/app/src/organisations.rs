@@ -146,7 +146,7 @@ async fn record_membership(
     member: bool,
 ) {
     if let Err(error) = app.inventory.note_membership(user, id, at.revision, member).await {
-        tracing::debug!(%error, "note a membership");
+        tracing::debug!(%error, "recording a membership failed");
     }
 }
 

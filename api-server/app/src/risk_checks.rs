@@ -109,7 +109,7 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
         Err(Error::Refused(_)) => Ok(()),
         Err(error) if look => Err(error.into()),
         Err(error) => {
-            tracing::debug!(booking = %booking.id, %error, "record the risk score of an order");
+            tracing::debug!(booking = %booking.id, %error, "recording a risk score failed");
             Ok(())
         }
     }
@@ -141,7 +141,7 @@ pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answere
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {
         Ok(noted) => noted,
         Err(error) => {
-            tracing::warn!(booking = %booking.id, %error, "record the provider's risk score");
+            tracing::warn!(booking = %booking.id, %error, "recording the provider's risk score failed");
             paid
         }
     }

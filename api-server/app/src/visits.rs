@@ -124,7 +124,7 @@ pub async fn write_periodically(visits: Arc<Visits>, stop: CancellationToken) {
     loop {
         let stopped = tokio::time::timeout(WRITE_EVERY, stop.cancelled()).await.is_ok();
         if let Err(error) = visits.write() {
-            tracing::warn!(%error, "visits are not counted: write to --visits-dir");
+            tracing::warn!(%error, "writing to --visits-dir failed; visit counts are lost");
         }
         if stopped {
             return;

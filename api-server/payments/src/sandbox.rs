@@ -140,7 +140,7 @@ impl Ledger {
         for line in text.split(|&byte| byte == b'\n').filter(|line| !line.is_empty()) {
             match serde_json::from_slice(line) {
                 Ok(line) => self.apply(line),
-                Err(error) => tracing::warn!(%error, "skips a line of the sandbox ledger"),
+                Err(error) => tracing::warn!(%error, "skipping an invalid line of the sandbox ledger"),
             }
         }
         Ok(())

@@ -91,7 +91,7 @@ impl Storage {
                 return Err(anyhow::Error::from(error).context(what));
             }
             Err(error) => {
-                tracing::warn!(dir = %dir.display(), %error, "the search index is made anew");
+                tracing::warn!(dir = %dir.display(), %error, "rebuilding the search index");
                 let delete = std::fs::remove_dir_all(dir);
                 delete.with_context(|| format!("delete {}", dir.display()))?;
                 make()?;

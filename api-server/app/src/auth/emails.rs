@@ -82,7 +82,7 @@ where
     let sending = async move {
         if let Err(problem) = job.await {
             // Never log the recipient.
-            tracing::warn!(code = problem.code().as_str(), "send an email");
+            tracing::warn!(code = problem.code().as_str(), "sending an email failed");
         }
         drop(permit);
     };
@@ -342,7 +342,7 @@ pub(crate) async fn send_invitation(
 async fn send_email(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
     let message = Email { dedup_key: None, to, subject: subject.to_owned(), text };
     app.mailer.send(message).await.map_err(|error| {
-        tracing::warn!(%error, "pass an email to the mailer");
+        tracing::warn!(%error, "the mailer did not accept an email");
         Problem::new(ErrorCode::Unavailable, "email can't be sent now")
     })
 }

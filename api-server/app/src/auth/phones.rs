@@ -71,7 +71,7 @@ pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
             Problem::new(ErrorCode::RateLimited, error.to_string()).retry_after(60 * 60)
         }
         sms::Error::Temporary(_) => {
-            tracing::warn!(%error, "send a code");
+            tracing::warn!(%error, "sending an SMS code failed");
             Problem::new(ErrorCode::Unavailable, "text messages can't be sent now")
         }
     })

@@ -314,7 +314,7 @@ impl Waiter {
             // The waiting room was closed, and its entries were deleted.
             Err(Error::Refused(_)) => self.ended = true,
             Err(error) => {
-                tracing::debug!(event = %self.broadcaster.event, %error, "read a waiting room position");
+                tracing::debug!(event = %self.broadcaster.event, %error, "reading a waiting room position failed");
                 self.reload_at = Instant::now() + RETRY_PAUSE;
             }
         }

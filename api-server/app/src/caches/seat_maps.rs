@@ -34,7 +34,7 @@ impl SeatMapCache {
         }
         let map = tokio::task::spawn_blocking(render).await.map_err(|_| Problem::internal())?;
         let map = Bytes::from(map.map_err(|error| {
-            tracing::error!(%error, "write a seat map");
+            tracing::error!(%error, "encoding a seat map failed");
             Problem::internal()
         })?);
         if entries.bytes + map.len() > CACHE_BYTES_MAX {

@@ -28,7 +28,7 @@ fn json_response(status: StatusCode, text: impl Into<Body>) -> Response {
 }
 
 fn encoding_failed(error: &serde_json::Error) -> Response {
-    tracing::error!(%error, "encode a reply");
+    tracing::error!(%error, "encoding a reply failed");
     Problem::internal().into_response()
 }
 

@@ -84,14 +84,14 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
             Ok(accepted) => accepted,
             Err(error) => {
                 // An error such as running out of file descriptors may clear up, so retry after a pause.
-                tracing::warn!(%error, "accept a connection");
+                tracing::warn!(%error, "accepting a connection failed");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }
         };
         let (router, builder, stop) = (router.clone(), Arc::clone(&builder), stop.clone());
         if let Err(error) = stream.set_nodelay(true) {
-            tracing::debug!(%error, "set up a connection");
+            tracing::debug!(%error, "setting TCP_NODELAY failed");
         }
         let stream = SlowClientTimeout::new(stream, limits.write_time);
         tokio::spawn(async move {

@@ -59,7 +59,7 @@ async fn commit(app: &App) -> bool {
             false
         }
         Err(error) => {
-            tracing::error!(%error, "writing the search index");
+            tracing::error!(%error, "the search index's commit task failed");
             app.index.mark_failed();
             false
         }

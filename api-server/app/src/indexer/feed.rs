@@ -54,13 +54,13 @@ pub(crate) async fn follow(
                     app.broadcasters.mark_all_dirty();
                     follow_from(&app, shard, revision, &reconciler).await;
                 }
-                Err(error) => tracing::warn!(shard = shard.0, %error, "read events of a shard"),
+                Err(error) => tracing::warn!(shard = shard.0, %error, "loading the events of a shard failed"),
             }
             tokio::time::sleep(PAUSE).await;
         }
     };
     if stop.run_until_cancelled(endless).await.is_none() {
-        tracing::debug!(shard = shard.0, "no longer follows a shard");
+        tracing::debug!(shard = shard.0, "stopped following a shard");
     }
 }
 
@@ -152,11 +152,11 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                 app.index.advance_to(shard, pending.position(seen));
             }
             Ok(Err(WatchError::Compacted { .. })) => {
-                tracing::info!(shard = shard.0, "the feed was compacted; reads the shard again");
+                tracing::info!(shard = shard.0, "the feed was compacted; reloading the shard");
                 return;
             }
             Ok(Err(error)) => {
-                tracing::warn!(shard = shard.0, %error, "follow the changes of a shard");
+                tracing::warn!(shard = shard.0, %error, "following a shard's feed failed");
                 return;
             }
             Err(_) => {}
@@ -305,7 +305,7 @@ async fn reload_event(app: &App, event: EventId, pending: &mut Pending, reason: 
             pending.mark_written(event);
         }
         Err(error) => {
-            tracing::debug!(%event, %error, "read an event that changed");
+            tracing::debug!(%event, %error, "reloading a changed event failed");
             pending.mark_stale(event);
         }
     }

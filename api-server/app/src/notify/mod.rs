@@ -250,7 +250,7 @@ impl Notifier {
         match sms_sender.send(text).await {
             Ok(()) => Ok(()),
             Err(error @ (sms::Error::Refused(_) | sms::Error::DailyLimit)) => {
-                tracing::warn!(booking = %notification.booking.id, %error, "send an SMS");
+                tracing::warn!(booking = %notification.booking.id, %error, "an SMS was dropped");
                 Ok(())
             }
             Err(error @ sms::Error::Temporary(_)) => Err(unavailable(error)),

@@ -67,7 +67,7 @@ pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended
         if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) =
             (&step, &step_result)
         {
-            tracing::error!(booking = %attempt.booking.id, ?step_result, "charged without seats; refunds");
+            tracing::error!(booking = %attempt.booking.id, ?step_result, "charged without seats; refunding");
         }
         step = saga::next(step, step_result);
     }
@@ -233,11 +233,11 @@ async fn await_intent(
 fn provider_failure(attempt: &Attempt, error: &Error) -> StepResult {
     match error {
         Error::Refused(reason) => {
-            tracing::warn!(booking = %attempt.booking.id, reason, "the payment provider refuses");
+            tracing::warn!(booking = %attempt.booking.id, reason, "the payment provider refused a call");
             StepResult::Refused(reason.clone())
         }
         Error::NoResponse(_) | Error::Down(_) | Error::NoIntent(_) | Error::Pending(_) => {
-            tracing::error!(booking = %attempt.booking.id, %error, "ask the payment provider");
+            tracing::error!(booking = %attempt.booking.id, %error, "a call to the payment provider failed");
             StepResult::NoProvider
         }
     }

@@ -67,7 +67,7 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     };
     let work = tokio::spawn(trace::within(trace, work));
     work.await.unwrap_or_else(|error| {
-        tracing::error!(%error, "a payment stopped in the middle");
+        tracing::error!(%error, "a payment's task failed");
         Err(Problem::internal())
     })
 }
@@ -367,7 +367,7 @@ async fn find_earlier_intent(
         }
         Err(api_payments::provider::Error::Down(wait)) => return Err(provider_down(wait)),
         Err(error) => {
-            tracing::error!(%error, "ask the payment provider about an earlier request");
+            tracing::error!(%error, "looking up earlier intents at the provider failed");
             let what = "the payment provider does not answer; nothing was charged by this request";
             return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
         }

@@ -52,7 +52,7 @@ fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
         Ok(value) => Ok(Some(value)),
         Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => Ok(None),
         Err(error @ (Error::NoResponse(_) | Error::Down(_))) => {
-            tracing::warn!(%error, "fetch the object of a provider webhook");
+            tracing::warn!(%error, "fetching the object of a provider webhook failed");
             let what = "the payment provider does not answer; send it again";
             Err(Problem::new(ErrorCode::PaymentProviderDown, what))
         }
@@ -109,7 +109,7 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
         // P6: no attempt of ours made this charge. The charge pays for the seats if the booking may still have them and
         // they are free; otherwise the charge is refunded.
         IntentState::Succeeded if !(is_attached && paid) => {
-            tracing::error!(booking = %booking.id, intent = intent.id, "charged out of turn");
+            tracing::error!(booking = %booking.id, intent = intent.id, "unexpected charge");
             let step = Step::Record { intent: intent.id };
             // No booking records this charge yet, so the provider has to send the webhook again.
             if drive(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
@@ -120,7 +120,7 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
         // The condition excludes a paid booking's own intent: that intent was captured after it was fetched above, and
         // must not be cancelled.
         IntentState::Authorized if !(is_attached && paid) => {
-            tracing::error!(booking = %booking.id, intent = intent.id, "authorised out of turn");
+            tracing::error!(booking = %booking.id, intent = intent.id, "unexpected authorisation");
             if_found(with_timeout(app.provider.cancel(&intent.id)).await)?;
         }
         IntentState::Succeeded
@@ -140,7 +140,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
     let Some((_, found)) = find_intent(app, &dispute.intent).await? else { return Ok(()) };
     let booking = found.value;
     if booking.intent != dispute.intent {
-        tracing::error!(booking = %booking.id, dispute = dispute.id, "a dispute of another charge");
+        tracing::error!(booking = %booking.id, dispute = dispute.id, "a dispute is not about the booking's charge");
         return Ok(());
     }
     if dispute.state == DisputeState::Inquiry {
@@ -168,7 +168,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
                 }
                 _ => {
                     tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
-                        "record a chargeback");
+                        "recording a chargeback failed");
                     return Ok(());
                 }
             },
@@ -183,7 +183,7 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
             Ok(_) => {}
             Err(ClusterError::Refused(refusal)) => {
                 tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
-                    "record a chargeback's reversal");
+                    "recording a chargeback's reversal failed");
             }
             Err(error) => return Err(error.into()),
         }

@@ -213,7 +213,7 @@ impl Reconciler {
             }
         };
         if Box::pin(stop.run_until_cancelled(endless)).await.is_none() {
-            tracing::debug!("no longer reconciles payments");
+            tracing::debug!("the payment reconciler stopped");
         }
     }
 
@@ -224,7 +224,7 @@ impl Reconciler {
                 Ok(None) => continue,
                 Ok(last) => last,
                 Err(error) => {
-                    tracing::debug!(shard = shard.0, %error, "scan a shard for open payments");
+                    tracing::debug!(shard = shard.0, %error, "scanning a shard for payments failed");
                     after
                 }
             };
@@ -234,7 +234,7 @@ impl Reconciler {
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.lock_backlog().events.pop_front() else { break };
             if let Err(error) = self.scan_event(app, event).await {
-                tracing::debug!(%event, %error, "look for open payments");
+                tracing::debug!(%event, %error, "scanning an event for open payments failed");
                 self.schedule_event_scan(event);
                 break;
             }
@@ -391,7 +391,7 @@ pub(crate) async fn resume_step(
             Some((saga::resume(Some(intent), resume_reason), method))
         }
         Err(error) => {
-            tracing::error!(booking = %booking.id, %error, "ask about a payment that is open");
+            tracing::error!(booking = %booking.id, %error, "checking an open payment failed");
             None
         }
     }

@@ -58,7 +58,7 @@ pub(crate) async fn settle_late(
     match settling.await {
         Ok(_) => true,
         Err(error) => {
-            tracing::warn!(booking = %booking.id, %error, "settle a refund of a late payment");
+            tracing::warn!(booking = %booking.id, %error, "recording a late refund failed");
             false
         }
     }
@@ -113,12 +113,12 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
             match request_refund(app, booking, number, refund).await {
                 Ok(reference) => reference,
                 Err(error @ Error::Pending(_)) => {
-                    tracing::info!(booking = %booking.id, number, %error, "pay a refund");
+                    tracing::info!(booking = %booking.id, number, %error, "a refund is pending");
                     is_pending = true;
                     continue;
                 }
                 Err(error) => {
-                    tracing::error!(booking = %booking.id, number, %error, "pay a refund");
+                    tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
                     // An outage affects all refunds, but one refused refund must not block the others.
                     if let Error::Refused(_) = error {
                         is_refused = true;
@@ -133,7 +133,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
         match settling.await {
             Ok(answered) => settled = answered.value,
             Err(error) => {
-                tracing::warn!(booking = %booking.id, number, %error, "settle a refund");
+                tracing::warn!(booking = %booking.id, number, %error, "recording a refund failed");
                 return None;
             }
         }

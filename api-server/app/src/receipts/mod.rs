@@ -156,6 +156,6 @@ fn decode_receipts(stored: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Proble
 }
 
 fn serde_problem(error: &serde_json::Error) -> Problem {
-    tracing::error!(%error, "read a receipt");
+    tracing::error!(%error, "encoding or decoding a receipt failed");
     Problem::internal()
 }

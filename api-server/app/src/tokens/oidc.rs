@@ -250,7 +250,7 @@ impl Issuers {
                 *place = Arc::new(keys);
             }
             // The cached keys stay valid, so that an outage of the issuer does not lock its users out.
-            Err(error) => tracing::warn!(issuer = known.issuer, error, "read an issuer's keys"),
+            Err(error) => tracing::warn!(issuer = known.issuer, error, "fetching an issuer's keys failed"),
         }
         now()
     }

@@ -60,7 +60,7 @@ impl HttpClient for OtlpClient {
             let answer = outbound.send(request.map(Full::new), SEND_TIME_MAX).await;
             match &answer {
                 Ok((status, _)) if status.is_success() => {}
-                Ok((status, _)) => tracing::warn!(%status, "traces are refused"),
+                Ok((status, _)) => tracing::warn!(%status, "the collector refused traces"),
                 Err(error) => tracing::warn!(%error, "traces can't be sent"),
             }
             answer

@@ -105,7 +105,7 @@ impl Traces {
         // The shutdown blocks until the library's thread is done.
         let stopping = tokio::task::spawn_blocking(move || provider.shutdown_with_timeout(time));
         if !matches!(stopping.await, Ok(Ok(()))) {
-            tracing::warn!("the last traces are not sent");
+            tracing::warn!("sending the last traces failed");
         }
     }
 }

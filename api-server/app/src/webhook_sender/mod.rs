@@ -160,7 +160,7 @@ impl Sender {
                 answer.status().as_u16().into()
             }
             Err(error) => {
-                tracing::debug!(organisation = %target.organisation, %error, "call a webhook");
+                tracing::debug!(organisation = %target.organisation, %error, "calling a webhook failed");
                 0
             }
         }

@@ -141,7 +141,7 @@ impl Handle for Dispatcher {
 
     /// Skips changes that the feed no longer has: they can't be sent.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
-        tracing::error!(shard = shard.0, "webhooks were not called");
+        tracing::error!(shard = shard.0, "webhook messages were lost: the feed was compacted");
         match oldest {
             Some(oldest) => Ok(oldest),
             None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),

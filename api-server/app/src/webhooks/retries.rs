@@ -171,7 +171,7 @@ impl Retries {
             async move {
                 if let Err(error) = catch_up(&app, &entry, until).await {
                     let shard = entry.shard.0;
-                    tracing::warn!(shard, %error, "try again to call a webhook");
+                    tracing::warn!(shard, %error, "retrying a webhook failed");
                 }
             }
             .boxed()
@@ -251,7 +251,7 @@ impl Worker {
     async fn run_rounds(&self, retries: &Retries) {
         loop {
             let rest = self.run_round(retries).await.unwrap_or_else(|error| {
-                tracing::warn!(%error, "find lagging webhook endpoints");
+                tracing::warn!(%error, "a round of webhook retries failed");
                 ROUND_PAUSE_MIN
             });
             tokio::time::sleep(rest).await;
@@ -270,7 +270,7 @@ impl Worker {
         for (shard, consumers) in consumers {
             // A shard that can't answer now must not hold up the others.
             if let Err(error) = self.release_feed(shard, &consumers, &backlog).await {
-                tracing::debug!(shard = shard.0, %error, "release the feed of webhook retries");
+                tracing::debug!(shard = shard.0, %error, "advancing the retry consumer failed");
             }
         }
         let rest = backlog.next_pause();
@@ -285,7 +285,7 @@ impl Worker {
             match self.client.consumers(shard).await {
                 Ok(found) => consumers.push((shard, found.value)),
                 Err(error) => {
-                    tracing::debug!(shard = shard.0, %error, "read the consumers of a shard");
+                    tracing::debug!(shard = shard.0, %error, "reading a shard's consumers failed");
                 }
             }
         }
@@ -332,7 +332,7 @@ impl Worker {
             let Ok(Some(lease)) = self.lease(shard).await else { continue };
             let back = self.client.yield_consumer(shard, CONSUMER, &self.holder, lease).await;
             if let Err(error) = back {
-                tracing::debug!(shard = shard.0, %error, "give a lease back");
+                tracing::debug!(shard = shard.0, %error, "releasing a lease failed");
             }
         }
     }

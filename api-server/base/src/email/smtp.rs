@@ -78,7 +78,7 @@ enum Failure {
     Permanent(Cause),
     #[error("the mail server deferred this email ({0})")]
     Temporary(Cause),
-    #[error("the mail server takes no letters now ({0})")]
+    #[error("the mail server accepts no email now ({0})")]
     Server(Cause),
 }
 
