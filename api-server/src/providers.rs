@@ -60,12 +60,12 @@ fn build_provider(
             let key = read_secret(file).context("read Stripe's key")?;
             let stripe = stripe::Config {
                 url: config.stripe_url.clone(),
-                publishable_key: publishable_key(config, &key)?,
+                publishable_key: checked_publishable_key(config, &key)?,
                 key,
                 manual_capture: config.stripe_capture == StripeCapture::Apart,
                 return_url: config.stripe_return_url.clone(),
                 call_time_max: stripe::CALL_TIME_MAX,
-                webhook_secrets: webhook_secrets(config)?,
+                webhook_secrets: read_webhook_secrets(config)?,
             };
             let stripe = Stripe::new(stripe).context("prepare calls to Stripe")?;
             wrap_if_test(Arc::new(CircuitBreaker::new(Arc::new(stripe))))
@@ -96,7 +96,7 @@ fn read_secret(file: &Path) -> anyhow::Result<Secret> {
 
 /// Returns Stripe's publishable key, or an empty string. Fails unless it has the same mode, test or live, as the
 /// `secret` key.
-fn publishable_key(config: &Config, secret: &Secret) -> anyhow::Result<String> {
+fn checked_publishable_key(config: &Config, secret: &Secret) -> anyhow::Result<String> {
     let Some(key) = &config.stripe_publishable_key else { return Ok(String::new()) };
     // Cards that are entered in Stripe's test mode are unknown in its live mode, and the other way round.
     let is_live = |key: &str| key.contains("_live_");
@@ -105,7 +105,7 @@ fn publishable_key(config: &Config, secret: &Secret) -> anyhow::Result<String> {
     Ok(key.clone())
 }
 
-fn webhook_secrets(config: &Config) -> anyhow::Result<Vec<Secret>> {
+fn read_webhook_secrets(config: &Config) -> anyhow::Result<Vec<Secret>> {
     let Some(file) = &config.stripe_webhook_secret_file else { return Ok(Vec::new()) };
     let text = std::fs::read_to_string(file).context("read the webhook secrets")?;
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -156,7 +156,7 @@ mod tests {
         assert_eq!(alone.name(), "sandbox");
         let both = ["--payment=stripe,paypal", "--stripe-key-file=STRIPE"];
         let both = provider_for(&[&both[..], &PAYPAL].concat()).unwrap();
-        assert!(both.knows_method("paypal") && both.knows_method("pm_card_visa"));
+        assert!(both.supports_method("paypal") && both.supports_method("pm_card_visa"));
         assert_eq!(both.health(), [("stripe", true), ("paypal", true)]);
         let takes = |method, amount| both.can_charge(method, amount, "HUF");
         assert!(takes("pm_card_visa", 80_050) && !takes("pm_card_visa", 17_499));
@@ -167,7 +167,7 @@ mod tests {
         );
         let former = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=STRIPE"];
         let former = provider_for(&[&former[..], &PAYPAL].concat()).unwrap();
-        assert!(!former.knows_method("paypal") && former.owns("test_5O190127TN364715T"));
+        assert!(!former.supports_method("paypal") && former.owns("test_5O190127TN364715T"));
     }
 
     #[test]

@@ -78,8 +78,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         .collect::<Result<Vec<_>, _>>()?;
     let (first, older) = ticket_keys.split_first().context("read --ticket-key")?;
     let tickets = Signer::with_older(first.clone(), older);
-    let mailer = mailer(&config)?;
-    let sms_sender = sms_sender(&config)?;
+    let mailer = build_mailer(&config)?;
+    let sms_sender = build_sms_sender(&config)?;
     let mut transports = Vec::new();
     if mailer.is_configured() {
         transports.push(Transport::Email);
@@ -101,10 +101,10 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         let (issuers, audiences) = (&config.oidc_issuer, config.oidc_audience.clone());
         Some(Issuers::new(issuers, audiences, Arc::new(documents)).context("read --oidc-issuer")?)
     };
-    let wallet = google_wallet(&config, &public_url)?;
-    let apple_wallet = apple_wallet(&config)?;
-    let traces = traces(&config)?;
-    let sender = webhook_sender(&config)?;
+    let wallet = build_google_wallet(&config, &public_url)?;
+    let apple_wallet = build_apple_wallet(&config)?;
+    let traces = build_traces(&config)?;
+    let sender = build_webhook_sender(&config)?;
     let visits = config.visits_dir.map(Visits::open).transpose().context("open --visits-dir")?;
     let visits = visits.map(Arc::new);
     let options = Options {
@@ -214,7 +214,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
 }
 
 /// Returns the exporter of traces.
-fn traces(config: &Config) -> anyhow::Result<Option<Traces>> {
+fn build_traces(config: &Config) -> anyhow::Result<Option<Traces>> {
     let Some(url) = &config.otlp_url else { return Ok(None) };
     let outbound =
         Outbound::new(url.starts_with("https:")).context("read the machine's TLS roots")?;
@@ -222,7 +222,7 @@ fn traces(config: &Config) -> anyhow::Result<Option<Traces>> {
 }
 
 /// Returns the client that calls the webhooks of organisations.
-fn webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> {
+fn build_webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> {
     let keys = config
         .webhook_key
         .iter()
@@ -243,7 +243,7 @@ fn webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> {
 }
 
 /// Returns the transport for emails.
-fn mailer(config: &Config) -> anyhow::Result<Arc<dyn Mailer>> {
+fn build_mailer(config: &Config) -> anyhow::Result<Arc<dyn Mailer>> {
     let from = &config.mail_from;
     if let Some(url) = &config.smtp_url {
         let password = match &config.smtp_password_file {
@@ -264,7 +264,7 @@ fn mailer(config: &Config) -> anyhow::Result<Arc<dyn Mailer>> {
 }
 
 /// Returns the generator of links that save tickets in Google Wallet.
-fn google_wallet(config: &Config, public_url: &str) -> anyhow::Result<Option<Wallet>> {
+fn build_google_wallet(config: &Config, public_url: &str) -> anyhow::Result<Option<Wallet>> {
     let (Some(file), Some(issuer)) = (&config.google_wallet_key_file, &config.google_wallet_issuer)
     else {
         return Ok(None);
@@ -274,7 +274,7 @@ fn google_wallet(config: &Config, public_url: &str) -> anyhow::Result<Option<Wal
 }
 
 /// Returns the generator of passes for Apple Wallet.
-fn apple_wallet(config: &Config) -> anyhow::Result<Option<AppleWallet>> {
+fn build_apple_wallet(config: &Config) -> anyhow::Result<Option<AppleWallet>> {
     let files = (&config.apple_wallet_certificate_file, &config.apple_wallet_key_file);
     let (Some(certificates), Some(key)) = files else { return Ok(None) };
     let wallet = AppleWallet::open(certificates, key, Duration::from_millis(time::now_ms()));
@@ -282,7 +282,7 @@ fn apple_wallet(config: &Config) -> anyhow::Result<Option<AppleWallet>> {
 }
 
 /// Returns the transport for SMS messages.
-fn sms_sender(config: &Config) -> anyhow::Result<Option<Arc<dyn SmsSender>>> {
+fn build_sms_sender(config: &Config) -> anyhow::Result<Option<Arc<dyn SmsSender>>> {
     let Some(account) = &config.sms_account else { return Ok(None) };
     let file = config.sms_token_file.as_ref().context("read --sms-token-file")?;
     let token = std::fs::read_to_string(file).context("read --sms-token-file")?;

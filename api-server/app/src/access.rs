@@ -131,7 +131,7 @@ pub async fn is_allowed_best_effort(
 
 /// Returns the resource if the caller has the permission for its event. `missing` is the problem for a resource that
 /// doesn't exist.
-async fn authorise_found<T>(
+async fn authorise_resource<T>(
     app: &App,
     caller: &Caller,
     permission: Permission,
@@ -173,7 +173,7 @@ pub async fn event(
     permission: Permission,
 ) -> Result<Answered<Event>, Problem> {
     let found = find::event(app, id).await;
-    authorise_found(app, caller, permission, found, |event| event.id, Problem::event_not_found())
+    authorise_resource(app, caller, permission, found, |event| event.id, Problem::event_not_found())
         .await
 }
 
@@ -185,7 +185,7 @@ pub async fn booking(
     permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking(app, id).await;
-    authorise_found(
+    authorise_resource(
         app,
         caller,
         permission,
@@ -204,7 +204,7 @@ pub async fn booking_of_ticket(
     permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking_of_ticket(app, ticket).await;
-    authorise_found(
+    authorise_resource(
         app,
         caller,
         permission,
@@ -262,7 +262,11 @@ pub async fn own_or_managed_booking(
 }
 
 /// True if the caller manages the event. API keys need a scope for events.
-async fn manages(app: &App, caller: Option<&Caller>, event: &Event) -> Result<bool, Problem> {
+async fn can_manage_event(
+    app: &App,
+    caller: Option<&Caller>,
+    event: &Event,
+) -> Result<bool, Problem> {
     let is_about_events = |caller: &&Caller| {
         let mut scopes = caller.scopes.iter().flatten();
         caller.scopes.is_none()
@@ -280,7 +284,7 @@ pub async fn require_visible(
     caller: Option<&Caller>,
     event: &Event,
 ) -> Result<(), Problem> {
-    if event.state != EventState::Draft || manages(app, caller, event).await? {
+    if event.state != EventState::Draft || can_manage_event(app, caller, event).await? {
         return Ok(());
     }
     Err(Problem::event_not_found())
@@ -371,7 +375,7 @@ pub async fn organisation_scope(
 }
 
 /// True if the caller may manage anything at all. Routes check this before they read a large body.
-pub async fn may_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem> {
+pub async fn can_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem> {
     if Permission::Manage.is_granted_to_role(caller.role) || caller.scopes.is_some() {
         return Ok(Permission::Manage.is_granted_to_role(caller.role)
             || caller.organisation_role.is_some());
@@ -381,7 +385,7 @@ pub async fn may_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem>
 }
 
 /// True if the caller may create organisations.
-pub(crate) fn may_create_organisation(caller: &Caller) -> bool {
+pub(crate) fn can_create_organisation(caller: &Caller) -> bool {
     caller.role == Role::Founder || Permission::Manage.is_granted_to_role(caller.role)
 }
 

@@ -90,7 +90,7 @@ pub async fn sign_in(
         Err(error) => return Err(error.into()),
     };
     if password.len() > BYTES_MAX {
-        return Err(wrong_credentials());
+        return Err(wrong_credentials_problem());
     }
     // Unknown addresses get a lookup too, so that the response time doesn't reveal which addresses exist. The
     // password's version is read before its hash, so that no session starts if the password changes in between.
@@ -108,13 +108,13 @@ pub async fn sign_in(
             let opened = sessions::open(app, user, passwords, session_seed(app, &request)).await;
             opened.map_err(|problem| {
                 let changed = problem.code() == ErrorCode::CredentialsChanged;
-                if changed { wrong_credentials() } else { problem }
+                if changed { wrong_credentials_problem() } else { problem }
             })
         }
         (true | false, _) => {
             // Never log the address: people type their password there.
             tracing::info!(user = found_id.map(tracing::field::display), "a sign-in was refused");
-            Err(wrong_credentials())
+            Err(wrong_credentials_problem())
         }
     }
 }
@@ -205,6 +205,6 @@ pub async fn reauthenticate(
     check_password(app, &entry, password).await
 }
 
-fn wrong_credentials() -> Problem {
+fn wrong_credentials_problem() -> Problem {
     Problem::new(ErrorCode::WrongCredentials, "the email address or the password is wrong")
 }

@@ -91,7 +91,7 @@ async fn authenticate_organisation_key(
 }
 
 /// Returns true if a caller with `role` may create a key with the role `requested`.
-fn may_grant(role: Role, requested: Role) -> bool {
+fn can_grant_role(role: Role, requested: Role) -> bool {
     match (role, requested) {
         (_, Role::Founder) => false,
         (Role::Admin, _) | (_, Role::Customer) => true,
@@ -109,7 +109,7 @@ pub async fn create(
     requested: Role,
     grant: ApiKey,
 ) -> Result<(ApiKey, String), Problem> {
-    if !may_grant(caller.role, requested) {
+    if !can_grant_role(caller.role, requested) {
         let what = "a key can't have a role with more rights than yours";
         return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "role".into()));
     }
@@ -124,8 +124,8 @@ pub async fn create(
         }
         error => error.into(),
     })?;
-    // The session is checked after the key is stored. A concurrent password reset therefore either fails this check,
-    // or comes later and revokes the stored key.
+    // The session is checked after the key is stored. If the password is reset concurrently, either this check fails
+    // or the reset revokes the stored key.
     if let Err(problem) = sessions::require_active(app, caller).await {
         if problem.code() == ErrorCode::SessionEnded {
             app.inventory.set_api_key(caller.user, id, None).await?;

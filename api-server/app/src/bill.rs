@@ -35,7 +35,7 @@ async fn current_fees(inventory: &Client, event: EventId) -> Vec<Fee> {
 
 /// Returns the event's fees, which give the fee lines of a bill their names. Skips the read if the booking has no
 /// fees.
-pub async fn fees_of(inventory: &Client, booking: &Booking) -> Vec<Fee> {
+pub async fn load_fees_for_bill(inventory: &Client, booking: &Booking) -> Vec<Fee> {
     if booking.extras.fees == 0 { Vec::new() } else { current_fees(inventory, booking.event).await }
 }
 

@@ -48,7 +48,7 @@ pub async fn outer(State(app): State<App>, request: Request, next: Next) -> Resp
         .filter(|_| method == "GET")
         .and_then(|visits| Some((visits, Visits::page_view(&route, request.uri())?)));
     let answering = trace::within(trace.clone(), next.run(request));
-    let permit = app.in_flight.try_acquire().ok().filter(|_| !app.overload.refuses(&route));
+    let permit = app.in_flight.try_acquire().ok().filter(|_| !app.overload.should_shed(&route));
     let mut response = match permit {
         None => Problem::new(ErrorCode::Overloaded, "this server is busy").into_response(),
         Some(_permit) => match tokio::time::timeout(ROUTE_TIME_MAX, answering).await {

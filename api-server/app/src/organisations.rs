@@ -91,7 +91,7 @@ pub async fn create(
     name: String,
     request: &Request,
 ) -> Result<Answered<Organisation>, Problem> {
-    if !access::may_create_organisation(caller) {
+    if !access::can_create_organisation(caller) {
         let what = "this needs the role founder; whoever runs this server lets you in with \
                     `rowctl token --role founder`";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
@@ -199,7 +199,7 @@ pub async fn invite(
     Ok((Invitation { id: invitation, email, role, until_ms }, at))
 }
 
-fn invitation_invalid() -> Problem {
+fn invalid_invitation_problem() -> Problem {
     let what =
         "the invitation was used or withdrawn, has expired, or went to another email address";
     Problem::new(ErrorCode::InvitationUnknown, what)
@@ -211,30 +211,34 @@ pub async fn accept(
     caller: &Caller,
     token: &str,
 ) -> Result<Answered<Organisation>, Problem> {
-    let token = InvitationToken::parse(token.trim()).ok_or_else(invitation_invalid)?;
+    let token = InvitationToken::parse(token.trim()).ok_or_else(invalid_invitation_problem)?;
     let InvitationToken { organisation: id, invitation, secret } = token;
     let user = match app.inventory.user(caller.user).await {
         Ok(found) => found.value.user,
-        Err(Error::Refused(_)) => return Err(invitation_invalid()),
+        Err(Error::Refused(_)) => return Err(invalid_invitation_problem()),
         Err(error) => return Err(error.into()),
     };
     let found = find::organisation(app, id).await.map_err(|problem| {
         if problem.code() == ErrorCode::OrganisationNotFound {
-            invitation_invalid()
+            invalid_invitation_problem()
         } else {
             problem
         }
     })?;
     let open = found.value.invitations.iter().find(|it| it.id == invitation);
     if open.is_some_and(|open| open.email != user.email) {
-        return Err(invitation_invalid());
+        return Err(invalid_invitation_problem());
     }
     // The command is sent even if the invitation is no longer open, since an earlier try of this request may have
     // accepted it.
     let order = OrganisationOrder::Accept { invitation, secret: hash(&secret), user: caller.user };
     let at = change(app, id, order, caller.user.into(), key::request_key()).await;
     let at = at.map_err(|problem| {
-        if problem.code() == ErrorCode::InvitationUnknown { invitation_invalid() } else { problem }
+        if problem.code() == ErrorCode::InvitationUnknown {
+            invalid_invitation_problem()
+        } else {
+            problem
+        }
     })?;
     record_membership(app, caller.user, id, at, true).await;
     find::organisation(app, id).await.map_err(Problem::after_side_effect)

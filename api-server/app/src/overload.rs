@@ -29,7 +29,7 @@ const EXEMPT_ROUTES: [&str; 8] =
 pub(crate) struct Overload(AtomicBool);
 
 impl Overload {
-    pub(crate) fn refuses(&self, route: &str) -> bool {
+    pub(crate) fn should_shed(&self, route: &str) -> bool {
         self.0.load(Ordering::Relaxed) && !EXEMPT_ROUTES.iter().any(|end| route.ends_with(end))
     }
 
@@ -87,12 +87,14 @@ mod tests {
     #[test]
     fn overload_refuses_holds_but_accepts_payments() {
         let overload = Overload::default();
-        assert!(!overload.refuses("/api/v1/bookings"));
+        assert!(!overload.should_shed("/api/v1/bookings"));
         overload.0.store(true, Ordering::Relaxed);
-        assert!(overload.refuses("/api/v1/bookings") && overload.refuses("/events/{eventId}"));
+        assert!(
+            overload.should_shed("/api/v1/bookings") && overload.should_shed("/events/{eventId}")
+        );
         for route in ["/api/v1/bookings/{bookingId}/payment", "/api/v1/tickets/redeem", "/healthz"]
         {
-            assert!(!overload.refuses(route), "{route}");
+            assert!(!overload.should_shed(route), "{route}");
         }
     }
 }

@@ -96,7 +96,12 @@ fn is_valid_wait_token(
     good.contains(&now_ms) && sign(tokens, subject, &format!("from {from_ms}")) == signature
 }
 
-fn is_solved(tokens: &Tokens, subject: (UserId, EventId), proof: &str, now_ms: u64) -> bool {
+fn is_valid_solution(
+    tokens: &Tokens,
+    subject: (UserId, EventId),
+    proof: &str,
+    now_ms: u64,
+) -> bool {
     let Ok(bytes) = STANDARD.decode(proof) else { return false };
     let Ok(it) = serde_json::from_slice::<Solution>(&bytes) else { return false };
     let expires = it.salt.split_once("?expires=").and_then(|(_, rest)| rest.strip_suffix('&'));
@@ -140,7 +145,7 @@ impl ProofOfWork {
     ) -> Result<(), Problem> {
         let now_ms = time::now_ms();
         let is_valid = |proof: &str| {
-            is_solved(tokens, subject, proof, now_ms)
+            is_valid_solution(tokens, subject, proof, now_ms)
                 || is_valid_wait_token(tokens, subject, proof, now_ms)
         };
         if !self.count_entry_and_check_peak(now_ms) || proof.is_some_and(is_valid) {
@@ -175,12 +180,12 @@ mod tests {
         let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
         let now_ms = 1_800_000_000_000;
         let proof = solve(&new_challenge(&tokens, SUBJECT, now_ms));
-        assert!(is_solved(&tokens, SUBJECT, &proof, now_ms));
-        assert!(!is_solved(&tokens, (UserId(3), EventId(2)), &proof, now_ms));
-        assert!(!is_solved(&tokens, SUBJECT, &proof, now_ms + VALID_MS + 1_000));
+        assert!(is_valid_solution(&tokens, SUBJECT, &proof, now_ms));
+        assert!(!is_valid_solution(&tokens, (UserId(3), EventId(2)), &proof, now_ms));
+        assert!(!is_valid_solution(&tokens, SUBJECT, &proof, now_ms + VALID_MS + 1_000));
         assert!(
-            !is_solved(&tokens, SUBJECT, "e30=", now_ms)
-                && !is_solved(&tokens, SUBJECT, "", now_ms)
+            !is_valid_solution(&tokens, SUBJECT, "e30=", now_ms)
+                && !is_valid_solution(&tokens, SUBJECT, "", now_ms)
         );
     }
 

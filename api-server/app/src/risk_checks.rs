@@ -40,7 +40,7 @@ const fn reaches_limit(score: u32, limit: u32) -> bool {
 }
 
 /// Returns the problem for a refused order. It gives no reason, so that bots can't learn from it.
-fn order_refused() -> Problem {
+fn order_refused_problem() -> Problem {
     let what = "this order can't be accepted now; try again in an hour, or ask the organiser";
     Problem::new(ErrorCode::OrderRefused, what)
 }
@@ -71,7 +71,7 @@ pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), 
     }
     // If the limits can't be read, the hold is allowed, since the order is checked again at payment.
     let limits = app.risk.limits(&app.inventory, event).await.unwrap_or_default();
-    if reaches_limit(score, limits.refuse_from) { Err(order_refused()) } else { Ok(()) }
+    if reaches_limit(score, limits.refuse_from) { Err(order_refused_problem()) } else { Ok(()) }
 }
 
 async fn signals(app: &App, booking: &Booking, limits: RiskLimits) -> Signals {
@@ -100,7 +100,7 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
         return Ok(());
     }
     if reaches_limit(score, limits.refuse_from) {
-        return Err(order_refused());
+        return Err(order_refused_problem());
     }
     let look = reaches_limit(score, limits.look_from);
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {

@@ -134,29 +134,29 @@ pub struct Amount(Box<RawValue>);
 impl Amount {
     pub fn new(minor: u64, currency: &str) -> Self {
         let digits = decimal(minor, currency);
-        Self::of_digits(digits)
+        Self::from_digits(digits)
     }
 
     /// An amount that may be negative.
     pub fn signed(minor: i128, currency: &str) -> Self {
-        Self::of_digits(signed(minor, currency))
+        Self::from_digits(signed(minor, currency))
     }
 
     /// Converts hundredths of a percent to a percentage: 725 becomes `7.25`.
     pub fn percent(hundredths: u32) -> Self {
-        Self::of_digits(format!("{}.{:02}", hundredths / 100, hundredths % 100))
+        Self::from_digits(format!("{}.{:02}", hundredths / 100, hundredths % 100))
     }
 
     /// Converts thousandths of a percent to a percentage: 9975 becomes `9.975`.
     pub fn rate(thousandths: u32) -> Self {
-        Self::of_digits(format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000))
+        Self::from_digits(format!("{}.{:03}", thousandths / 1_000, thousandths % 1_000))
     }
 
     pub fn digits(&self) -> &str {
         self.0.get()
     }
 
-    fn of_digits(digits: String) -> Self {
+    fn from_digits(digits: String) -> Self {
         Self(RawValue::from_string(digits).expect("digits and a point are a JSON number"))
     }
 }
@@ -189,23 +189,23 @@ impl Decimal {
     }
 
     pub fn minor(&self, currency: &str) -> Result<u64, Error> {
-        self.scaled(decimal_places(currency).unwrap_or(2))
+        self.to_scaled_integer(decimal_places(currency).unwrap_or(2))
     }
 
     /// Reads the number as a percentage of at most 100, and returns it in hundredths of a percent.
     pub fn percent(&self) -> Result<u32, Error> {
-        let hundredths = u32::try_from(self.scaled(2)?).map_err(|_| Error::TooLarge)?;
+        let hundredths = u32::try_from(self.to_scaled_integer(2)?).map_err(|_| Error::TooLarge)?;
         if hundredths > 10_000 { Err(Error::TooLarge) } else { Ok(hundredths) }
     }
 
     /// Reads the number as a percentage of at most 100, and returns it in thousandths of a percent.
     pub fn rate(&self) -> Result<u32, Error> {
-        let thousandths = u32::try_from(self.scaled(3)?).map_err(|_| Error::TooLarge)?;
+        let thousandths = u32::try_from(self.to_scaled_integer(3)?).map_err(|_| Error::TooLarge)?;
         if thousandths > 100_000 { Err(Error::TooLarge) } else { Ok(thousandths) }
     }
 
     /// Returns the number multiplied by 10 to the power of `places`.
-    fn scaled(&self, places: u32) -> Result<u64, Error> {
+    fn to_scaled_integer(&self, places: u32) -> Result<u64, Error> {
         let text = self.0.as_str();
         if let Some(rest) = text.strip_prefix('-') {
             return Err(if is_decimal(rest) { Error::Negative } else { Error::NotANumber });

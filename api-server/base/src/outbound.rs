@@ -16,7 +16,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-use self::public::{Resolver, may_be_public};
+use self::public::{Resolver, is_name_or_public_address};
 use crate::trace;
 
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
@@ -81,8 +81,8 @@ impl Outbound {
     }
 
     /// Returns true if this client may call `host`, as far as is known without a DNS lookup.
-    pub fn may_call(&self, host: &str) -> bool {
-        !self.public_only || may_be_public(host)
+    pub fn can_call_host(&self, host: &str) -> bool {
+        !self.public_only || is_name_or_public_address(host)
     }
 
     /// Sends a request, and returns the status and body of the answer.
@@ -101,7 +101,7 @@ impl Outbound {
         request: Request<Full<Bytes>>,
         time: Duration,
     ) -> Result<Response<Bytes>, Error> {
-        if !self.may_call(request.uri().host().unwrap_or("")) {
+        if !self.can_call_host(request.uri().host().unwrap_or("")) {
             return Err(Error::Unreachable("the address is not public".to_owned()));
         }
         // The span's name omits path and query, since they may contain secrets.
@@ -109,12 +109,12 @@ impl Outbound {
         let call = async {
             let answer = self.client.request(request).await;
             let answer = answer.map_err(|error| match error.is_connect() {
-                true => Error::Unreachable(error_chain(&error)),
-                false => Error::Broken(error_chain(&error)),
+                true => Error::Unreachable(format_error_chain(&error)),
+                false => Error::Broken(format_error_chain(&error)),
             })?;
             let (head, body) = answer.into_parts();
             let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| Error::Broken(error_chain(error.as_ref())))?;
+            let body = body.map_err(|error| Error::Broken(format_error_chain(error.as_ref())))?;
             Ok(Response::from_parts(head, body.to_bytes()))
         };
         let call =
@@ -124,7 +124,7 @@ impl Outbound {
 }
 
 /// Returns an error's text with those of its causes.
-fn error_chain(error: &(dyn std::error::Error + 'static)) -> String {
+fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

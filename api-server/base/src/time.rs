@@ -45,7 +45,7 @@ pub fn canonical_zone(name: &str) -> Option<String> {
 }
 
 /// Converts `ms` to the time zone `zone`, or to UTC if that name is empty or unknown to this machine.
-fn in_zone(ms: u64, zone: &str) -> ZonedDateTime {
+fn to_zoned_time(ms: u64, zone: &str) -> ZonedDateTime {
     timestamp(ms).to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC))
 }
 
@@ -56,7 +56,7 @@ pub fn zone_name(zone: &str) -> String {
 
 /// Formats a time in the current language.
 fn format_localised(ms: u64, zone: &str, english: &str, german: &str) -> String {
-    let local = in_zone(ms, zone);
+    let local = to_zoned_time(ms, zone);
     if Language::current() == Language::English {
         return local.strftime(english).to_string();
     }
@@ -101,7 +101,7 @@ pub fn display_date(ms: u64, zone: &str) -> String {
 
 /// Formats a time as RFC 3339 with the offset of `zone`: `2026-11-24T19:30:00+01:00`.
 pub fn local_rfc3339(ms: u64, zone: &str) -> String {
-    in_zone(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
+    to_zoned_time(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
 }
 
 /// Formats only the day and month: `24 Nov`.
@@ -116,7 +116,7 @@ pub fn calendar_parts(ms: u64, zone: &str) -> [String; 3] {
 
 /// Returns the day in a time zone: `2026-11-24`.
 pub fn day(ms: u64, zone: &str) -> String {
-    in_zone(ms, zone).date().to_string()
+    to_zoned_time(ms, zone).date().to_string()
 }
 
 /// Returns when a day ticket starts and stops being valid: from 06:00 on `day` to 06:00 the next morning, since events
@@ -133,7 +133,7 @@ pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
 
 /// Returns the UTC offset of `zone` at the time `ms`, in minutes.
 pub fn utc_offset_min(ms: u64, zone: &str) -> i32 {
-    if zone.is_empty() { 0 } else { in_zone(ms, zone).offset().seconds() / 60 }
+    if zone.is_empty() { 0 } else { to_zoned_time(ms, zone).offset().seconds() / 60 }
 }
 
 fn timestamp(ms: u64) -> Timestamp {

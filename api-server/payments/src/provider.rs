@@ -215,7 +215,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn name(&self) -> &'static str;
     /// True if the provider is in test mode. Its tickets are then marked as test tickets.
     fn is_test(&self) -> bool;
-    fn knows_method(&self, method: &str) -> bool;
+    fn supports_method(&self, method: &str) -> bool;
     /// Returns true if the provider can charge exactly `amount` minor units. Some providers accept certain currencies
     /// only in whole units.
     fn can_charge(&self, _method: &str, _amount: u64, _currency: &str) -> bool {
@@ -254,13 +254,13 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// Returns the intents that were created for an API request, oldest first. `last` is the booking's latest intent
     /// in the log, or empty. A provider that can't search by request follows the chain of previous intents from
     /// `last`.
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>>;
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>>;
     /// Like `find_intents`, for use with several providers: returns this provider's intents, and the intent of another
     /// provider at which the search continues.
-    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
+    fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(async move {
             Ok(IntentChain {
-                intents: self.find(request, last).await?,
+                intents: self.find_intents(request, last).await?,
                 continues_at: String::new(),
             })
         })
@@ -270,16 +270,16 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn refund(&self, new: NewRefund) -> Answer<'_, String>;
 
     /// Returns how long to wait before calling the provider of this method, or `None` if it can be called now.
-    fn down_for(&self, _method: &str) -> Option<Duration> {
+    fn outage_retry_after(&self, _method: &str) -> Option<Duration> {
         None
     }
     /// Returns the name of this provider, or of each one that it routes to, and whether it can be called now.
     fn health(&self) -> Vec<(&'static str, bool)> {
-        vec![(self.name(), self.down_for("").is_none())]
+        vec![(self.name(), self.outage_retry_after("").is_none())]
     }
     /// Completes the customer's 3-D Secure challenge, successfully if `done` is set. Only test providers without a
     /// real bank implement this.
-    fn authenticate<'a>(
+    fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         _client_secret: &'a str,

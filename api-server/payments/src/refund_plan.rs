@@ -80,7 +80,7 @@ impl Charge {
         if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.is_effective) {
             return match paid.is_pending {
                 true => Next::Wait(paid.id.clone()),
-                false => Next::Settle(self.reference(new, paid)),
+                false => Next::Settle(self.paid_refund_reference(new, paid)),
             };
         }
         let mut key = retry_key(&new.key, self.refunds.iter().filter(named).count());
@@ -119,7 +119,7 @@ impl Charge {
         match made {
             Entry { is_effective: false, .. } => Err(Error::Refused(format!("{} failed", made.id))),
             Entry { is_pending: true, .. } => Err(Error::Pending(made.id.clone())),
-            Entry { .. } => Ok(self.reference(new, made)),
+            Entry { .. } => Ok(self.paid_refund_reference(new, made)),
         }
     }
 
@@ -137,7 +137,7 @@ impl Charge {
 
     /// Returns the reference of a paid refund. Every server must compute the same one, since a refund can be settled
     /// with only one reference.
-    fn reference(&self, new: &NewRefund, paid: &Entry) -> String {
+    fn paid_refund_reference(&self, new: &NewRefund, paid: &Entry) -> String {
         match self.decided_totals(new) {
             Some((before, after)) if paid.amount < after - before => {
                 format!("{}, the rest {ELSEWHERE}", paid.id)

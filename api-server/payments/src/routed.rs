@@ -32,15 +32,15 @@ impl Routed {
         Self { all: current.into_iter().chain(former).collect(), current: count, offered }
     }
 
-    fn current(&self) -> impl Iterator<Item = &Arc<dyn Provider>> {
+    fn current_providers(&self) -> impl Iterator<Item = &Arc<dyn Provider>> {
         self.all.iter().take(self.current)
     }
 
     fn provider_for_method(&self, method: &str) -> Option<&Arc<dyn Provider>> {
-        self.current().find(|it| it.knows_method(method))
+        self.current_providers().find(|it| it.supports_method(method))
     }
 
-    fn owner(&self, id: &str) -> Option<&Arc<dyn Provider>> {
+    fn provider_for_id(&self, id: &str) -> Option<&Arc<dyn Provider>> {
         self.all.iter().find(|it| it.owns(id))
     }
 
@@ -51,7 +51,7 @@ impl Routed {
         id: &str,
         call: impl FnOnce(&'a dyn Provider) -> Answer<'a, T>,
     ) -> Answer<'a, T> {
-        match self.owner(id) {
+        match self.provider_for_id(id) {
             Some(owner) => call(&**owner),
             None => {
                 let id = id.to_owned();
@@ -65,15 +65,15 @@ impl Routed {
         if last.is_empty() {
             // Without a last intent there is no chain to follow. Every current provider is asked instead, since some
             // can search by the request id.
-            for provider in self.current() {
-                found.extend(provider.find(request, last).await?);
+            for provider in self.current_providers() {
+                found.extend(provider.find_intents(request, last).await?);
             }
             return Ok(found);
         }
         let mut next = last.to_owned();
         for _ in 0..CHANGES_MAX {
-            let Some(owner) = self.owner(&next) else { break };
-            let trail = owner.find_chain(request, &next).await?;
+            let Some(owner) = self.provider_for_id(&next) else { break };
+            let trail = owner.find_intent_chain(request, &next).await?;
             found.splice(0..0, trail.intents);
             next = trail.continues_at;
             if next.is_empty() {
@@ -91,7 +91,7 @@ impl Provider for Routed {
     fn is_test(&self) -> bool {
         self.all.iter().any(|it| it.is_test())
     }
-    fn knows_method(&self, method: &str) -> bool {
+    fn supports_method(&self, method: &str) -> bool {
         self.provider_for_method(method).is_some()
     }
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
@@ -101,18 +101,18 @@ impl Provider for Routed {
         self.provider_for_method(method).map_or(0, |it| it.minimum_charge(method, currency))
     }
     fn owns(&self, id: &str) -> bool {
-        self.owner(id).is_some()
+        self.provider_for_id(id).is_some()
     }
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &self.offered
     }
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
-        self.current().find_map(|it| it.card_form(amount, currency))
+        self.current_providers().find_map(|it| it.card_form(amount, currency))
     }
     /// Returns false if no configured provider owns the intent, since such an intent has not expired but only can't be
     /// looked up.
     fn expires_unapproved(&self, intent: &str) -> bool {
-        self.owner(intent).is_some_and(|it| it.expires_unapproved(intent))
+        self.provider_for_id(intent).is_some_and(|it| it.expires_unapproved(intent))
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         match self.provider_for_method(&new.method) {
@@ -132,26 +132,26 @@ impl Provider for Routed {
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         self.call_owner(intent, |it| it.retrieve(intent))
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(self.find_across_providers(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         let intent = new.intent.clone();
         self.call_owner(&intent, |it| it.refund(new))
     }
-    fn down_for(&self, method: &str) -> Option<Duration> {
-        self.provider_for_method(method)?.down_for(method)
+    fn outage_retry_after(&self, method: &str) -> Option<Duration> {
+        self.provider_for_method(method)?.outage_retry_after(method)
     }
     fn health(&self) -> Vec<(&'static str, bool)> {
         self.all.iter().flat_map(|it| it.health()).collect()
     }
-    fn authenticate<'a>(
+    fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.call_owner(intent, |it| it.authenticate(intent, client_secret, done))
+        self.call_owner(intent, |it| it.complete_challenge(intent, client_secret, done))
     }
     fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         match self.all.iter().find(|it| it.name() == of) {

@@ -153,16 +153,16 @@ pub fn next(step: Step, result: StepResult) -> Step {
             | IntentState::Authorized
             | IntentState::Succeeded => Step::Attach { intent: made.id },
             IntentState::Declined(reason) => Step::Fail { reason },
-            IntentState::Canceled => fail(CANCELED),
+            IntentState::Canceled => fail_step(CANCELED),
         },
         (Step::Create, StepResult::Refused(reason)) => Step::Fail { reason },
         // An intent may have been created, but its id is not in the log, so it is never confirmed.
-        (Step::Create, StepResult::NoProvider) => fail(PROVIDER_DOWN),
+        (Step::Create, StepResult::NoProvider) => fail_step(PROVIDER_DOWN),
 
         (Step::Attach { intent }, StepResult::Attached) => Step::Charge { intent },
         (Step::Attach { .. }, StepResult::Fenced) => Step::End(Outcome::Overtaken),
 
-        (Step::Close, StepResult::Attached) => fail(ABANDONED),
+        (Step::Close, StepResult::Attached) => fail_step(ABANDONED),
         // The attempt's server was only slow, and has attached an intent. The next check asks about that intent.
         (Step::Close, StepResult::Fenced) => open,
 
@@ -188,7 +188,7 @@ pub fn next(step: Step, result: StepResult) -> Step {
             IntentState::Succeeded => Step::Record { intent },
             IntentState::Refused(reason) => Step::Cancel { intent, reason },
             IntentState::Declined(reason) => Step::Fail { reason },
-            IntentState::Canceled => fail(CANCELED),
+            IntentState::Canceled => fail_step(CANCELED),
             IntentState::RequiresConfirmation
             | IntentState::RequiresAction(_)
             | IntentState::Approved
@@ -248,12 +248,12 @@ pub fn next(step: Step, result: StepResult) -> Step {
     }
 }
 
-fn fail(reason: &str) -> Step {
+fn fail_step(reason: &str) -> Step {
     Step::Fail { reason: reason.to_owned() }
 }
 
 /// Returns the id in a booking's `intent` field, unless it is empty or the placeholder [`NO_INTENT`].
-pub fn attached(intent: &str) -> Option<&str> {
+pub fn attached_intent_id(intent: &str) -> Option<&str> {
     (!intent.is_empty() && intent != NO_INTENT).then_some(intent)
 }
 
@@ -290,7 +290,7 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
         (IntentState::Authorized, _) => Step::Commit { intent },
         (IntentState::Succeeded, _) => Step::Record { intent },
         (IntentState::Declined(reason), _) => Step::Fail { reason },
-        (IntentState::Canceled, _) => fail(CANCELED),
+        (IntentState::Canceled, _) => fail_step(CANCELED),
     }
 }
 
@@ -301,7 +301,7 @@ pub fn resume(attached: Option<Intent>, why: ResumeReason) -> Step {
 /// If the seats are committed, the money was authorised, and may be charged: a missing intent is then an alarm.
 pub fn resume_expired(is_committed: bool, why: ResumeReason) -> Option<Step> {
     match why {
-        ResumeReason::Overdue if !is_committed => Some(fail(NOT_AUTHENTICATED)),
+        ResumeReason::Overdue if !is_committed => Some(fail_step(NOT_AUTHENTICATED)),
         ResumeReason::Poll | ResumeReason::Stale | ResumeReason::Overdue => None,
     }
 }

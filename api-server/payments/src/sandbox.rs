@@ -121,13 +121,13 @@ impl Ledger {
         let no_response =
             |error: std::io::Error| Error::NoResponse(format!("sandbox ledger: {error}"));
         self.file.lock().map_err(no_response)?;
-        let done = self.catch_up().map_err(no_response).and_then(|()| job(self));
+        let done = self.apply_new_lines().map_err(no_response).and_then(|()| job(self));
         self.file.unlock().map_err(no_response)?;
         done
     }
 
     /// Reads and applies the lines that other servers have appended since the last read.
-    fn catch_up(&mut self) -> std::io::Result<()> {
+    fn apply_new_lines(&mut self) -> std::io::Result<()> {
         self.file.seek(SeekFrom::Start(self.read))?;
         let mut text = Vec::new();
         self.file.read_to_end(&mut text)?;
@@ -140,7 +140,9 @@ impl Ledger {
         for line in text.split(|&byte| byte == b'\n').filter(|line| !line.is_empty()) {
             match serde_json::from_slice(line) {
                 Ok(line) => self.apply(line),
-                Err(error) => tracing::warn!(%error, "skipping an invalid line of the sandbox ledger"),
+                Err(error) => {
+                    tracing::warn!(%error, "skipping an invalid line of the sandbox ledger")
+                }
             }
         }
         Ok(())
@@ -255,7 +257,7 @@ impl Ledger {
     }
 
     /// Records the result of the customer's 3-D Secure challenge.
-    fn authenticate(&mut self, id: &str, secret: &str, done: bool) -> Result<Intent, Error> {
+    fn complete_challenge(&mut self, id: &str, secret: &str, done: bool) -> Result<Intent, Error> {
         let known = self.get(id)?;
         match &known.state {
             IntentState::RequiresAction(action) if action.client_secret.reveal() == secret => {}
@@ -332,7 +334,7 @@ impl Provider for Sandbox {
     fn is_test(&self) -> bool {
         true
     }
-    fn knows_method(&self, method: &str) -> bool {
+    fn supports_method(&self, method: &str) -> bool {
         is_known_method(method)
     }
     fn owns(&self, id: &str) -> bool {
@@ -363,7 +365,7 @@ impl Provider for Sandbox {
         let intent = intent.to_owned();
         self.with_ledger(move |ledger| ledger.get(&intent))
     }
-    fn find<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
+    fn find_intents<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
         let request = request.to_owned();
         self.with_ledger(move |ledger| {
             let ids = ledger.by_request.get(&request).cloned().unwrap_or_default();
@@ -380,14 +382,14 @@ impl Provider for Sandbox {
             Ok(FraudSignals { risk: is_elevated.then_some(70), card: None })
         })
     }
-    fn authenticate<'a>(
+    fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
         let (intent, secret) = (intent.to_owned(), client_secret.to_owned());
-        self.with_ledger(move |ledger| ledger.authenticate(&intent, &secret, done))
+        self.with_ledger(move |ledger| ledger.complete_challenge(&intent, &secret, done))
     }
 }
 

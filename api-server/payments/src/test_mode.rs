@@ -56,8 +56,8 @@ impl Provider for TestMode {
     fn is_test(&self) -> bool {
         self.inner.is_test()
     }
-    fn knows_method(&self, method: &str) -> bool {
-        self.inner.knows_method(method)
+    fn supports_method(&self, method: &str) -> bool {
+        self.inner.supports_method(method)
     }
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
         self.inner.can_charge(method, amount, currency)
@@ -93,12 +93,12 @@ impl Provider for TestMode {
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         self.with_prefixed_id(self.inner.retrieve(strip_test_prefix(intent)))
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        let found = self.inner.find(request, strip_test_prefix(last));
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        let found = self.inner.find_intents(request, strip_test_prefix(last));
         Box::pin(async move { Ok(found.await?.into_iter().map(prefix_intent).collect()) })
     }
-    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
-        let found = self.inner.find_chain(request, strip_test_prefix(last));
+    fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
+        let found = self.inner.find_intent_chain(request, strip_test_prefix(last));
         Box::pin(async move {
             let IntentChain { intents, continues_at: rest } = found.await?;
             let intents = intents.into_iter().map(prefix_intent).collect();
@@ -109,19 +109,19 @@ impl Provider for TestMode {
         let intent = strip_test_prefix(&new.intent).to_owned();
         self.inner.refund(NewRefund { intent, ..new })
     }
-    fn down_for(&self, method: &str) -> Option<Duration> {
-        self.inner.down_for(method)
+    fn outage_retry_after(&self, method: &str) -> Option<Duration> {
+        self.inner.outage_retry_after(method)
     }
     fn health(&self) -> Vec<(&'static str, bool)> {
         self.inner.health()
     }
-    fn authenticate<'a>(
+    fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.with_prefixed_id(self.inner.authenticate(
+        self.with_prefixed_id(self.inner.complete_challenge(
             strip_test_prefix(intent),
             client_secret,
             done,

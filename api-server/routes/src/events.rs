@@ -539,7 +539,7 @@ pub(crate) async fn get(
     if is_manager {
         view.prices = prices_by_category(&app, &found.value).await?;
     }
-    let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.unless_private(is_manager));
+    let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.or_private_if(is_manager));
     Ok(with_position(reply, found.at))
 }
 

@@ -81,17 +81,18 @@ pub async fn complete_challenge(
     secret: &str,
     approved: bool,
 ) -> Result<(IntentState, String), Problem> {
-    let intent =
-        app.provider.authenticate(intent, secret, approved).await.map_err(|error| match error {
+    let intent = app.provider.complete_challenge(intent, secret, approved).await.map_err(
+        |error| match error {
             Error::NoResponse(_) | Error::Down(_) => Problem::new(
                 ErrorCode::PaymentProviderDown,
                 "the payment provider does not answer; send it again",
             ),
             Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) => not_found(),
-        })?;
+        },
+    )?;
     if let Ok(booking) = intent.booking.parse() {
         // If this fails, the reconciler finishes the payment later.
-        reconcile::settle(app, booking, |_| ResumeReason::Poll).await;
+        reconcile::reconcile_booking(app, booking, |_| ResumeReason::Poll).await;
     }
     Ok((intent.state, intent.booking))
 }

@@ -168,7 +168,7 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let dry_run = query.flag("dryRun")?;
     // Check access before reading a body of up to 32 MiB.
-    if !access::may_manage_any(&app, &caller).await? {
+    if !access::can_manage_any(&app, &caller).await? {
         return Err(Permission::Manage.not_allowed());
     }
     let body = Json::<NewVenue, VENUE_BYTES_MAX>::from_request(request, &()).await?;

@@ -344,7 +344,7 @@ pub(crate) async fn get(
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let view = QueueView::of(&found.value, now_ms);
     let reply =
-        reply::cacheable(&headers, &view, CachePolicy::Seconds.unless_private(caller.is_some()));
+        reply::cacheable(&headers, &view, CachePolicy::Seconds.or_private_if(caller.is_some()));
     Ok(with_position(reply, found.at))
 }
 

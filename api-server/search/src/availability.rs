@@ -116,7 +116,12 @@ impl LiveCounts {
 
     /// Stores the counts of the event at `revision`, unless newer counts are stored already. Returns false if the
     /// event is unknown.
-    pub(crate) fn recount(&mut self, event: EventId, revision: u64, counts: PlaceCounts) -> bool {
+    pub(crate) fn update_counts(
+        &mut self,
+        event: EventId,
+        revision: u64,
+        counts: PlaceCounts,
+    ) -> bool {
         let Some(number) = self.number(event) else { return false };
         let Some(entry) = self.entries.get_mut(to_index(number)) else { return false };
         if revision >= entry.revision {
@@ -251,7 +256,7 @@ impl Names {
     }
 
     /// Returns the names that at least one public event has.
-    pub(crate) fn in_use(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names_in_use(&self) -> impl Iterator<Item = &str> {
         self.all.iter().filter(|(_, events)| *events > 0).map(|(name, _)| name.as_str())
     }
 }
@@ -285,10 +290,10 @@ mod tests {
         let (mut live, event) = (LiveCounts::default(), EventId(7));
         live.put(event, 1, HALF, Some(("São Paulo", "music")));
         live.put(event, 2, HALF, Some(("sao-paulo", "Sports")));
-        assert_eq!(live.cities.in_use().collect::<Vec<_>>(), ["São Paulo"]);
-        assert_eq!(live.categories.in_use().collect::<Vec<_>>(), ["Sports"]);
+        assert_eq!(live.cities.names_in_use().collect::<Vec<_>>(), ["São Paulo"]);
+        assert_eq!(live.categories.names_in_use().collect::<Vec<_>>(), ["Sports"]);
         live.put(event, 3, HALF, None);
-        assert_eq!(live.cities.in_use().count(), 0);
+        assert_eq!(live.cities.names_in_use().count(), 0);
     }
 
     #[test]

@@ -131,7 +131,7 @@ impl Columns {
 
     /// Returns a range of documents dated before `at_ms` that includes all events still running at `at_ms`. The range
     /// may include events that are over, and is empty if no event is running.
-    pub(crate) fn running_at(&self, at_ms: u64) -> Range<usize> {
+    pub(crate) fn range_running_at(&self, at_ms: u64) -> Range<usize> {
         let end = self.between(at_ms, u64::MAX).start;
         let first = self.found_late.iter().find(|&&(_, until_ms)| until_ms > at_ms);
         first.map_or(end, |&(index, _)| index.min(end))..end
@@ -139,12 +139,12 @@ impl Columns {
 
     /// Returns true if searches still find a document's event at `at_ms`, although it may have begun earlier.
     pub(crate) fn is_running_at(&self, index: usize, at_ms: u64) -> bool {
-        time_of(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
+        time_of_document(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
     }
 
     /// Returns the end of a document's sale: when the event begins, or later if the sale ends after that.
-    pub(crate) fn ends_ms(&self, index: usize) -> Option<u64> {
-        time_of(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
+    pub(crate) fn sale_end_ms(&self, index: usize) -> Option<u64> {
+        time_of_document(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
     }
 
     /// Returns true if the time zone of some venue differs from UTC.
@@ -173,7 +173,7 @@ fn nonzero_times(column: Vec<u64>) -> Vec<(usize, u64)> {
     column.into_iter().enumerate().filter(|&(_, until_ms)| until_ms != 0).collect()
 }
 
-fn time_of(late: &[(usize, u64)], index: usize) -> Option<u64> {
+fn time_of_document(late: &[(usize, u64)], index: usize) -> Option<u64> {
     let at = late.binary_search_by_key(&index, |&(index, _)| index).ok()?;
     late.get(at).map(|&(_, until_ms)| until_ms)
 }

@@ -212,14 +212,15 @@ pub(crate) fn find(
         }
         if !words.is_empty() {
             let bound = |index: usize| DocId::try_from(index).unwrap_or(DocId::MAX);
-            let hidden = part.hidden_in(&range);
+            let hidden = part.hidden_documents_in(&range);
             let range = bound(range.start)..bound(range.end);
             if let [word] = words
-                && search.is_by_score_alone()
+                && search.is_plain_score_order()
             {
                 let after_cursor = search.after_cursor;
-                let offer = |doc, score| search.offer_ranked(number, part, doc, score);
-                let total = ranked::best_first(segment, fields, word, range, hidden, offer)?;
+                let offer = |doc, score| search.keep_ranked_if_among_best(number, part, doc, score);
+                let total =
+                    ranked::count_and_visit_best(segment, fields, word, range, hidden, offer)?;
                 search.matches.total += total;
                 search.after_cursor = after_cursor + total;
                 continue;
@@ -229,7 +230,7 @@ pub(crate) fn find(
                     search.visit(number, segment, part, index, score);
                 }
             }
-        } else if search.is_by_date_alone() {
+        } else if search.is_plain_date_order() {
             search.collect_by_date(number, segment, part, range);
         } else {
             search.scan(number, segment, part, range);
@@ -243,13 +244,13 @@ pub(crate) fn find(
 }
 
 impl Search<'_> {
-    fn is_by_date_alone(&self) -> bool {
+    fn is_plain_date_order(&self) -> bool {
         let sorted = matches!(self.query.sort, Sort::Date | Sort::Relevance);
         sorted && self.is_unfiltered && !self.query.facets
     }
 
     /// Returns true if the search only has to rank by score: it has no filter, facets or cursor.
-    fn is_by_score_alone(&self) -> bool {
+    fn is_plain_score_order(&self) -> bool {
         self.query.sort == Sort::Relevance
             && self.is_unfiltered
             && !self.query.facets
@@ -258,7 +259,13 @@ impl Search<'_> {
 
     /// Keeps the document if it is among the best results so far. Returns false otherwise; the caller can then stop,
     /// since no document with a lower score, or the same score and a later date, can qualify.
-    fn offer_ranked(&mut self, number: u32, part: &Part, doc: DocId, score: u16) -> bool {
+    fn keep_ranked_if_among_best(
+        &mut self,
+        number: u32,
+        part: &Part,
+        doc: DocId,
+        score: u16,
+    ) -> bool {
         let Ok(index) = usize::try_from(doc) else { return false };
         let date_ms = part.columns.dates.get(index).copied().unwrap_or(u64::MAX);
         let worst = self.best.peek().filter(|_| self.best.len() >= self.keep);
@@ -279,7 +286,7 @@ impl Search<'_> {
         part: &Part,
         range: Range<usize>,
     ) {
-        self.matches.total += range.len() - part.hidden_in(&range).len();
+        self.matches.total += range.len() - part.hidden_documents_in(&range).len();
         let start = match self.after {
             Some(after) => part.columns.between(after.date_ms, u64::MAX).start.max(range.start),
             None => range.start,
@@ -295,12 +302,12 @@ impl Search<'_> {
             }
             visited += 1;
             let Ok(doc) = DocId::try_from(index) else { break };
-            if !part.has_hidden() || self.may_show(segment, part, index, doc) {
+            if !part.has_hidden() || self.is_visible(segment, part, index, doc) {
                 self.keep_if_among_best(number, &part.columns, index, doc, 0);
             }
         }
         let unseen = start + visited..rest.end;
-        self.after_cursor += unseen.len() - part.hidden_in(&unseen).len();
+        self.after_cursor += unseen.len() - part.hidden_documents_in(&unseen).len();
     }
 
     /// Checks every document of the range. The city or category is checked first, since that one column rules out most
@@ -343,7 +350,7 @@ impl Search<'_> {
     }
 
     /// Returns true if the document exists and the searcher may see it.
-    fn may_show(&self, segment: &SegmentReader, part: &Part, index: usize, doc: DocId) -> bool {
+    fn is_visible(&self, segment: &SegmentReader, part: &Part, index: usize, doc: DocId) -> bool {
         let columns = &*part.columns;
         !segment.is_deleted(doc)
             && match &self.filter.staff {
@@ -362,7 +369,7 @@ impl Search<'_> {
         score: u16,
     ) {
         let all_are_shown = self.filter.staff.is_none() && !part.has_hidden();
-        if !all_are_shown && !self.may_show(segment, part, index, doc) {
+        if !all_are_shown && !self.is_visible(segment, part, index, doc) {
             return;
         }
         let columns = &*part.columns;

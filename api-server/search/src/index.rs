@@ -165,7 +165,7 @@ impl Index {
     /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. No document is written,
     /// unless the event is unknown.
     pub fn update_counts(&self, event: Event, revision: u64) {
-        if !self.live_mut().recount(event.id, revision, count_places(&event)) {
+        if !self.live_mut().update_counts(event.id, revision, count_places(&event)) {
             self.put(event, revision);
         }
     }
@@ -349,7 +349,8 @@ impl Index {
     /// Returns the cities and the categories that public events have, for the filter choices of the search page.
     pub fn filter_choices(&self) -> (BTreeSet<String>, BTreeSet<String>) {
         let live = self.live();
-        let set = |names: &crate::availability::Names| names.in_use().map(str::to_owned).collect();
+        let set =
+            |names: &crate::availability::Names| names.names_in_use().map(str::to_owned).collect();
         (set(&live.cities), set(&live.categories))
     }
 

@@ -240,7 +240,7 @@ impl Postings {
         for term in &terms.all {
             let term_score = term.1;
             self.for_each_document(term, |doc| {
-                if let Some(best) = term_scores.get_mut(offset(doc, start)) {
+                if let Some(best) = term_scores.get_mut(offset_in_range(doc, start)) {
                     *best = term_score.max(*best);
                 }
             })?;
@@ -301,7 +301,7 @@ impl Postings {
             term_scores
         } else {
             let (start, all) = (self.range.start, self.scores(terms)?);
-            let term_score = |doc| all.get(offset(doc, start)).copied().unwrap_or(0);
+            let term_score = |doc| all.get(offset_in_range(doc, start)).copied().unwrap_or(0);
             found.iter().map(|&(doc, _)| term_score(doc)).collect()
         };
         let mut term_scores = term_scores.into_iter();
@@ -314,6 +314,6 @@ impl Postings {
     }
 }
 
-fn offset(doc: DocId, start: DocId) -> usize {
+fn offset_in_range(doc: DocId, start: DocId) -> usize {
     usize::try_from(doc.saturating_sub(start)).unwrap_or(usize::MAX)
 }

@@ -57,7 +57,8 @@ impl Dates {
     /// Returns the ranges of a segment's documents that may match the dates. Each range comes with a flag that is true
     /// if its documents still have to be checked one by one.
     pub(crate) fn ranges(&self, columns: &Columns) -> [(Range<usize>, bool); 2] {
-        let begun = if self.includes_running { columns.running_at(self.from_ms) } else { 0..0 };
+        let begun =
+            if self.includes_running { columns.range_running_at(self.from_ms) } else { 0..0 };
         [self.range(columns), (begun, true)]
     }
 

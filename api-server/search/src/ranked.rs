@@ -57,7 +57,7 @@ impl Bitmap {
 
 /// Returns the number of documents of `range` that have the word, without `hidden` ones. Calls `visit` with the
 /// documents by score, then by date, until it returns false.
-pub(crate) fn best_first(
+pub(crate) fn count_and_visit_best(
     segment: &SegmentReader,
     fields: &Fields,
     word: &Word,

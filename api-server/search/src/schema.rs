@@ -188,8 +188,8 @@ impl Fields {
             high,
             low,
             spec.date_ms,
-            thousandths(min, &spec.currency),
-            thousandths(max, &spec.currency),
+            price_in_thousandths(min, &spec.currency),
+            price_in_thousandths(max, &spec.currency),
             encode_position(spec.position_e6),
             revision,
             u64::from(counts.total),
@@ -231,7 +231,7 @@ impl Fields {
             document.add_u64(field, number);
         }
         for &price in &spec.prices {
-            document.add_u64(self.prices, thousandths(price, &spec.currency));
+            document.add_u64(self.prices, price_in_thousandths(price, &spec.currency));
         }
         document.add_text(self.city, &spec.city);
         document.add_text(self.category, &spec.category);
@@ -323,7 +323,7 @@ pub(crate) fn join_id(high: u64, low: u64) -> EventId {
 }
 
 /// Returns a price in thousandths: no currency has more than three decimal places.
-fn thousandths(minor: u64, currency: &str) -> u64 {
+fn price_in_thousandths(minor: u64, currency: &str) -> u64 {
     match money::decimal_places(currency).unwrap_or(2) {
         0 => minor.saturating_mul(1_000),
         2 => minor.saturating_mul(10),
@@ -400,8 +400,8 @@ mod tests {
 
     #[test]
     fn prices_are_compared_in_thousandths() {
-        assert_eq!(thousandths(5, "JPY"), 5_000);
-        assert_eq!(thousandths(5, "EUR"), 50);
-        assert_eq!(thousandths(5, "KWD"), 5);
+        assert_eq!(price_in_thousandths(5, "JPY"), 5_000);
+        assert_eq!(price_in_thousandths(5, "EUR"), 50);
+        assert_eq!(price_in_thousandths(5, "KWD"), 5);
     }
 }

@@ -86,7 +86,7 @@ impl StaffFilter {
         live: Option<&LiveCounts>,
     ) -> Option<&'static str> {
         let entry = live.and_then(|live| live.get(*columns.live.get(index)?));
-        let times = (*columns.sale_starts.get(index)?, columns.ends_ms(index)?);
+        let times = (*columns.sale_starts.get(index)?, columns.sale_end_ms(index)?);
         let left = entry.map_or(0, |entry| entry.counts.left(times.0, self.now_ms));
         Some(status_of(*columns.states.get(index)?, times, left, self.now_ms))
     }

@@ -84,7 +84,7 @@ impl Part {
     }
 
     /// Returns the documents of the range that are not in public searches.
-    pub(crate) fn hidden_in(&self, range: &Range<usize>) -> &[DocId] {
+    pub(crate) fn hidden_documents_in(&self, range: &Range<usize>) -> &[DocId] {
         let before = |end: usize| {
             self.hidden.partition_point(|&doc| usize::try_from(doc).is_ok_and(|doc| doc < end))
         };

@@ -76,7 +76,7 @@ fn tokenise(text: &str) -> impl Iterator<Item = Token> {
             parts.extend(Some(signs).filter(|signs| !signs.is_empty()));
         }
         let pairs = expand_umlauts(name).map(|name| words(&name)).unwrap_or_default();
-        let whole = words(&with_letters_for_signs(name)).concat();
+        let whole = words(&replace_signs_with_letters(name)).concat();
         let spell = move |(index, word): (usize, String)| {
             let others = [pairs.get(index), Some(&whole)].into_iter().flatten();
             let others = others.filter(|other| !other.is_empty() && **other != word);
@@ -86,7 +86,7 @@ fn tokenise(text: &str) -> impl Iterator<Item = Token> {
     })
 }
 
-fn with_letters_for_signs(name: &str) -> String {
+fn replace_signs_with_letters(name: &str) -> String {
     let characters: Vec<char> = name.chars().collect();
     let is_letter = |index: Option<usize>| {
         index

@@ -31,7 +31,7 @@ pub(crate) async fn render(
     let booking = &found.value;
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
-    let fees = bill::fees_of(&app.inventory, booking).await;
+    let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
     let seller = Seller::of(app, &event).await;
     let head = order_summary::head(&event, seller.as_ref());
     let bill = order_summary::bill(booking, &layout, &fees);

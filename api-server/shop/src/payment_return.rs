@@ -6,8 +6,8 @@
 
 use api_app::access;
 use api_app::app::App;
-use api_app::payment::pay::declined;
-use api_app::payment::reconcile::settle;
+use api_app::payment::pay::declined_problem;
+use api_app::payment::reconcile::reconcile_booking;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -43,7 +43,7 @@ pub(crate) async fn resume(
     let Some(caller) = visitor.caller_for(&booking) else { return sign_in() };
     let id = access::own_booking(&app, &booking, caller).await?.value.id;
     if !app.running_payments.contains(id) {
-        settle(&app, id, |_| ResumeReason::Poll).await;
+        reconcile_booking(&app, id, |_| ResumeReason::Poll).await;
     }
     // The payment may have been taken by now, so an error must not claim that nothing was done.
     let now = access::own_booking(&app, &booking, caller)
@@ -59,7 +59,7 @@ pub(crate) async fn resume(
             Notice { status: StatusCode::OK, text: text.to_owned() }
         }
         BookingState::Held if !now.decline_reason.is_empty() => {
-            Notice::from(&declined(&now.decline_reason, &now))
+            Notice::from(&declined_problem(&now.decline_reason, &now))
         }
         BookingState::Held
         | BookingState::Confirmed

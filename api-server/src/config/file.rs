@@ -27,7 +27,7 @@ pub(super) enum Error {
 }
 
 /// Returns the command line arguments, followed by flags for the settings in the configuration file, if there is one.
-pub(super) fn with_file(
+pub(super) fn append_file_settings(
     arguments: Vec<OsString>,
     env: impl Fn(&str) -> Option<OsString>,
 ) -> Result<Vec<OsString>, Error> {
@@ -53,7 +53,7 @@ fn flags_from_toml(
     for (name, value) in &table {
         let argument = argument_for_setting(&command, name)
             .ok_or_else(|| Error::Unknown { path: path.to_owned(), name: name.clone() })?;
-        let flags = as_flags(argument, name, value).map_err(|expected| Error::Kind {
+        let flags = setting_to_flags(argument, name, value).map_err(|expected| Error::Kind {
             path: path.to_owned(),
             name: name.clone(),
             expected,
@@ -75,7 +75,11 @@ fn argument_for_setting<'a>(command: &'a Command, name: &str) -> Option<&'a Arg>
 }
 
 /// Returns the equivalent command line flags, or an error that says which type the value must have.
-fn as_flags(argument: &Arg, name: &str, value: &toml::Value) -> Result<Vec<String>, &'static str> {
+fn setting_to_flags(
+    argument: &Arg,
+    name: &str,
+    value: &toml::Value,
+) -> Result<Vec<String>, &'static str> {
     let flag = |value: &toml::Value| match value {
         toml::Value::String(text) => Some(format!("--{name}={text}")),
         toml::Value::Integer(number) => Some(format!("--{name}={number}")),

@@ -200,14 +200,19 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_SMS_FROM")]
     pub sms_from: Option<String>,
     /// Prefixes of the phone numbers that may get text messages, such as +46,+49. Without it, all numbers may.
-    #[arg(long, env = "ROWLOCK_API_SMS_COUNTRIES", value_delimiter = ',', value_parser = country)]
+    #[arg(
+        long,
+        env = "ROWLOCK_API_SMS_COUNTRIES",
+        value_delimiter = ',',
+        value_parser = parse_country_prefix
+    )]
     pub sms_countries: Vec<String>,
     /// Address of Twilio's API, or of a service with the same API.
     #[arg(long, env = "ROWLOCK_API_SMS_URL", default_value = TWILIO_URL)]
     pub sms_url: String,
     /// Public address of this server, for links in emails and in responses. By default, emails link to http:// and the
     /// value of --listen, and responses contain only paths.
-    #[arg(long, env = "ROWLOCK_API_PUBLIC_URL", value_parser = web_address)]
+    #[arg(long, env = "ROWLOCK_API_PUBLIC_URL", value_parser = parse_web_address)]
     pub public_url: Option<String>,
     /// Name, address and tax number on receipts for events that belong to no organisation, as lines. Without it those
     /// events have no receipts.
@@ -233,7 +238,7 @@ pub struct Config {
 }
 
 /// Parses an HTTP or HTTPS URL without a query, such as `https://tickets.example`.
-fn web_address(text: &str) -> Result<String, String> {
+fn parse_web_address(text: &str) -> Result<String, String> {
     let wrong = || "must be an address such as https://tickets.example".to_owned();
     let address: axum::http::Uri = text.parse().map_err(|_| wrong())?;
     let is_web = matches!(address.scheme_str(), Some("https" | "http"));
@@ -242,7 +247,7 @@ fn web_address(text: &str) -> Result<String, String> {
 }
 
 /// Parses a phone number prefix: `+` and digits.
-fn country(text: &str) -> Result<String, String> {
+fn parse_country_prefix(text: &str) -> Result<String, String> {
     let digits = text.strip_prefix('+').unwrap_or("");
     let fits = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
     if fits { Ok(text.to_owned()) } else { Err("must be a country code such as +46".to_owned()) }
@@ -283,7 +288,9 @@ impl Config {
                 .error(clap::error::ErrorKind::UnknownArgument, what)
                 .exit()
         }
-        match file::with_file(std::env::args_os().collect(), |name| std::env::var_os(name)) {
+        match file::append_file_settings(std::env::args_os().collect(), |name| {
+            std::env::var_os(name)
+        }) {
             Ok(arguments) => <Self as clap::Parser>::parse_from(arguments),
             Err(error) => {
                 let source = std::error::Error::source(&error);
@@ -310,10 +317,10 @@ mod tests {
 
     #[test]
     fn public_url_must_be_absolute() {
-        assert!(web_address("https://tickets.example").is_ok());
-        assert!(web_address("http://localhost:8080/shop/").is_ok());
+        assert!(parse_web_address("https://tickets.example").is_ok());
+        assert!(parse_web_address("http://localhost:8080/shop/").is_ok());
         for wrong in ["nonsense", "tickets.example", "ftp://tickets.example", "https://", ""] {
-            assert!(web_address(wrong).is_err(), "{wrong}");
+            assert!(parse_web_address(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use api_app::app::{App, Options};
 use api_app::http::idempotency::Request;
-use api_app::payment::pay::{Paid, Payment, pay_inline};
+use api_app::payment::pay::{Paid, Payment, pay_in_current_task};
 use api_app::payment::reconcile::Reconciler;
 use api_app::tokens::Tokens;
 use api_documents::tickets::Signer;
@@ -59,7 +59,7 @@ impl Payments {
             request: Request::from_number(name),
             fingerprint: [0; 32],
         };
-        match pay_inline(&self.app, payment).await.map_err(|problem| problem.code())? {
+        match pay_in_current_task(&self.app, payment).await.map_err(|problem| problem.code())? {
             Paid::Done(booking) => Ok(booking),
             Paid::Action { .. } => Err(ErrorCode::PaymentActionRequired),
         }

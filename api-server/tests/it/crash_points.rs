@@ -94,8 +94,8 @@ impl Provider for CrashingProvider {
     fn is_test(&self) -> bool {
         self.inner.is_test()
     }
-    fn knows_method(&self, method: &str) -> bool {
-        self.inner.knows_method(method)
+    fn supports_method(&self, method: &str) -> bool {
+        self.inner.supports_method(method)
     }
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
         self.inner.can_charge(method, amount, currency)
@@ -124,8 +124,8 @@ impl Provider for CrashingProvider {
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         self.inner.retrieve(intent)
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        self.inner.find(request, last)
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        self.inner.find_intents(request, last)
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         Box::pin(self.through(self.fault, self.inner.refund(new)))

@@ -262,7 +262,7 @@ async fn circuit_breaker_closes_after_one_successful_probe() {
     }
     assert!(matches!(guarded.retrieve("pi_1").await, Err(Error::Down(_))));
     tokio::time::advance(Duration::from_secs(6)).await;
-    assert_eq!(guarded.down_for(""), None);
+    assert_eq!(guarded.outage_retry_after(""), None);
     let meanwhile = async {
         gate.stopped().await;
         let others = join_all((0..3).map(|_| guarded.retrieve("pi_1"))).await;

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use api_app::payment::reconcile::run_round_ahead;
 use api_payments::provider::Provider;
-use api_payments::saga::attached;
+use api_payments::saga::attached_intent_id;
 use axum::http::Method;
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::CLUSTER;
@@ -198,7 +198,7 @@ impl<'a, B: Bank> PaymentFixture<'a, B> {
                     || booking.extras.refunds.iter().any(|it| it.reference.is_empty())
             }
         };
-        let intent = match attached(&booking.intent) {
+        let intent = match attached_intent_id(&booking.intent) {
             Some(intent) => {
                 format!("{:?}", self.alive.provider().retrieve(intent).await.unwrap().state)
             }

@@ -133,7 +133,7 @@ impl Provider for Live {
     fn is_test(&self) -> bool {
         false
     }
-    fn knows_method(&self, _: &str) -> bool {
+    fn supports_method(&self, _: &str) -> bool {
         false
     }
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
@@ -161,7 +161,7 @@ impl Provider for Live {
         };
         Box::pin(async { Ok(intent) })
     }
-    fn find<'a>(&'a self, _: &'a str, _: &'a str) -> Answer<'a, Vec<Intent>> {
+    fn find_intents<'a>(&'a self, _: &'a str, _: &'a str) -> Answer<'a, Vec<Intent>> {
         never()
     }
     fn refund(&self, _: NewRefund) -> Answer<'_, String> {

@@ -135,7 +135,7 @@ impl Provider for FlakyProvider {
     fn is_test(&self) -> bool {
         true
     }
-    fn knows_method(&self, _method: &str) -> bool {
+    fn supports_method(&self, _method: &str) -> bool {
         true
     }
     fn offered_methods(&self) -> &'static [(&'static str, &'static str)] {
@@ -195,7 +195,7 @@ impl Provider for FlakyProvider {
         Box::pin(self.call(move |ledger| Ok(ledger.intent(&id)?.clone())))
     }
 
-    fn find<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
+    fn find_intents<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
         let request = request.to_owned();
         Box::pin(self.call(move |ledger| {
             let found = ledger.intents.values().filter(|intent| intent.request == request);

@@ -47,7 +47,7 @@ impl Provider for Staged {
     fn is_test(&self) -> bool {
         true
     }
-    fn knows_method(&self, _method: &str) -> bool {
+    fn supports_method(&self, _method: &str) -> bool {
         true
     }
     fn offered_methods(&self) -> &'static [(&'static str, &'static str)] {
@@ -83,8 +83,8 @@ impl Provider for Staged {
         }
         self.books.retrieve(intent)
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        self.books.find(request, last)
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        self.books.find_intents(request, last)
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         self.books.refund(new)

@@ -347,7 +347,7 @@ async fn send_email(app: &App, to: String, subject: &str, text: String) -> Resul
     })
 }
 
-fn link_invalid() -> Problem {
+fn invalid_link_problem() -> Problem {
     Problem::new(
         ErrorCode::LinkUnknown,
         "the link was used already, has expired, or was replaced by a newer one",
@@ -363,7 +363,7 @@ pub async fn verify_as_holder(
     caller: Option<&Caller>,
     password: String,
 ) -> Result<(), Problem> {
-    let user = user_of_token(token).ok_or_else(link_invalid)?;
+    let user = user_of_token(token).ok_or_else(invalid_link_problem)?;
     let is_signed_in = match caller.filter(|caller| caller.user == user) {
         Some(caller) => sessions::is_active(app, caller).await?,
         None => false,
@@ -371,7 +371,7 @@ pub async fn verify_as_holder(
     if !is_signed_in {
         let entry = match app.inventory.user(user).await {
             Ok(found) => found.value,
-            Err(Error::Refused(_)) => return Err(link_invalid()),
+            Err(Error::Refused(_)) => return Err(invalid_link_problem()),
             Err(error) => return Err(error.into()),
         };
         sessions::check_password(app, &entry, password).await?;
@@ -386,10 +386,10 @@ pub fn user_of_token(token: &str) -> Option<UserId> {
 
 /// Marks the address as verified.
 pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
-    let token = EmailToken::parse(token.trim()).ok_or_else(link_invalid)?;
+    let token = EmailToken::parse(token.trim()).ok_or_else(invalid_link_problem)?;
     match app.inventory.verify_email(token.user, hash(&token.secret)).await {
         Ok(_) => Ok(()),
-        Err(Error::Refused(_)) => Err(link_invalid()),
+        Err(Error::Refused(_)) => Err(invalid_link_problem()),
         Err(error) => Err(error.into()),
     }
 }
@@ -403,12 +403,12 @@ pub async fn reset(
     request: &Request,
 ) -> Result<(), Problem> {
     passwords::check(&password)?;
-    let token = EmailToken::parse(token.trim()).ok_or_else(link_invalid)?;
+    let token = EmailToken::parse(token.trim()).ok_or_else(invalid_link_problem)?;
     let password_hash = app.passwords.hash(password, request.salt(&token.user.to_bytes())).await?;
     let proof = PasswordProof::Link(hash(&token.secret));
     match app.inventory.set_password(token.user, password_hash, proof).await {
         Ok(_) => Ok(()),
-        Err(Error::Refused(_)) => Err(link_invalid()),
+        Err(Error::Refused(_)) => Err(invalid_link_problem()),
         Err(error) => Err(error.into()),
     }
 }

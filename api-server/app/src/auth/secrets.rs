@@ -144,35 +144,35 @@ impl InvitationToken {
 }
 
 /// Decodes a token without a number into its owner's id and its secret.
-fn decode_plain(text: &str, prefix: &str) -> Option<([u8; 16], [u8; 32])> {
+fn decode_unnumbered(text: &str, prefix: &str) -> Option<([u8; 16], [u8; 32])> {
     let bytes: [u8; 48] = decode(text, prefix)?;
     let (owner, secret) = bytes.split_first_chunk::<16>()?;
     Some((*owner, secret.try_into().ok()?))
 }
 
-fn encode_plain(prefix: &str, owner: [u8; 16], secret: &[u8; 32]) -> String {
+fn encode_unnumbered(prefix: &str, owner: [u8; 16], secret: &[u8; 32]) -> String {
     format!("{prefix}{}", URL_SAFE_NO_PAD.encode([owner.as_slice(), secret].concat()))
 }
 
 impl EmailToken {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (user, secret) = decode_plain(text, EMAIL_PREFIX)?;
+        let (user, secret) = decode_unnumbered(text, EMAIL_PREFIX)?;
         Some(Self { user: UserId::from_bytes(user), secret })
     }
 
     pub(crate) fn text(&self) -> String {
-        encode_plain(EMAIL_PREFIX, self.user.to_bytes(), &self.secret)
+        encode_unnumbered(EMAIL_PREFIX, self.user.to_bytes(), &self.secret)
     }
 }
 
 impl OrderToken {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (booking, secret) = decode_plain(text, ORDER_PREFIX)?;
+        let (booking, secret) = decode_unnumbered(text, ORDER_PREFIX)?;
         Some(Self { booking: BookingId::from_bytes(booking), secret })
     }
 
     pub(crate) fn text(&self) -> String {
-        encode_plain(ORDER_PREFIX, self.booking.to_bytes(), &self.secret)
+        encode_unnumbered(ORDER_PREFIX, self.booking.to_bytes(), &self.secret)
     }
 }
 

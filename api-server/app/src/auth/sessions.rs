@@ -81,7 +81,7 @@ pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Sess
         keyed: key.0.is_some(),
     };
     if !app.inventory.rotate_session(presented.user, presented.session, rotation).await?.value {
-        return Err(session_ended());
+        return Err(session_ended_problem());
     }
     match app.inventory.user(presented.user).await {
         Ok(found) => {
@@ -92,14 +92,14 @@ pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Sess
     }
 }
 
-fn session_ended() -> Problem {
+fn session_ended_problem() -> Problem {
     Problem::new(ErrorCode::SessionEnded, "the session has ended; sign in again")
 }
 
 /// Refuses callers who were signed out. Their access token stays valid for up to an hour, and a thief must not use it
 /// to create something that lasts longer.
 pub async fn require_active(app: &App, caller: &Caller) -> Result<(), Problem> {
-    if is_active(app, caller).await? { Ok(()) } else { Err(session_ended()) }
+    if is_active(app, caller).await? { Ok(()) } else { Err(session_ended_problem()) }
 }
 
 /// Returns false if the session of the caller's token has ended.

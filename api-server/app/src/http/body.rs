@@ -179,7 +179,7 @@ fn check(
     let outcome = deserialize(Deserializer::new(known, &mut track));
     // Reports a misspelt field first: that helps more than "missing field".
     if !unknown.is_empty() {
-        fields::ignore(&unknown, schema().as_ref())?;
+        fields::ignore_or_refuse(&unknown, schema().as_ref())?;
     }
     if let Err(error) = outcome {
         let error = serde_path_to_error::Error::new(track.path(), error);

@@ -33,7 +33,7 @@ impl CachePolicy {
     }
 
     /// Returns `Private` for authenticated callers, since organisers see more, and `self` for all others.
-    pub const fn unless_private(self, is_private: bool) -> Self {
+    pub const fn or_private_if(self, is_private: bool) -> Self {
         if is_private { Self::Private } else { self }
     }
 }

@@ -58,7 +58,7 @@ pub(super) fn is_card_number(text: &str) -> bool {
 }
 
 /// True if any field of a form contains a card number.
-pub fn in_form(fields: &[(String, String)]) -> bool {
+pub fn has_card_number_in_form(fields: &[(String, String)]) -> bool {
     fields.iter().any(|(_, value)| contains_card_number(value))
 }
 

@@ -25,6 +25,6 @@ pub use self::caller::Caller;
 pub use self::caller::CallerOrGuest;
 pub use self::caller::MaybeCaller;
 pub use self::cards::contains_card_number as card_in_text;
-pub use self::cards::in_form as card_in_form;
+pub use self::cards::has_card_number_in_form as card_in_form;
 pub use self::idempotency::IdempotencyKey;
 pub use self::path::Path;

@@ -113,7 +113,7 @@ impl Policy {
     }
 
     /// Returns the general policy for a user on this route.
-    fn of_user(route: &str) -> Self {
+    fn for_user_on_route(route: &str) -> Self {
         match route {
             "/tickets/redeem"
             | "/tickets/leave"
@@ -126,7 +126,7 @@ impl Policy {
     }
 
     /// Returns the policy of a route that has a limit of its own, beside the general ones.
-    fn of_route(method: &Method, route: &str) -> Option<Self> {
+    fn extra_for_route(method: &Method, route: &str) -> Option<Self> {
         if *method != Method::POST {
             return None;
         }
@@ -198,7 +198,7 @@ impl Limiter {
     /// Returns the rate limit key for the request's address. Returns `None` if limits by address are off, or if the
     /// request comes through a proxy that is not in `--trusted-proxies`. All users would share that proxy's address,
     /// and lock one another out.
-    fn address_client(&self, request: &Request) -> Option<Client> {
+    fn client_by_address(&self, request: &Request) -> Option<Client> {
         let proxies = self.proxies.as_ref()?;
         if proxies.is_empty() && address::is_from_a_proxy(request) {
             self.untrusted_proxy_warning.call_once(|| {
@@ -212,7 +212,7 @@ impl Limiter {
 
     /// Returns the client's address prefix, if it is known.
     pub(crate) fn client_prefix(&self, request: &Request) -> Option<u128> {
-        match self.address_client(request) {
+        match self.client_by_address(request) {
             Some(Client::Address(prefix)) => Some(prefix),
             Some(Client::User(_) | Client::Account(_) | Client::Unknown) | None => None,
         }
@@ -220,7 +220,7 @@ impl Limiter {
 
     /// Returns the token buckets that a request counts against.
     fn buckets_for(&self, request: &Request) -> Vec<(Policy, Client)> {
-        let (from, route) = (self.address_client(request), route_of(request));
+        let (from, route) = (self.client_by_address(request), route_of(request));
         let by_address = |policy| from.clone().map(|from| (policy, from));
         if route == UNSIGNED_WEBHOOK_ROUTE {
             return by_address(Policy::ProviderWebhook).into_iter().collect();
@@ -229,12 +229,15 @@ impl Limiter {
         let (user, address) = match request.extensions().get::<Credentials>() {
             Some(Credentials::Valid(caller)) => {
                 has_account = caller.order.is_none();
-                (Some((Policy::of_user(route), Client::User(caller.user))), Policy::Address)
+                (
+                    Some((Policy::for_user_on_route(route), Client::User(caller.user))),
+                    Policy::Address,
+                )
             }
             Some(Credentials::Invalid(_) | Credentials::OutOfScope(_) | Credentials::Missing)
             | None => (None, Policy::Anonymous),
         };
-        let special = match Policy::of_route(request.method(), route) {
+        let special = match Policy::extra_for_route(request.method(), route) {
             Some(Policy::Guest) if has_account => None,
             special => special.and_then(by_address),
         };
@@ -283,7 +286,7 @@ pub async fn limit_code_guesses<T>(
 /// Limits API key lookups per address. Each key, even an invented one, costs a call to the cluster before the caller is
 /// known.
 pub(crate) fn check_api_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
-    let Some(from) = limiter.address_client(request) else { return Ok(()) };
+    let Some(from) = limiter.client_by_address(request) else { return Ok(()) };
     match limiter.take(Policy::Key, from).wait_s {
         Some(wait_s) => Err(rate_limited_problem(Policy::Key, wait_s)),
         None => Ok(()),

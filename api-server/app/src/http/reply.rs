@@ -16,7 +16,7 @@ use super::path::BASE;
 pub fn json(status: StatusCode, value: &impl Serialize) -> Response {
     match serde_json::to_vec(value) {
         Ok(text) => json_response(status, text),
-        Err(error) => encoding_failed(&error),
+        Err(error) => encoding_error_response(&error),
     }
 }
 
@@ -27,7 +27,7 @@ fn json_response(status: StatusCode, text: impl Into<Body>) -> Response {
     response
 }
 
-fn encoding_failed(error: &serde_json::Error) -> Response {
+fn encoding_error_response(error: &serde_json::Error) -> Response {
     tracing::error!(%error, "encoding a reply failed");
     Problem::internal().into_response()
 }
@@ -39,7 +39,7 @@ pub fn cacheable(request: &HeaderMap, value: &impl Serialize, policy: CachePolic
             let tag = cache::etag(&text);
             cache::apply(request, json_response(StatusCode::OK, text), &tag, policy)
         }
-        Err(error) => encoding_failed(&error),
+        Err(error) => encoding_error_response(&error),
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                 let start = at + 1;
                 at = end_of_string(bytes, start);
                 let raw = text.get(start..at.min(text.len())).unwrap_or("");
-                if is_card(raw, cards) {
+                if matches_card_number(raw, cards) {
                     return Err(Found::CardNumber);
                 }
                 at += 1;
@@ -74,7 +74,7 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
     bytes.len()
 }
 
-fn is_card(raw: &str, cards: Cards) -> bool {
+fn matches_card_number(raw: &str, cards: Cards) -> bool {
     let is_match = |text: &str| match cards {
         Cards::Within => cards::contains_card_number(text),
         Cards::Whole => cards::is_card_number(text),

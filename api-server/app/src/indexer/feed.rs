@@ -42,19 +42,21 @@ pub(crate) async fn follow(
         if let Some(revision) = app.index.position(shard).filter(|_| !from_scratch) {
             tracing::debug!(shard = shard.0, revision, "resuming the feed of a shard");
             app.index.mark_shard_loaded(shard);
-            replay_recent(&app, shard, revision).await;
+            replay_recent_changes(&app, shard, revision).await;
             follow_from(&app, shard, revision, &reconciler).await;
         }
         loop {
             match load_shard(&app, shard, &reconciler).await {
                 Ok(revision) => {
-                    replay_recent(&app, shard, revision).await;
+                    replay_recent_changes(&app, shard, revision).await;
                     app.index.mark_shard_loaded(shard);
                     app.index.advance_to(shard, revision);
                     app.broadcasters.mark_all_dirty();
                     follow_from(&app, shard, revision, &reconciler).await;
                 }
-                Err(error) => tracing::warn!(shard = shard.0, %error, "loading the events of a shard failed"),
+                Err(error) => {
+                    tracing::warn!(shard = shard.0, %error, "loading the events of a shard failed")
+                }
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -93,7 +95,7 @@ async fn load_shard(
 
 /// Replays the last changes before `revision` into the idempotency cache, since a client may retry a request here that
 /// another server has just applied.
-async fn replay_recent(app: &App, shard: ShardId, revision: u64) {
+async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
     let after = revision.saturating_sub(READ_BACK_MAX);
     let mut feed = app.inventory.watch(shard, after);
     let reading = async {

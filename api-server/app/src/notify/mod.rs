@@ -99,7 +99,7 @@ struct SentKeys {
 
 impl SentKeys {
     /// Starts the next batch of changes.
-    fn rotate(&mut self) {
+    fn start_next_batch(&mut self) {
         self.previous = std::mem::take(&mut self.current);
     }
 }
@@ -120,8 +120,10 @@ impl Notifier {
 
     /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
     async fn notify(&self, id: BookingId, trigger: Trigger) -> Result<(), Error> {
-        let Some(booking) = if_exists(self.app.inventory.booking(id).await)? else { return Ok(()) };
-        let event = if_exists(self.app.inventory.event(booking.event).await)?;
+        let Some(booking) = none_if_missing(self.app.inventory.booking(id).await)? else {
+            return Ok(());
+        };
+        let event = none_if_missing(self.app.inventory.event(booking.event).await)?;
         let Some(event) = event else { return Ok(()) };
         self.notify_recipients(&booking, &event, trigger).await
     }
@@ -156,7 +158,7 @@ impl Notifier {
                 if matches!(self.transport, Transport::Email) {
                     self.email_booking(&notification, buyer).await?;
                 }
-            } else if let Some(user) = if_exists(self.app.inventory.user(recipient).await)? {
+            } else if let Some(user) = none_if_missing(self.app.inventory.user(recipient).await)? {
                 match &self.transport {
                     Transport::Email => self.email_booking(&notification, &user.user.email).await?,
                     Transport::Sms(sms_sender) => {
@@ -171,7 +173,9 @@ impl Notifier {
 
     /// Notifies all users who had tickets when the event was rescheduled.
     async fn notify_rescheduled(&self, id: EventId, reschedule: Reschedule) -> Result<(), Error> {
-        let Some(event) = if_exists(self.app.inventory.event(id).await)? else { return Ok(()) };
+        let Some(event) = none_if_missing(self.app.inventory.event(id).await)? else {
+            return Ok(());
+        };
         let mut after = 0;
         loop {
             let began = Instant::now();
@@ -195,17 +199,17 @@ impl Notifier {
         if !matches!(self.transport, Transport::Email) || self.was_sent(&skipped.dedup_key()) {
             return Ok(());
         }
-        let Some(user) = if_exists(self.app.inventory.user(skipped.user).await)? else {
+        let Some(user) = none_if_missing(self.app.inventory.user(skipped.user).await)? else {
             return Ok(());
         };
-        let waiter = if_exists(self.app.inventory.waiter(skipped.event, skipped.user).await)?;
+        let waiter = none_if_missing(self.app.inventory.waiter(skipped.event, skipped.user).await)?;
         // A user who has rejoined the waitlist since needs no notification.
         let is_last =
             |entry, standing| entry == skipped.entry && standing == WaitStanding::PassedOver;
         if !waiter.is_some_and(|waiter| is_last(waiter.entry, waiter.standing)) {
             return Ok(());
         }
-        let Some(event) = if_exists(self.app.inventory.event(skipped.event).await)? else {
+        let Some(event) = none_if_missing(self.app.inventory.event(skipped.event).await)? else {
             return Ok(());
         };
         let (to, public_url) = (&user.user.email, &self.app.public_url);
@@ -220,7 +224,7 @@ impl Notifier {
     async fn email_booking(&self, notification: &Notification<'_>, to: &str) -> Result<(), Error> {
         let layout = find::layout_of(&self.app, notification.event.id).await;
         let layout = layout.map_err(|problem| unavailable(problem.code().as_str()))?;
-        let fees = bill::fees_of(&self.app.inventory, notification.booking).await;
+        let fees = bill::load_fees_for_bill(&self.app.inventory, notification.booking).await;
         let language = email_language(&self.app, notification.event).await;
         let message = language.sync_scope(|| notification.email(to, &layout, &fees));
         self.send_email(message, notification.booking.id).await
@@ -279,7 +283,9 @@ async fn pause_after_batch(began: Instant) {
 }
 
 /// Returns the value of a read, or `None` if the resource does not exist.
-fn if_exists<T>(found: Result<rowlock_client::Answered<T>, Error>) -> Result<Option<T>, Error> {
+fn none_if_missing<T>(
+    found: Result<rowlock_client::Answered<T>, Error>,
+) -> Result<Option<T>, Error> {
     match found {
         Ok(found) => Ok(Some(found.value)),
         Err(Error::Refused(_)) => Ok(None),
@@ -317,7 +323,7 @@ impl Handle for Notifier {
         result?;
         // The keys of this batch are kept for one more batch, because a sale can consist of two changes that fall into
         // consecutive batches.
-        self.lock_sent_keys().rotate();
+        self.lock_sent_keys().start_next_batch();
         pause_after_batch(began).await;
         Ok(())
     }

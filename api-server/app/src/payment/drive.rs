@@ -49,7 +49,7 @@ pub(crate) struct Ended {
 }
 
 /// Carries out the saga's steps, beginning with `step`, until the saga ends.
-pub(crate) async fn drive(app: &App, attempt: &Attempt, mut step: Step) -> Ended {
+pub(crate) async fn run_saga(app: &App, attempt: &Attempt, mut step: Step) -> Ended {
     let mut booking = None;
     loop {
         if let Step::End(outcome) = step {
@@ -113,7 +113,7 @@ async fn execute_step(
             };
             let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
             // If recording the refund in the log fails, the reconciler later repeats the refund under the same key.
-            match refunds::settle_late(app, booking, id, &reference).await {
+            match refunds::record_late_refund(app, booking, id, &reference).await {
                 true => StepResult::Refunded,
                 false => StepResult::NoCluster,
             }

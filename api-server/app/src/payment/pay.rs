@@ -8,7 +8,7 @@ use api_base::trace;
 use api_payments::provider::{Action, Intent, IntentState, with_timeout};
 use api_payments::saga::{
     ABANDONED, CANCELED, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN, Outcome,
-    PROVIDER_DOWN, ResumeReason, Step, attached,
+    PROVIDER_DOWN, ResumeReason, Step, attached_intent_id,
 };
 use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
 use rowlock_client::{Answered, Error, key};
@@ -16,7 +16,7 @@ use rowlock_proto::{ErrorCode, UserId};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::drive::{Attempt, Ended, drive};
+use super::drive::{Attempt, Ended, run_saga};
 use super::reconcile::resume_step;
 use crate::app::App;
 use crate::http::idempotency::Request;
@@ -58,7 +58,7 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     let (app, trace) = (app.clone(), trace::current());
     let work = async move {
         let started = Instant::now();
-        let paid = match pay_inline(&app, payment).await {
+        let paid = match pay_in_current_task(&app, payment).await {
             Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
             paid => paid,
         };
@@ -72,7 +72,7 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     })
 }
 
-pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
+pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Problem> {
     let found = own_booking(app, payment.booking, payment.user).await?;
     check_amount(&payment, &found.value)?;
     match (found.value.total, found.value.state) {
@@ -84,7 +84,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
         && let Some(earlier) = find_earlier_intent(app, &payment, &found.value).await?
         && let Some(reason) = earlier_decline_reason(&earlier, &found.value)
     {
-        return Err(declined(&reason, &found.value));
+        return Err(declined_problem(&reason, &found.value));
     }
     // The risk check runs before any money moves, but after the retry check above, so that a retry gets its original
     // response.
@@ -115,11 +115,11 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
         }
         // If the provider is down, refuse before the payment starts, so that the hold's price and deadline stay
         // unchanged.
-        if let Some(wait) = app.provider.down_for(&payment.method) {
-            return Err(provider_down(wait));
+        if let Some(wait) = app.provider.outage_retry_after(&payment.method) {
+            return Err(provider_down_problem(wait));
         }
         let _work = app.running_payments.enter(booking.id);
-        let previous = attached(&booking.intent).unwrap_or_default().to_owned();
+        let previous = attached_intent_id(&booking.intent).unwrap_or_default().to_owned();
         let amount = booking.total;
         match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
             // A concurrent request has already paid the booking, so nothing may be charged again.
@@ -139,7 +139,7 @@ pub async fn pay_inline(app: &App, payment: Payment) -> Result<Paid, Problem> {
                     fingerprint: hex::encode(payment.fingerprint),
                     previous,
                 };
-                let ended = drive(app, &attempt, Step::Create).await;
+                let ended = run_saga(app, &attempt, Step::Create).await;
                 return result_of_attempt(app, &payment, attempt, ended, deadline).await;
             }
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::PaymentInProgress => {}
@@ -186,7 +186,7 @@ async fn result_of_attempt(
         }
         (Outcome::Declined { reason }, booking) => {
             let booking = booking.map_or(attempt.booking, |answered| answered.value);
-            Err(declined(&reason, &booking))
+            Err(declined_problem(&reason, &booking))
         }
         (Outcome::Refunded, _) => Err(Problem::new(
             ErrorCode::BookingExpired,
@@ -198,7 +198,7 @@ async fn result_of_attempt(
                 None => Err(interrupted_problem()),
             }
         }
-        (Outcome::Open, _) => Err(outcome_unknown()),
+        (Outcome::Open, _) => Err(unknown_outcome_problem()),
     }
 }
 
@@ -226,7 +226,7 @@ async fn join_attempt(
             BookingState::Held | BookingState::Expired
                 if booking.attempt >= attempt && !booking.decline_reason.is_empty() =>
             {
-                return Err(declined(&booking.decline_reason, booking));
+                return Err(declined_problem(&booking.decline_reason, booking));
             }
             BookingState::Expired => return Err(expired_problem(app)),
             BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
@@ -235,7 +235,8 @@ async fn join_attempt(
             }
             BookingState::Paying | BookingState::Capturing | BookingState::Held => {}
         }
-        let in_payment = booking.state != BookingState::Held && attached(&booking.intent).is_some();
+        let in_payment =
+            booking.state != BookingState::Held && attached_intent_id(&booking.intent).is_some();
         if in_payment && !app.running_payments.contains(booking.id) && Instant::now() >= poll_at {
             poll_at = Instant::now() + POLL_INTERVAL;
             match poll_provider(app, payment, booking).await {
@@ -277,7 +278,7 @@ async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progr
         step => step,
     };
     let _work = app.running_payments.enter(booking.id);
-    match drive(app, &Attempt::current(booking.clone()), step).await.outcome {
+    match run_saga(app, &Attempt::current(booking.clone()), step).await.outcome {
         Outcome::Open | Outcome::Action { .. } => Progress::None,
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => {
             Progress::Moved
@@ -310,7 +311,7 @@ async fn own_booking_in_payment(
 /// Checks that the payment method is known and can charge the total. Runs before the hold is changed, and before an
 /// attempt with another method is cancelled.
 fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Problem> {
-    if !app.provider.knows_method(method) {
+    if !app.provider.supports_method(method) {
         return Err(Problem::new(
             ErrorCode::PaymentMethodUnknown,
             "the payment provider has no payment method with this id",
@@ -325,9 +326,9 @@ fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Proble
     if is_unpaid && !app.provider.can_charge(method, booking.total, &booking.currency) {
         let minimum = app.provider.minimum_charge(method, &booking.currency);
         return Err(if booking.total < minimum {
-            below_minimum(booking, minimum)
+            below_minimum_problem(booking, minimum)
         } else {
-            not_chargeable(booking)
+            not_chargeable_problem(booking)
         });
     }
     Ok(())
@@ -356,16 +357,16 @@ async fn find_earlier_intent(
     booking: &Booking,
 ) -> Result<Option<Intent>, Problem> {
     let name = request_id(payment);
-    let last = attached(&booking.intent).unwrap_or_default();
-    let earlier = match with_timeout(app.provider.find(&name, last)).await {
+    let last = attached_intent_id(&booking.intent).unwrap_or_default();
+    let earlier = match with_timeout(app.provider.find_intents(&name, last)).await {
         Ok(earlier) => earlier,
         // A paid booking can be answered without the provider.
         Err(_) if booking.state == BookingState::Confirmed => return Ok(None),
         // This same request may have begun the payment, and may have been charged.
         Err(_) if matches!(booking.state, BookingState::Paying | BookingState::Capturing) => {
-            return Err(outcome_unknown());
+            return Err(unknown_outcome_problem());
         }
-        Err(api_payments::provider::Error::Down(wait)) => return Err(provider_down(wait)),
+        Err(api_payments::provider::Error::Down(wait)) => return Err(provider_down_problem(wait)),
         Err(error) => {
             tracing::error!(%error, "looking up earlier intents at the provider failed");
             let what = "the payment provider does not answer; nothing was charged by this request";
@@ -407,7 +408,7 @@ fn request_id(payment: &Payment) -> String {
 }
 
 /// Returns the problem for a customer whose payment failed for this reason.
-pub fn declined(reason: &str, booking: &Booking) -> Problem {
+pub fn declined_problem(reason: &str, booking: &Booking) -> Problem {
     match reason {
         ABANDONED | CANCELED | OVERTAKEN => interrupted_problem(),
         PROVIDER_DOWN => Problem::new(
@@ -419,7 +420,7 @@ pub fn declined(reason: &str, booking: &Booking) -> Problem {
             "the payment provider does not know this payment method; nothing was charged",
         )
         .with("field", json!("paymentMethodId")),
-        NOT_CHARGEABLE | "amount_too_small" | "amount_too_large" => not_chargeable(booking),
+        NOT_CHARGEABLE | "amount_too_small" | "amount_too_large" => not_chargeable_problem(booking),
         NOT_AUTHENTICATED => Problem::new(
             ErrorCode::PaymentActionRequired,
             "the bank wants the customer to confirm this payment, and that was not done; \
@@ -445,13 +446,13 @@ pub fn declined(reason: &str, booking: &Booking) -> Problem {
     }
 }
 
-fn not_chargeable(booking: &Booking) -> Problem {
+fn not_chargeable_problem(booking: &Booking) -> Problem {
     let price = money::display(booking.total, &booking.currency);
     Problem::invalid(format!("this way of paying can't take exactly {price}; choose another"))
         .with("field", json!("paymentMethodId"))
 }
 
-fn below_minimum(booking: &Booking, minimum: u64) -> Problem {
+fn below_minimum_problem(booking: &Booking, minimum: u64) -> Problem {
     let price = money::display(booking.total, &booking.currency);
     let from = money::display(minimum, &booking.currency);
     let minimum = money::Amount::new(minimum, &booking.currency);
@@ -462,7 +463,7 @@ fn below_minimum(booking: &Booking, minimum: u64) -> Problem {
     .with("leastAmount", serde_json::to_value(minimum).unwrap_or_default())
 }
 
-fn provider_down(wait: Duration) -> Problem {
+fn provider_down_problem(wait: Duration) -> Problem {
     Problem::new(
         ErrorCode::PaymentProviderDown,
         "the payment provider does not answer; nothing was charged and the seats are still held",
@@ -475,7 +476,7 @@ fn expired_problem(app: &App) -> Problem {
     Problem::new(ErrorCode::BookingExpired, "the hold's time is over; nothing was charged")
 }
 
-fn outcome_unknown() -> Problem {
+fn unknown_outcome_problem() -> Problem {
     Problem::new(
         ErrorCode::UnknownOutcome,
         "the payment was begun and its outcome is not known yet; the seats are kept; \

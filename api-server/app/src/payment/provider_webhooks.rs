@@ -13,8 +13,8 @@ use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
 use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
 use rowlock_proto::ErrorCode;
 
-use super::drive::{Attempt, drive};
-use super::reconcile::settle;
+use super::drive::{Attempt, run_saga};
+use super::reconcile::reconcile_booking;
 use super::refunds::{owes_refund, prior_refunds};
 use crate::app::App;
 
@@ -33,7 +33,7 @@ pub async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> 
             }
         }
         ProviderWebhook::Dispute(id) => {
-            match if_found(with_timeout(app.provider.dispute(&id)).await)? {
+            match none_if_missing(with_timeout(app.provider.dispute(&id)).await)? {
                 Some(dispute) => handle_dispute(app, dispute).await,
                 None => Ok(()),
             }
@@ -47,7 +47,7 @@ pub async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> 
 }
 
 /// Returns the provider's response; `None` if the provider has no such object.
-fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
+fn none_if_missing<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
     match answer {
         Ok(value) => Ok(Some(value)),
         Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => Ok(None),
@@ -82,7 +82,7 @@ fn is_paid(booking: &Booking) -> bool {
 
 /// Returns an intent and its booking; `None` if the intent is not one of ours.
 async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)>, Problem> {
-    let Some(intent) = if_found(with_timeout(app.provider.retrieve(id)).await)? else {
+    let Some(intent) = none_if_missing(with_timeout(app.provider.retrieve(id)).await)? else {
         return Ok(None);
     };
     let Ok(booking) = intent.booking.parse::<BookingId>() else { return Ok(None) };
@@ -101,7 +101,7 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
     let paid = is_paid(&booking);
     if is_attached && in_payment {
         if !app.running_payments.contains(booking.id) {
-            settle(app, booking.id, |_| ResumeReason::Poll).await;
+            reconcile_booking(app, booking.id, |_| ResumeReason::Poll).await;
         }
         return Ok(());
     }
@@ -112,7 +112,7 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
             tracing::error!(booking = %booking.id, intent = intent.id, "unexpected charge");
             let step = Step::Record { intent: intent.id };
             // No booking records this charge yet, so the provider has to send the webhook again.
-            if drive(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
+            if run_saga(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
                 let what = "what was charged out of turn is not settled yet; send it again";
                 return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
             }
@@ -121,7 +121,7 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
         // must not be cancelled.
         IntentState::Authorized if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "unexpected authorisation");
-            if_found(with_timeout(app.provider.cancel(&intent.id)).await)?;
+            none_if_missing(with_timeout(app.provider.cancel(&intent.id)).await)?;
         }
         IntentState::Succeeded
         | IntentState::Authorized
@@ -194,7 +194,8 @@ async fn handle_dispute(app: &App, dispute: Dispute) -> Result<(), Problem> {
 /// Compares the provider's refunds with the booking's. Refunds that this shop did not make, and those that failed at
 /// the provider, are logged as errors for an operator.
 async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
-    let Some(summary) = if_found(with_timeout(app.provider.refund_summary(&intent.id)).await)?
+    let Some(summary) =
+        none_if_missing(with_timeout(app.provider.refund_summary(&intent.id)).await)?
     else {
         return Ok(());
     };
@@ -226,7 +227,7 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
     }
     // A refund that was pending at the provider may be paid by now, or has to be paid again.
     if owes_refund(booking) && !app.running_payments.contains(booking.id) {
-        settle(app, booking.id, |_| ResumeReason::Poll).await;
+        reconcile_booking(app, booking.id, |_| ResumeReason::Poll).await;
     }
     Ok(())
 }

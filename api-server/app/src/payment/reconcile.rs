@@ -24,7 +24,7 @@ use rowlock_client::{Answered, Error, exchange};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::drive::{Attempt, drive};
+use super::drive::{Attempt, run_saga};
 use super::refunds;
 use crate::app::App;
 use crate::supervisor::supervise;
@@ -102,7 +102,7 @@ impl Reconciler {
                 self.lock_backlog().owing.insert(*booking);
             }
             ChangeKind::PaymentFailed { booking, .. } | ChangeKind::SeatsSold { booking, .. } => {
-                self.forget(*booking);
+                self.remove_from_backlog(*booking);
             }
             ChangeKind::EventChanged { .. }
             | ChangeKind::SeatsHeld { .. }
@@ -137,7 +137,7 @@ impl Reconciler {
         self.lock_backlog().payments.insert(booking, Instant::now() + after);
     }
 
-    fn forget(&self, booking: BookingId) {
+    fn remove_from_backlog(&self, booking: BookingId) {
         let mut open = self.lock_backlog();
         open.payments.remove(&booking);
         open.authenticating.remove(&booking);
@@ -253,7 +253,7 @@ impl Reconciler {
             // Clear the pending mark that an earlier request or webhook may have left, so that it reflects only this
             // check.
             app.pending_refunds.remove(booking);
-            let is_settled = settle(app, booking, resume_reason).await;
+            let is_settled = reconcile_booking(app, booking, resume_reason).await;
             if !is_settled && app.pending_refunds.remove(booking) {
                 self.lock_backlog().accepted.insert(booking);
                 self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
@@ -329,7 +329,7 @@ async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
 }
 
 /// Advances one booking's payment or refunds as far as possible. Returns true if nothing is left to do.
-pub async fn settle(
+pub async fn reconcile_booking(
     app: &App,
     id: BookingId,
     resume_reason: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
@@ -359,7 +359,7 @@ pub async fn settle(
     }
     tracing::info!(booking = %id, ?step, "resuming an abandoned payment");
     let _work = app.running_payments.enter(id);
-    let ended = drive(app, &Attempt::current(found.value), step).await;
+    let ended = run_saga(app, &Attempt::current(found.value), step).await;
     match ended.outcome {
         Outcome::Open | Outcome::Action { .. } => false,
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => true,
@@ -373,7 +373,7 @@ pub(crate) async fn resume_step(
     booking: &Booking,
     resume_reason: ResumeReason,
 ) -> Option<(Step, String)> {
-    let Some(attached) = saga::attached(&booking.intent) else {
+    let Some(attached) = saga::attached_intent_id(&booking.intent) else {
         return Some((saga::resume(None, resume_reason), String::new()));
     };
     // Without a timeout, one call that never ends would block the reconciliation of all other payments.

@@ -43,7 +43,7 @@ pub(crate) fn owes_refund(booking: &Booking) -> bool {
 
 /// Records in the log that the late charge of `intent` was refunded, if the booking owes that refund. Returns false if
 /// the record may not have been written.
-pub(crate) async fn settle_late(
+pub(crate) async fn record_late_refund(
     app: &App,
     booking: &Booking,
     intent: &str,

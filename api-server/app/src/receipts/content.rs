@@ -63,7 +63,7 @@ pub(super) struct Due {
 }
 
 /// Returns the receipts that a booking has to have, in the order of their keys.
-pub(super) fn due(booking: &Booking) -> Vec<Due> {
+pub(super) fn due_receipts(booking: &Booking) -> Vec<Due> {
     if !booking.state.was_sold() {
         return Vec::new();
     }

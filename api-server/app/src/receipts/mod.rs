@@ -48,7 +48,7 @@ impl Issued {
 }
 
 /// Returns the organisation that numbers the event's receipts. 0 stands for the operator of this server.
-fn seller_of(event: &Event) -> OrganisationId {
+fn seller_id_of(event: &Event) -> OrganisationId {
     event.spec.organisation.unwrap_or(OrganisationId(0))
 }
 
@@ -59,7 +59,7 @@ fn has_seller(app: &App, event: &Event) -> bool {
 
 /// Returns the payments and refunds of a booking that get a receipt.
 pub fn subjects(app: &App, booking: &Booking, event: &Event) -> Vec<Subject> {
-    let due = if has_seller(app, event) { content::due(booking) } else { Vec::new() };
+    let due = if has_seller(app, event) { content::due_receipts(booking) } else { Vec::new() };
     due.into_iter().map(|due| due.subject).collect()
 }
 
@@ -76,13 +76,13 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
                     the setting `seller`";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let due = content::due(booking);
+    let due = content::due_receipts(booking);
     if due.is_empty() {
         let what = "there is no receipt, since nothing was paid";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let receipts = store_missing(app, found, &event, &due).await?;
-    let seller = seller_of(&event);
+    let receipts = store_missing_receipts(app, found, &event, &due).await?;
+    let seller = seller_id_of(&event);
     let mut numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
     let has_number = |place| numbers.iter().any(|it| it.place == place);
     let rest: Vec<_> = receipts.iter().filter(|(it, _)| !has_number(it.key())).collect();
@@ -106,12 +106,17 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
 /// afterwards the taxes can't be attributed to the individual payments.
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
     let event = app.inventory.event(found.value.event).await?.value;
-    let due = if has_seller(app, &event) { content::due(&found.value) } else { Vec::new() };
-    if due.is_empty() { Ok(()) } else { store_missing(app, found, &event, &due).await.map(drop) }
+    let due =
+        if has_seller(app, &event) { content::due_receipts(&found.value) } else { Vec::new() };
+    if due.is_empty() {
+        Ok(())
+    } else {
+        store_missing_receipts(app, found, &event, &due).await.map(drop)
+    }
 }
 
 /// Stores the receipts that are due, and returns all receipts of the booking in the order of their keys.
-async fn store_missing(
+async fn store_missing_receipts(
     app: &App,
     found: &Answered<Booking>,
     event: &Event,
@@ -125,7 +130,7 @@ async fn store_missing(
         return Ok(receipts);
     }
     let layout = find::layout_of(app, booking.event).await?;
-    let fees = bill::fees_of(&app.inventory, booking).await;
+    let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
     let (seller, language) = content::seller(app, event).await?;
     let buyer = content::buyer(app, booking).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());

@@ -167,7 +167,7 @@ fn is_allowed_url(url: &str) -> bool {
 }
 
 /// True for a valid issuer URL. Unlike the URL of the issuer's keys, it must have no query.
-fn is_issuer(url: &str) -> bool {
+fn is_valid_issuer_url(url: &str) -> bool {
     is_allowed_url(url) && !url.contains('?')
 }
 
@@ -181,7 +181,7 @@ impl Issuers {
             return Err(Error::NoAudience);
         }
         let known = issuers.iter().map(|issuer| {
-            if !is_issuer(issuer) {
+            if !is_valid_issuer_url(issuer) {
                 return Err(Error::Address(issuer.clone()));
             }
             let keys = RwLock::new(Arc::new(Keys::default()));
@@ -202,7 +202,7 @@ impl Issuers {
         }
         let named: IssuerClaim = unverified_claims(token).ok_or(Invalid::Forged)?;
         let known = self.trusted.iter().find(|it| it.issuer == named.iss).ok_or(Invalid::Forged)?;
-        let keys = self.keys_including(known, kid).await;
+        let keys = self.keys_with_refresh(known, kid).await;
         let (only, key) = keys.find(kid).ok_or(Invalid::Forged)?;
         if only.is_some_and(|only| only != header.alg) {
             return Err(Invalid::Forged);
@@ -230,7 +230,7 @@ impl Issuers {
     }
 
     /// Returns the issuer's keys. Fetches them again if they are old or lack the key `kid`.
-    async fn keys_including(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
+    async fn keys_with_refresh(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
         let now = || Arc::clone(&known.keys.read().unwrap_or_else(PoisonError::into_inner));
         let good = |keys: &Keys| {
             let fresh = keys.read.is_some_and(|read| read.elapsed() < KEYS_AGE_MAX);
@@ -250,7 +250,9 @@ impl Issuers {
                 *place = Arc::new(keys);
             }
             // The cached keys stay valid, so that an outage of the issuer does not lock its users out.
-            Err(error) => tracing::warn!(issuer = known.issuer, error, "fetching an issuer's keys failed"),
+            Err(error) => {
+                tracing::warn!(issuer = known.issuer, error, "fetching an issuer's keys failed")
+            }
         }
         now()
     }
@@ -271,7 +273,7 @@ impl Issuers {
         let set: JwkSet = serde_json::from_slice(&document).map_err(|error| error.to_string())?;
         let mut by_kid = BTreeMap::new();
         for jwk in set.keys.iter().take(KEYS_MAX) {
-            if let Some((kid, key)) = signing_key(jwk) {
+            if let Some((kid, key)) = parse_signing_jwk(jwk) {
                 by_kid.insert(kid, key);
             }
         }
@@ -280,7 +282,7 @@ impl Issuers {
 }
 
 /// Returns a JWK's id, algorithm and key; `None` unless it is a signing key of a supported kind.
-fn signing_key(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
+fn parse_signing_jwk(jwk: &Jwk) -> Option<(String, (Option<Algorithm>, DecodingKey))> {
     let signs = jwk.common.public_key_use.as_ref().is_none_or(|of| *of == PublicKeyUse::Signature);
     let kid = Some(jwk.common.key_id.clone().unwrap_or_default()).filter(|_| signs)?;
     let only = match jwk.common.key_algorithm {

@@ -37,12 +37,12 @@ impl Tokens {
 
     /// Returns the user of a queue token.
     pub fn queue_user(&self, event: EventId, token: &str) -> Result<UserId, Invalid> {
-        self.user_of(QUEUE, event, token)
+        self.verified_user(QUEUE, event, token)
     }
 
     /// Returns true if `pass` was issued to `user` for `event`, even if it has expired.
     pub fn is_pass_of(&self, user: UserId, event: EventId, pass: &str) -> bool {
-        self.user_of(PASS, event, pass) == Ok(user)
+        self.verified_user(PASS, event, pass) == Ok(user)
     }
 
     fn issue(&self, purpose: Purpose, event: EventId, user: UserId, until_ms: u64) -> String {
@@ -57,7 +57,12 @@ impl Tokens {
         self.sign(purpose, &claims)
     }
 
-    fn user_of(&self, purpose: Purpose, event: EventId, token: &str) -> Result<UserId, Invalid> {
+    fn verified_user(
+        &self,
+        purpose: Purpose,
+        event: EventId,
+        token: &str,
+    ) -> Result<UserId, Invalid> {
         let claims: Claims = self.read(purpose, token)?;
         if claims.event != event.to_string() {
             return Err(Invalid::Forged);

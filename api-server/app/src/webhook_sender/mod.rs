@@ -91,7 +91,7 @@ impl Sender {
         if host.is_empty() || uri.authority().is_some_and(|it| it.as_str().contains('@')) {
             return refused("must name a host, and no user");
         }
-        if self.outbound.may_call(host) { Ok(()) } else { refused("must be a public address") }
+        if self.outbound.can_call_host(host) { Ok(()) } else { refused("must be a public address") }
     }
 
     fn secret(key: &[u8; 32], target: &Target, number: u128) -> [u8; 32] {
@@ -156,7 +156,7 @@ impl Sender {
         let Ok(request) = request else { return 0 };
         match self.outbound.exchange(request, CALL_TIME_MAX).await {
             Ok(answer) => {
-                self.record_pause(target, pause_s(answer.headers(), at_s));
+                self.record_pause(target, parse_retry_after_s(answer.headers(), at_s));
                 answer.status().as_u16().into()
             }
             Err(error) => {
@@ -168,7 +168,7 @@ impl Sender {
 }
 
 /// Returns the pause that `Retry-After` asks for, as seconds or a date.
-fn pause_s(headers: &HeaderMap, now_s: u64) -> Option<u64> {
+fn parse_retry_after_s(headers: &HeaderMap, now_s: u64) -> Option<u64> {
     let text = headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim();
     let date = || jiff::fmt::rfc2822::parse(text).ok();
     let until = || u64::try_from(date()?.timestamp().as_second()).ok();
@@ -206,14 +206,14 @@ mod tests {
         let pause = |text: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::RETRY_AFTER, text.parse().unwrap());
-            pause_s(&headers, 1_445_412_480 - 90)
+            parse_retry_after_s(&headers, 1_445_412_480 - 90)
         };
         assert_eq!(pause("120"), Some(120));
         assert_eq!(pause("Wed, 21 Oct 2015 07:28:00 GMT"), Some(90));
         assert_eq!(pause("Wed, 21 Oct 2009 07:28:00 GMT"), Some(0));
         assert_eq!(pause("99999999999"), Some(RETRY_AFTER_S_MAX));
         assert_eq!(pause("soon"), None);
-        assert_eq!(pause_s(&HeaderMap::new(), 0), None);
+        assert_eq!(parse_retry_after_s(&HeaderMap::new(), 0), None);
     }
 
     #[test]

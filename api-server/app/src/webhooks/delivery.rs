@@ -74,13 +74,13 @@ pub(super) async fn send_all(
 
 /// Disables an endpoint that responded with `410 Gone`, and records its deliveries. Returns false if the owner has
 /// edited the endpoint meanwhile; the failed messages then go to the new URL.
-pub(super) async fn disable(
+pub(super) async fn disable_endpoint(
     app: &App,
     target: &Target,
     shard: ShardId,
     deliveries: Vec<Delivery>,
 ) -> Result<bool, Error> {
-    report(app, target, shard, Progress::Taken, deliveries).await?;
+    report_deliveries(app, target, shard, Progress::Taken, deliveries).await?;
     let edition = target.endpoint.edition.saturating_add(1);
     let endpoint = Endpoint { enabled: false, edition, ..target.endpoint.clone() };
     let order = OrganisationOrder::SetWebhook(target.webhook, Some(endpoint));
@@ -109,7 +109,7 @@ async fn notify_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
 }
 
 /// Records the outcomes of messages.
-pub(super) async fn report(
+pub(super) async fn report_deliveries(
     app: &App,
     target: &Target,
     shard: ShardId,

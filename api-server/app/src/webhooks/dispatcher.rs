@@ -13,7 +13,7 @@ use rowlock_client::types::{Change, OrganisationId, ShardId};
 use rowlock_client::webhooks::Progress;
 use tokio::time::{Instant, timeout_at};
 
-use super::delivery::{Sent, disable, is_subscribed, report, send_all};
+use super::delivery::{Sent, disable_endpoint, is_subscribed, report_deliveries, send_all};
 use super::reader::Reader;
 use crate::app::App;
 use crate::webhook_sender::Target;
@@ -59,7 +59,7 @@ async fn deliver(
     }
     if sent.is_gone {
         let deliveries = std::mem::take(&mut sent.deliveries);
-        if disable(&app, &target, shard, deliveries).await? {
+        if disable_endpoint(&app, &target, shard, deliveries).await? {
             return Ok(None);
         }
         // The endpoint was changed meanwhile, so the messages are recorded as missed.
@@ -69,7 +69,7 @@ async fn deliver(
         Some(left) => Progress::Missed { after: left.saturating_sub(1), until: last.revision },
         None => Progress::Taken,
     };
-    report(&app, &target, shard, progress, sent.deliveries).await?;
+    report_deliveries(&app, &target, shard, progress, sent.deliveries).await?;
     Ok(is_slow.then_some((target.organisation, target.webhook)))
 }
 

@@ -19,7 +19,7 @@ use rowlock_proto::ErrorCode;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::delivery::{Sent, disable, is_subscribed, report, send_all};
+use super::delivery::{Sent, disable_endpoint, is_subscribed, report_deliveries, send_all};
 use super::dispatcher;
 use super::reader::Reader;
 use crate::app::App;
@@ -52,7 +52,7 @@ const TRIES_MAX: u32 = 8;
 const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 
 /// Returns the backoff after `tries` failures.
-fn pause_ms(tries: u32) -> u64 {
+fn backoff_ms(tries: u32) -> u64 {
     PAUSE_MS_MIN.saturating_mul(4_u64.saturating_pow(tries)).min(PAUSE_MS_MAX)
 }
 
@@ -78,7 +78,7 @@ impl Lagging {
     fn due_ms(&self) -> u64 {
         let Late { tried_ms, tries, .. } = self.lag;
         let seed = u64::try_from(self.target.webhook >> 64).unwrap_or(0);
-        let pause_ms = add_jitter(pause_ms(tries), seed ^ tried_ms);
+        let pause_ms = add_jitter(backoff_ms(tries), seed ^ tried_ms);
         tried_ms.saturating_add(pause_ms).max(self.paused_until_ms)
     }
 }
@@ -169,7 +169,7 @@ impl Retries {
         let trying = backlog.into_due_endpoints().into_iter().map(|entry| {
             let app = self.app.clone();
             async move {
-                if let Err(error) = catch_up(&app, &entry, until).await {
+                if let Err(error) = send_missed_messages(&app, &entry, until).await {
                     let shard = entry.shard.0;
                     tracing::warn!(shard, %error, "retrying a webhook failed");
                 }
@@ -182,7 +182,7 @@ impl Retries {
 }
 
 /// Sends an endpoint the messages that it has missed, from where it stopped.
-async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Error> {
+async fn send_missed_messages(app: &App, entry: &Lagging, until: Instant) -> Result<(), Error> {
     let Lagging { target, shard, lag, .. } = entry;
     let (mut to, mut sent) = (lag.after, Sent::default());
     let mut reader = Reader::new(app.clone());
@@ -219,7 +219,7 @@ async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Erro
     if sent.is_gone {
         // If the owner edited the endpoint meanwhile, it stays enabled and lagging, and the next round tries the new
         // URL.
-        return disable(app, target, *shard, sent.deliveries).await.map(drop);
+        return disable_endpoint(app, target, *shard, sent.deliveries).await.map(drop);
     }
     let to = sent.first_failed.map_or(to, |left| left.saturating_sub(1));
     if to == lag.after && sent.deliveries.is_empty() {
@@ -227,7 +227,7 @@ async fn catch_up(app: &App, entry: &Lagging, until: Instant) -> Result<(), Erro
         // round.
         return Ok(());
     }
-    report(app, target, *shard, Progress::CaughtUp { to }, sent.deliveries).await
+    report_deliveries(app, target, *shard, Progress::CaughtUp { to }, sent.deliveries).await
 }
 
 /// Runs the retries until `stop`, whenever this process holds the lease.
@@ -238,7 +238,7 @@ pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: 
         () = stop.cancelled() => {}
         () = worker.run_rounds(&retries) => {}
     }
-    worker.yield_leases().await;
+    worker.release_leases().await;
 }
 
 /// Runs the retry rounds, holds the leases, and releases the parts of the feeds that are no longer needed.
@@ -260,7 +260,7 @@ impl Worker {
 
     /// Runs one round, and returns the pause before the next.
     async fn run_round(&self, retries: &Retries) -> Result<Duration, Error> {
-        if self.lease(LEASE_SHARD).await?.is_none() {
+        if self.acquire_lease(LEASE_SHARD).await?.is_none() {
             return Ok(ROUND_PAUSE_MAX);
         }
         // The consumers are read before the organisations. An endpoint that starts lagging after this read has then
@@ -293,7 +293,7 @@ impl Worker {
     }
 
     /// Takes the lease and returns its number. Returns `None` if another process holds the lease.
-    async fn lease(&self, shard: ShardId) -> Result<Option<u64>, Error> {
+    async fn acquire_lease(&self, shard: ShardId) -> Result<Option<u64>, Error> {
         let ask = || self.client.lease_consumer(shard, CONSUMER, &self.holder, LEASE);
         let mut leased = ask().await;
         if leased.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::ConsumerNotFound)) {
@@ -322,14 +322,14 @@ impl Worker {
         if at(CONSUMER) >= Some(done) {
             return Ok(());
         }
-        let Some(lease) = self.lease(shard).await? else { return Ok(()) };
+        let Some(lease) = self.acquire_lease(shard).await? else { return Ok(()) };
         self.client.acknowledge(shard, CONSUMER, &self.holder, lease, done).await?;
         Ok(())
     }
 
-    async fn yield_leases(&self) {
+    async fn release_leases(&self) {
         for shard in (0..self.client.shard_count()).map(ShardId) {
-            let Ok(Some(lease)) = self.lease(shard).await else { continue };
+            let Ok(Some(lease)) = self.acquire_lease(shard).await else { continue };
             let back = self.client.yield_consumer(shard, CONSUMER, &self.holder, lease).await;
             if let Err(error) = back {
                 tracing::debug!(shard = shard.0, %error, "releasing a lease failed");
@@ -388,9 +388,9 @@ mod tests {
 
     #[test]
     fn pauses_grow_from_seconds_to_an_hour() {
-        let pauses: Vec<u64> = (0..8).map(|tries| pause_ms(tries) / 1_000).collect();
+        let pauses: Vec<u64> = (0..8).map(|tries| backoff_ms(tries) / 1_000).collect();
         assert_eq!(pauses, [5, 20, 80, 320, 1_280, 3_600, 3_600, 3_600]);
-        assert_eq!(pause_ms(u32::MAX), PAUSE_MS_MAX);
+        assert_eq!(backoff_ms(u32::MAX), PAUSE_MS_MAX);
         let some: BTreeSet<u64> = (0..100).map(|seed| add_jitter(20_000, seed)).collect();
         assert!(
             some.len() > 50 && some.iter().all(|it| (20_000..=25_000).contains(it)),

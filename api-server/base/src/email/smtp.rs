@@ -166,8 +166,8 @@ impl Smtp {
             if url.starts_with("smtp://") && !url.contains("tls=required") {
                 return Err(Error::PlaintextPassword);
             }
-            builder =
-                builder.credentials(Credentials::new(user_of(url), password.reveal().to_owned()));
+            builder = builder
+                .credentials(Credentials::new(user_in_url(url), password.reveal().to_owned()));
         }
         let transport = builder.timeout(Some(TRY_TIME_MAX)).build();
         let deferred = Arc::new(Semaphore::new(DEFERRED_MAX));
@@ -237,7 +237,7 @@ fn permanent_error(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -
 }
 
 /// Returns the user in the mail server's URL, decoded.
-fn user_of(url: &str) -> String {
+fn user_in_url(url: &str) -> String {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let user = rest.split_once('@').map_or("", |(user, _)| user);
     let user = user.split(':').next().unwrap_or("");
@@ -289,9 +289,9 @@ mod tests {
             Smtp::new("http://h", None, "a@b.example").unwrap_err(),
             Error::Address(_)
         ));
-        assert_eq!(user_of("smtps://shop%40example.org@mail.example:465"), "shop@example.org");
-        assert_eq!(user_of("smtps://shop+a=b@mail.example"), "shop+a=b");
-        assert_eq!(user_of("smtps://mail.example"), "");
+        assert_eq!(user_in_url("smtps://shop%40example.org@mail.example:465"), "shop@example.org");
+        assert_eq!(user_in_url("smtps://shop+a=b@mail.example"), "shop+a=b");
+        assert_eq!(user_in_url("smtps://mail.example"), "");
     }
 
     #[test]

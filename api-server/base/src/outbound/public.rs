@@ -32,7 +32,7 @@ fn is_public(address: IpAddr) -> bool {
 }
 
 /// Returns false if the host is a non-public IP address. Host names pass here; [`Resolver`] checks them.
-pub(super) fn may_be_public(host: &str) -> bool {
+pub(super) fn is_name_or_public_address(host: &str) -> bool {
     let host = host.trim_matches(['[', ']']);
     host.parse().ok().is_none_or(is_public)
 }
@@ -98,10 +98,10 @@ mod tests {
             "[2002:7f00:1::]",
             "[::]",
         ] {
-            assert!(!may_be_public(private), "{private}");
+            assert!(!is_name_or_public_address(private), "{private}");
         }
         for open in ["1.1.1.1", "100.128.0.1", "172.32.0.1", "[2606:4700::1111]", "example.org"] {
-            assert!(may_be_public(open), "{open}");
+            assert!(is_name_or_public_address(open), "{open}");
         }
     }
 }

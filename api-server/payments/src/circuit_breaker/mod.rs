@@ -75,8 +75,8 @@ impl Provider for CircuitBreaker {
     fn is_test(&self) -> bool {
         self.inner.is_test()
     }
-    fn knows_method(&self, method: &str) -> bool {
-        self.inner.knows_method(method)
+    fn supports_method(&self, method: &str) -> bool {
+        self.inner.supports_method(method)
     }
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
         self.inner.can_charge(method, amount, currency)
@@ -93,7 +93,7 @@ impl Provider for CircuitBreaker {
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
         self.inner.card_form(amount, currency)
     }
-    fn down_for(&self, _method: &str) -> Option<Duration> {
+    fn outage_retry_after(&self, _method: &str) -> Option<Duration> {
         self.breaker().retry_after(self.now())
     }
     fn expires_unapproved(&self, intent: &str) -> bool {
@@ -114,22 +114,22 @@ impl Provider for CircuitBreaker {
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         self.call(self.inner.retrieve(intent))
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        self.call_if_owner(last, self.inner.find(request, last))
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        self.call_if_owner(last, self.inner.find_intents(request, last))
     }
-    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
-        self.call_if_owner(last, self.inner.find_chain(request, last))
+    fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
+        self.call_if_owner(last, self.inner.find_intent_chain(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         self.call(self.inner.refund(new))
     }
-    fn authenticate<'a>(
+    fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.call(self.inner.authenticate(intent, client_secret, done))
+        self.call(self.inner.complete_challenge(intent, client_secret, done))
     }
     fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         // This call bypasses the breaker, because anybody can trigger it and its outcome must not affect payments.

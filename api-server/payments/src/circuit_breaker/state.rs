@@ -46,8 +46,8 @@ impl Breaker {
     pub(super) fn retry_after(&self, now: Duration) -> Option<Duration> {
         match self.0 {
             State::Closed { .. } => None,
-            State::Open { until, .. } => remaining(until, now),
-            State::Probing { since, .. } => remaining(since + PROBE_TIME_MAX, now),
+            State::Open { until, .. } => time_until(until, now),
+            State::Probing { since, .. } => time_until(since + PROBE_TIME_MAX, now),
         }
     }
 
@@ -97,7 +97,7 @@ impl Breaker {
     }
 }
 
-fn remaining(until: Duration, now: Duration) -> Option<Duration> {
+fn time_until(until: Duration, now: Duration) -> Option<Duration> {
     until.checked_sub(now).filter(|left| !left.is_zero())
 }
 

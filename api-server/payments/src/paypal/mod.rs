@@ -278,13 +278,13 @@ impl PayPal {
 }
 
 /// Returns true if `text` looks like a PayPal id, and so is safe in a URL path.
-fn is_id(text: &str) -> bool {
+fn is_valid_id(text: &str) -> bool {
     (1..=ID_CHARS_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
 }
 
 fn checked_id(text: &str) -> Result<&str, Error> {
-    if is_id(text) { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
+    if is_valid_id(text) { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
 }
 
 impl Provider for PayPal {
@@ -294,11 +294,11 @@ impl Provider for PayPal {
     fn is_test(&self) -> bool {
         self.config.url != PAYPAL_URL
     }
-    fn knows_method(&self, method: &str) -> bool {
+    fn supports_method(&self, method: &str) -> bool {
         method == wire::METHOD
     }
     fn owns(&self, id: &str) -> bool {
-        is_id(id)
+        is_valid_id(id)
     }
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &[(wire::METHOD, "PayPal")]
@@ -307,7 +307,7 @@ impl Provider for PayPal {
         wire::can_charge(amount, currency)
     }
     fn expires_unapproved(&self, intent: &str) -> bool {
-        is_id(intent)
+        is_valid_id(intent)
     }
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         Box::pin(async move {
@@ -376,10 +376,10 @@ impl Provider for PayPal {
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move { self.order_by_any_id(intent).await?.into_intent() })
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
-        Box::pin(async move { Ok(self.find_chain(request, last).await?.intents) })
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        Box::pin(async move { Ok(self.find_intent_chain(request, last).await?.intents) })
     }
-    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
+    fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(async move {
             let mut found = Vec::new();
             let mut next = last.to_owned();
@@ -392,7 +392,7 @@ impl Provider for PayPal {
                     Err(Error::NoIntent(_)) => break,
                     Err(error) => return Err(error),
                 };
-                order.previous().clone_into(&mut next);
+                order.previous_intent_id().clone_into(&mut next);
                 let intent = order.into_intent()?;
                 if intent.request == request {
                     found.push(intent);

@@ -229,22 +229,22 @@ pub(super) fn amount_json(minor: u64, currency: &str) -> Result<Value, Error> {
 }
 
 impl Order {
-    fn unit(&self) -> Option<&Unit> {
+    fn purchase_unit(&self) -> Option<&Unit> {
         self.purchase_units.first()
     }
 
     /// Returns the order's last authorisation, which is the one that counts.
     pub(super) fn authorization(&self) -> Option<&Part> {
-        self.unit()?.payments.authorizations.last()
+        self.purchase_unit()?.payments.authorizations.last()
     }
 
     pub(super) fn capture(&self) -> Option<&Part> {
-        self.unit()?.payments.captures.last()
+        self.purchase_unit()?.payments.captures.last()
     }
 
     /// Returns the charge, with all its refunds.
     pub(super) fn charge(&self) -> Charge {
-        let unit = self.unit();
+        let unit = self.purchase_unit();
         let refunds = unit.map_or(&[][..], |unit| &unit.payments.refunds);
         let currency = unit.map_or("", |unit| unit.amount.currency_code.as_str());
         Charge {
@@ -258,7 +258,7 @@ impl Order {
 
     /// Returns the refunded amount, and the refunds that failed.
     pub(super) fn refund_summary(&self) -> RefundSummary {
-        let refunds = self.unit().map_or(&[][..], |unit| &unit.payments.refunds);
+        let refunds = self.purchase_unit().map_or(&[][..], |unit| &unit.payments.refunds);
         let failed = refunds.iter().filter(|refund| !refund.is_effective());
         RefundSummary {
             amount: refunds.iter().filter(|it| it.is_effective()).map(|it| it.amount.minor()).sum(),
@@ -268,11 +268,11 @@ impl Order {
     }
 
     fn custom_id_part(&self, place: usize) -> &str {
-        let custom = self.unit().map_or("", |unit| unit.custom_id.as_str());
+        let custom = self.purchase_unit().map_or("", |unit| unit.custom_id.as_str());
         custom.split(':').nth(place).unwrap_or("")
     }
 
-    pub(super) fn previous(&self) -> &str {
+    pub(super) fn previous_intent_id(&self) -> &str {
         self.custom_id_part(2)
     }
 
@@ -311,7 +311,7 @@ impl Order {
     pub(super) fn into_intent(self) -> Result<Intent, Error> {
         let unknown = || Error::NoResponse(format!("unknown status {:?}", self.status));
         let state = self.state().ok_or_else(unknown)?;
-        let unit = self.unit();
+        let unit = self.purchase_unit();
         Ok(Intent {
             state,
             booking: unit.map(|unit| unit.reference_id.clone()).unwrap_or_default(),
@@ -374,7 +374,7 @@ mod tests {
             "amount": {"currency_code": "USD", "value": "160.00"}, "payments": payments,
         }], "links": [{"rel": "payer-action", "href": "https://paypal.example/O1"}]});
         let order: Order = serde_json::from_value(order).unwrap();
-        assert_eq!(order.previous(), "p");
+        assert_eq!(order.previous_intent_id(), "p");
         let intent = order.into_intent()?;
         assert_eq!((intent.amount, intent.currency.as_str()), (16_000, "USD"));
         assert_eq!((intent.request.as_str(), intent.fingerprint.as_str()), ("r", "f"));

@@ -172,7 +172,7 @@ fn stale_payment_resumes_from_the_intent_state() {
     let cancel = |reason: &str| Step::Cancel { intent: id(), reason: reason.to_owned() };
     assert_eq!(at(IntentState::RequiresConfirmation), cancel(CANCELED));
     assert_eq!(at(IntentState::Succeeded), Step::Record { intent: id() });
-    assert_eq!(at(IntentState::Declined("no".to_owned())), fail("no"));
+    assert_eq!(at(IntentState::Declined("no".to_owned())), fail_step("no"));
     assert_eq!(at(IntentState::Refused("no".to_owned())), cancel("no"));
     assert_eq!(at(IntentState::Authorized), Step::Commit { intent: id() });
     assert_eq!(at(IntentState::Processing), Step::End(Outcome::Open));
@@ -191,7 +191,7 @@ fn authentication_is_cancelled_only_when_overdue() {
 fn p6_expired_intent_fails_only_when_overdue_and_not_committed() {
     for why in RESUME_REASONS {
         assert_eq!(resume_expired(true, why), None);
-        let over = (why == ResumeReason::Overdue).then(|| fail(NOT_AUTHENTICATED));
+        let over = (why == ResumeReason::Overdue).then(|| fail_step(NOT_AUTHENTICATED));
         assert_eq!(resume_expired(false, why), over);
     }
 }
@@ -213,5 +213,5 @@ fn p6_an_attempt_is_closed_to_intents_before_it_is_given_up() {
     for seen in [StepResult::Fenced, StepResult::NoCluster] {
         assert_eq!(next(Step::Close, seen), Step::End(Outcome::Open));
     }
-    assert_eq!(attached(NO_INTENT), None);
+    assert_eq!(attached_intent_id(NO_INTENT), None);
 }

@@ -50,7 +50,7 @@ async fn two_servers_share_one_ledger_and_charge_once() {
     let over = two.refund(back("b", Some(3_001))).await;
     assert!(matches!(over, Err(Error::Refused(_))), "{over:?}");
     assert_ne!(two.refund(back("c", None)).await.unwrap(), first);
-    assert_eq!(two.find("r", "").await.unwrap(), [paid]);
+    assert_eq!(two.find_intents("r", "").await.unwrap(), [paid]);
     let text = std::fs::read_to_string(&path).unwrap();
     let count = |op: &str| text.lines().filter(|line| line.contains(op)).count();
     assert_eq!((count("\"create\""), count("\"succeed\""), count("\"op\":\"refund\"")), (1, 1, 2));
@@ -89,12 +89,12 @@ async fn three_d_secure_card_requires_authentication() {
         let IntentState::RequiresAction(action) = &asked.state else { panic!("{asked:?}") };
         // A second confirmation returns the same challenge.
         assert_eq!(sandbox.confirm(&made.id).await.unwrap(), asked);
-        let wrong = sandbox.authenticate(&made.id, "guess", true).await;
+        let wrong = sandbox.complete_challenge(&made.id, "guess", true).await;
         assert!(matches!(wrong, Err(Error::NoIntent(_))), "{wrong:?}");
         let secret = action.client_secret.reveal();
-        let after = sandbox.authenticate(&made.id, secret, done).await.unwrap();
+        let after = sandbox.complete_challenge(&made.id, secret, done).await.unwrap();
         assert_eq!(after.state, expected);
-        assert_eq!(sandbox.authenticate(&made.id, secret, !done).await.unwrap(), after);
+        assert_eq!(sandbox.complete_challenge(&made.id, secret, !done).await.unwrap(), after);
     }
     let given_up = sandbox.create(new_intent("d", "pm_card_threeDSecure2Required")).await.unwrap();
     sandbox.confirm(&given_up.id).await.unwrap();

@@ -366,7 +366,7 @@ impl Provider for Stripe {
         let key = self.config.key.reveal();
         key.starts_with("sk_test_") || key.starts_with("rk_test_")
     }
-    fn knows_method(&self, method: &str) -> bool {
+    fn supports_method(&self, method: &str) -> bool {
         method.starts_with("pm_") && checked_id(method).is_ok()
     }
     fn owns(&self, id: &str) -> bool {
@@ -420,10 +420,10 @@ impl Provider for Stripe {
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move { self.get_intent(intent).await?.into_intent() })
     }
-    fn find<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(async move { Ok(self.find_backwards_from(request, last).await?.intents) })
     }
-    fn find_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
+    fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(self.find_backwards_from(request, last))
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {

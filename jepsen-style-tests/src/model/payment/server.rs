@@ -166,7 +166,8 @@ impl Payment {
             BookingState::Paying | BookingState::Capturing => {
                 let overdue = state.hour == Hour::Third;
                 let look = if overdue { ResumeReason::Overdue } else { ResumeReason::Stale };
-                let attached = saga::attached(&intent).and_then(|intent| state.ledger.show(intent));
+                let attached =
+                    saga::attached_intent_id(&intent).and_then(|intent| state.ledger.show(intent));
                 saga::resume(attached, look)
             }
             // A charge that is refunded already would be refunded again, with the same answer.

@@ -97,7 +97,7 @@ pub(super) fn path_of(path: &serde_ignored::Path<'_>) -> FieldPath {
 }
 
 /// Records these fields as ignored, for the response, or refuses the first one that looks like a mistake.
-pub(super) fn ignore(
+pub(super) fn ignore_or_refuse(
     unknown: &[FieldPath],
     request_schema: Option<&RequestSchema>,
 ) -> Result<(), Problem> {

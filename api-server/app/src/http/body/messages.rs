@@ -41,7 +41,7 @@ pub(super) fn problem(
     {
         return problem;
     }
-    let message = reword(message, || {
+    let message = reword_serde_message(message, || {
         schema.map_or_else(|| "an object".to_owned(), |schema| schema.describe_object(&place))
     });
     if place.is_empty() {
@@ -60,7 +60,7 @@ fn path_step(segment: &Segment) -> Option<String> {
 }
 
 /// Rewords serde's message: `invalid type: map, expected a string` becomes `expected a string, not an object`.
-fn reword(message: &str, object: impl Fn() -> String) -> String {
+fn reword_serde_message(message: &str, object: impl Fn() -> String) -> String {
     let kind = |name: &str| {
         KINDS.iter().find(|(its, _)| *its == name).map_or(name, |(_, word)| word).to_owned()
     };
@@ -96,7 +96,7 @@ mod tests {
             ),
             ("missing field `seatIds`", "missing field `seatIds`"),
         ] {
-            assert_eq!(reword(message, object), expected_text);
+            assert_eq!(reword_serde_message(message, object), expected_text);
         }
     }
 }
