@@ -29,18 +29,19 @@ const NAME_BYTES_MAX: usize = 64;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct NewApiKey {
-    /// Shown in lists.
+    /// Name of the key, shown in lists.
     #[schema(min_length = 1, max_length = 64)]
     pub(crate) name: String,
-    /// At least one.
+    /// Permissions of the key. At least one is required.
     #[schema(value_type = Vec<values::Scope>, min_items = 1)]
     pub(crate) scopes: Vec<String>,
-    /// With no more rights than the caller's own role, which is the default.
+    /// Role of the key. It defaults to the caller's role, and can't have more rights than that role.
     #[schema(value_type = Option<values::UserRole>)]
     pub(crate) role: Option<String>,
-    /// The key doesn't expire unless this is given.
+    /// When the key expires. If omitted, it never expires.
     pub(crate) expires_at: Option<String>,
-    /// Required if the caller signed in more than ten minutes ago: a key lasts longer than a session.
+    /// The caller's password. Required if the caller signed in more than ten minutes ago, because a key outlives the
+    /// session.
     #[schema(max_length = 1024)]
     pub(crate) password: Option<String>,
 }
@@ -71,7 +72,7 @@ pub(crate) struct ApiKeyView {
     #[schema(value_type = Vec<values::Scope>)]
     scopes: Vec<String>,
     expires_at: Option<String>,
-    /// Sent as `Authorization: Bearer`. Only in the answer that creates the key.
+    /// The secret key, to be sent as `Authorization: Bearer`. It is returned only when the key is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<String>,
 }
@@ -97,7 +98,7 @@ pub(crate) struct ApiKeysView {
 
 /// Create an API key.
 ///
-/// With it a program acts for the caller, within the key's scopes. A user has at most 16.
+/// The key lets a program act on behalf of the caller, within the key's scopes. A user can have at most 16 keys.
 #[utoipa::path(post, path = "/users/me/api-keys", tag = "accounts", security(("bearer" = [])),
     request_body = NewApiKey,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),

@@ -23,7 +23,7 @@ pub(crate) struct AreaRequest {
     area_id: String,
     #[schema(minimum = 1, maximum = 100)]
     quantity: u32,
-    /// Names of ticket types, one for each place. All are of the event's first type unless given.
+    /// Names of ticket types, one for each place. If omitted, all places get the event's first ticket type.
     ticket_types: Option<Vec<String>>,
 }
 
@@ -101,13 +101,14 @@ pub(crate) struct AreaView<'a> {
     category: &'a str,
     #[schema(value_type = f64)]
     price: Amount,
-    /// Number of places. If the event has capacities with dates, of all these days together.
+    /// Number of places. If the event has capacities with dates, this is the total for all of those days.
     capacity: u32,
     held: u32,
     sold: u32,
-    /// Taken out of sale by the organiser.
+    /// Number of places that the organiser has taken out of sale.
     blocked: u32,
-    /// Places on public sale, without those reserved for channels, and no more than there are tickets left.
+    /// Number of places on public sale. It excludes places reserved for channels, and never exceeds the number of
+    /// tickets left.
     available: u32,
 }
 
@@ -140,7 +141,7 @@ pub(crate) struct BookedAreaView {
     area_id: String,
     pub(crate) name: String,
     pub(crate) quantity: usize,
-    /// Of one place.
+    /// Price of one place.
     #[schema(value_type = f64)]
     price: Amount,
     #[serde(skip_serializing_if = "Option::is_none")]

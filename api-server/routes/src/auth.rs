@@ -84,7 +84,7 @@ impl TokenView {
 
 /// Create an account.
 ///
-/// The answer signs the new user in.
+/// The response has tokens, so the new user is signed in.
 #[utoipa::path(post, path = "/auth/register", tag = "accounts", request_body = Register,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 201, description = "The account and its tokens", body = TokenView),
@@ -110,9 +110,9 @@ pub(crate) async fn register(
 
 /// Sign in.
 ///
-/// The answer has an access token, which goes into the header `Authorization: Bearer` of all other
-/// requests, and a refresh token for the next one. A user has at most 16 sessions: another one ends
-/// the session that was unused for longest.
+/// The response has an access token and a refresh token. Send the access token as `Authorization: Bearer` with all
+/// other requests, and use the refresh token to get a new access token. A user can have at most 16 sessions; signing in
+/// once more ends the least recently used one.
 #[utoipa::path(post, path = "/auth/login", tag = "accounts", request_body = Login,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 200, description = "Tokens", body = TokenView),
@@ -130,9 +130,9 @@ pub(crate) async fn login(
 
 /// Get new tokens for a refresh token.
 ///
-/// Each refresh token is used once: the answer has the next. Repeating the request gives the same
-/// answer for ten seconds, and with an Idempotency-Key for as long as the next token is unused. A
-/// used token that comes later than that ends the session.
+/// Each refresh token can be used once, and the response has its successor. A retry gets the same response for ten
+/// seconds, or, with an Idempotency-Key, for as long as the successor is unused. Any later reuse of a token ends the
+/// session.
 #[utoipa::path(post, path = "/auth/refresh", tag = "accounts", request_body = TokenRefresh,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 200, description = "Tokens", body = TokenView),
@@ -148,9 +148,8 @@ pub(crate) async fn refresh(
 
 /// Sign out.
 ///
-/// Ends the session of this token, or all sessions of the user. Access tokens that exist stay valid
-/// until they expire, which takes an hour at most, but no longer show tickets, pay or change
-/// anything that lasts.
+/// Ends the session of this token, or all sessions of the user. Access tokens that were already issued stay valid until
+/// they expire, at most an hour later, but can no longer be used to show tickets, pay or make lasting changes.
 #[utoipa::path(post, path = "/auth/logout", tag = "accounts", security(("bearer" = [])),
     params(("everywhere" = Option<bool>, Query, description = "true: end all sessions of the user")),
     responses((status = 204, description = "Signed out"),
@@ -166,14 +165,15 @@ pub(crate) async fn logout(
 
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct EmailVerification {
-    /// From the link in the email.
+    /// The token from the link in the email.
     token: String,
 }
 
 /// Verify an email address.
 ///
-/// The token is in the link of the email. It only proves access to the mailbox: before you send it, make sure that the
-/// person is signed in to the account or knows its password. Somebody else may have opened the link.
+/// The token comes from the link in the email. It proves only access to the mailbox, and somebody other than the
+/// account's owner may have opened the link. Before you send the token, make sure that the person is signed in to the
+/// account or knows its password.
 #[utoipa::path(post, path = "/auth/verify-email", tag = "accounts", request_body = EmailVerification,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 204, description = "The address is verified"),
@@ -213,7 +213,7 @@ pub(crate) async fn request_password_reset(
 
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct PasswordReset {
-    /// From the link in the email.
+    /// The token from the link in the email.
     token: String,
     #[schema(min_length = 8, max_length = 256)]
     password: String,

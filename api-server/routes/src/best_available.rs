@@ -15,17 +15,18 @@ use utoipa::ToSchema;
 use crate::areas::ticket_types_per_place;
 use crate::seat_ids::SEATS_MAX;
 
-/// The best free seats: close to the stage, and without leaving a single seat between others.
+/// A request for the best free seats: close to the stage, and chosen so that no single seat is left empty between
+/// others.
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(example = json!({"quantity": 2}))]
 pub(crate) struct BestAvailable {
     #[schema(minimum = 1, maximum = 100)]
     quantity: u32,
-    /// Names of price categories. All unless given.
+    /// Names of the acceptable price categories. If omitted, all are acceptable.
     #[serde(default)]
     categories: Vec<String>,
-    /// Names of sections. All unless given.
+    /// Names of the acceptable sections. If omitted, all are acceptable.
     #[serde(default)]
     sections: Vec<String>,
     /// The highest price of one seat.
@@ -33,15 +34,15 @@ pub(crate) struct BestAvailable {
     max_price: Option<Decimal>,
     #[serde(default)]
     together: SeatProximity,
-    /// At least one wheelchair place, and companion seats for the others.
+    /// If true, at least one place is a wheelchair place, and the others are companion seats.
     #[serde(default)]
     accessible: bool,
-    /// Names of ticket types, one for each seat. All are of the event's first type unless given.
+    /// Names of ticket types, one for each seat. If omitted, all seats get the event's first ticket type.
     ticket_types: Option<Vec<String>>,
 }
 
-/// Proximity of the seats. preferred: side by side, else in one row, else in groups as large as possible. same-row: in
-/// one row. adjacent: side by side.
+/// How close together the seats must be. `preferred` tries side by side, then one row, then groups that are as large as
+/// possible. `same-row` requires one row. `adjacent` requires seats side by side.
 #[derive(Clone, Copy, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 enum SeatProximity {

@@ -34,17 +34,17 @@ fn no_content_or_error(
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct SeatsToBlock {
-    /// Each seat once.
+    /// Ids of the seats, without duplicates.
     #[schema(min_items = 1, max_items = 10000)]
     seat_ids: Vec<String>,
-    /// Not shown to customers.
+    /// Why the seats are blocked. Customers don't see it.
     #[schema(min_length = 1, max_length = 255)]
     reason: String,
 }
 
 /// Take free seats out of sale.
 ///
-/// All of them or none. Seats that are blocked already get the new reason.
+/// Either all seats are blocked or none are. Seats that are blocked already get the new reason.
 #[utoipa::path(post, path = "/events/{eventId}/block-seats", tag = "events",
     security(("bearer" = [])), request_body = SeatsToBlock,
     params(("eventId" = String, Path),
@@ -76,7 +76,7 @@ pub(crate) async fn block(
 
 /// Put blocked seats back on sale.
 ///
-/// People on the waitlist get them first.
+/// The seats are offered to users on the waitlist first.
 #[utoipa::path(post, path = "/events/{eventId}/unblock-seats", tag = "events",
     security(("bearer" = [])), request_body = SeatSelection,
     params(("eventId" = String, Path),
@@ -106,7 +106,7 @@ pub(crate) async fn unblock(
 pub(crate) struct PlacesToBlock {
     /// An id from `areas` of `GET /events/{eventId}/seats`.
     area_id: String,
-    /// 0 puts all of them back on sale.
+    /// Number of places to block. 0 puts all places that are blocked for this reason back on sale.
     quantity: u32,
     #[schema(min_length = 1, max_length = 255)]
     reason: String,

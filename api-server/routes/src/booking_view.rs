@@ -34,7 +34,7 @@ pub(crate) struct BookingView {
     pub(crate) booking_reference: String,
     event_id: String,
     user_id: String,
-    /// The buyer. Shown to those who sell for the event, and to buyers without an account.
+    /// The buyer's details. They are shown to the event's sellers, and to buyers without an account.
     #[serde(skip_serializing_if = "Option::is_none")]
     buyer: Option<PersonView>,
     #[schema(value_type = values::BookingStatus)]
@@ -50,15 +50,16 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     fees: Option<Amount>,
-    /// Price of the places that the booking has, with fees and discount. A refund in part lowers it, and so does the
-    /// release of places. If everything was refunded, it is the price of the places that went last.
+    /// Price of the booking's current places, including fees and discount. It decreases when places are refunded or
+    /// released. If everything was refunded, it is the price of the places that were refunded last.
     #[schema(value_type = f64)]
     total_amount: Amount,
-    /// Sum that was paid for it, also if it was refunded since. Missing if nothing was paid, as is `remainingAmount`.
+    /// Total paid for the booking, including amounts that were refunded since. This field and `remainingAmount` are
+    /// missing if nothing was paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     paid_amount: Option<Amount>,
-    /// Rest of `paidAmount` after all refunds, paid and owed. 0 if everything was refunded.
+    /// `paidAmount` minus all refunds, whether paid or still owed. 0 if everything was refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     remaining_amount: Option<Amount>,
@@ -69,15 +70,15 @@ pub(crate) struct BookingView {
     /// The promotion's code.
     #[serde(skip_serializing_if = "Option::is_none")]
     promotion: Option<String>,
-    /// The channel through which it was booked.
+    /// The sales channel through which the booking was made.
     #[serde(skip_serializing_if = "Option::is_none")]
     channel: Option<String>,
     created_at: String,
     expires_at: String,
     /// Seconds until the hold expires.
     pub(crate) time_remaining: u64,
-    /// The payment provider's id. Present once the booking was paid, also after a refund, as is
-    /// `confirmedAt`.
+    /// The payment's id at the payment provider. This field and `confirmedAt` are present once the booking is paid,
+    /// even after a refund.
     #[serde(skip_serializing_if = "Option::is_none")]
     payment_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,10 +87,10 @@ pub(crate) struct BookingView {
     decline_reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tickets: Option<Vec<TicketView>>,
-    /// Sales without a payment provider.
+    /// Payments that were taken without a payment provider, such as at the desk.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     receipts: Vec<ReceiptView>,
-    /// Money that a bank took back. Only shown to organisers.
+    /// Chargebacks against the booking's payment. Only shown to organisers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     chargebacks: Vec<ChargebackView>,
     /// Paid and owed refunds.
@@ -98,15 +99,15 @@ pub(crate) struct BookingView {
     /// Refund policy for the customer. Missing if nothing can be returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     refund_policy: Option<RefundPolicyView>,
-    /// Signs of fraud. Only shown to organisers.
+    /// The booking's fraud score. Only shown to organisers.
     #[serde(skip_serializing_if = "Option::is_none")]
     risk: Option<RiskView>,
     /// Fees for places that the customer returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     return_fees: Option<Amount>,
-    /// Only if it was booked without a token: send this as `Authorization: Bearer` to pay, and for all else about the
-    /// booking and its tickets. Whoever has it can use the tickets.
+    /// Present only for guest bookings, which are made without a token. Send it as `Authorization: Bearer` to pay, and
+    /// with all other requests about the booking and its tickets. Anyone who has this token can use the tickets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) order_token: Option<String>,
 }
@@ -122,7 +123,7 @@ pub(crate) struct BookedSeatView {
     pub(crate) seat_number: String,
     #[schema(value_type = f64)]
     price: Amount,
-    /// Such as Child. Missing if the event has no ticket types.
+    /// Name of the ticket type, such as Child. Missing if the event has no ticket types.
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket_type: Option<String>,
 }
@@ -303,7 +304,8 @@ pub(crate) fn paid_and_remaining(booking: &Booking) -> (u64, u64) {
     (paid, paid.saturating_sub(refunded))
 }
 
-/// Payment method at the desk. free: it costs nothing. complimentary: given away, whatever its price.
+/// Payment method of a sale without a payment provider. `free` is for bookings that cost nothing, and `complimentary`
+/// gives a booking away regardless of its price.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schema(as = Tender)]
@@ -347,7 +349,7 @@ pub(crate) struct ReceiptView {
     at: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     reference: Option<String>,
-    /// Only shown to organisers.
+    /// Why the tickets were complimentary. Only shown to organisers.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
 }
@@ -367,7 +369,7 @@ impl ReceiptView {
     }
 }
 
-/// Money that a bank took back from the organiser.
+/// A chargeback: a payment that the customer's bank has reclaimed from the organiser.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ChargebackView {
@@ -377,7 +379,7 @@ pub(crate) struct ChargebackView {
     reason: String,
     tickets_void: bool,
     at: String,
-    /// When the money was returned. Missing while the chargeback stands.
+    /// When the chargeback was reversed and the money returned to the organiser. Missing if it has not been reversed.
     #[serde(skip_serializing_if = "Option::is_none")]
     reversed_at: Option<String>,
 }
@@ -406,11 +408,12 @@ pub(crate) struct RefundView {
     status: &'static str,
     reason: String,
     decided_at: String,
-    /// The payment provider's id of the refund. It says so if the refund, or a part of it, was made
-    /// on the provider's own pages.
+    /// The refund's id at the payment provider. If all or part of the refund was made on the provider's own pages, the
+    /// value says so.
     #[serde(skip_serializing_if = "Option::is_none")]
     refund_id: Option<String>,
-    /// Price of the returned places, by rate of tax: `amount`, and what a refund policy or a bank kept of it.
+    /// Price of the returned places, by tax rate. It covers `amount` plus any part that was withheld under a refund
+    /// policy or by a bank.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     taxes: Vec<TaxLineView>,
 }

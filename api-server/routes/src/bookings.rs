@@ -37,10 +37,10 @@ endpoints![create, get, release];
 #[serde(rename_all = "camelCase")]
 pub(crate) struct NewBooking {
     event_id: String,
-    /// Ids from `GET /events/{eventId}/seats`, each once.
+    /// Seat ids from `GET /events/{eventId}/seats`, without duplicates.
     #[schema(min_items = 1, max_items = 100)]
     seat_ids: Option<Vec<String>>,
-    /// Names of ticket types, one for each of `seatIds`. All are of the event's first type unless given.
+    /// Names of ticket types, one for each of `seatIds`. If omitted, all seats get the event's first ticket type.
     ticket_types: Option<Vec<String>>,
     /// Lets the server choose seats. Can be combined with `seatIds` and `areas`: at most 100 places
     /// in all.
@@ -48,17 +48,15 @@ pub(crate) struct NewBooking {
     /// Places in standing areas. Can be combined with seats.
     #[schema(min_items = 0, max_items = 100)]
     areas: Option<Vec<AreaRequest>>,
-    /// Gives access to a channel, such as a presale. Upper and lower case and spaces around it make
-    /// no difference.
+    /// Gives access to a channel, such as a presale. Case and surrounding spaces are ignored.
     #[schema(min_length = 1, max_length = 64)]
     access_code: Option<String>,
-    /// The pass from the event's waiting room. It can be left out: the server knows who was
-    /// admitted.
+    /// The pass from the event's waiting room. It is optional, because the server tracks which users are admitted.
     session_token: Option<String>,
-    /// If given, it must be the caller.
+    /// Optional. If given, it must be the caller's user id.
     user_id: Option<String>,
-    /// The buyer, if it is not the user of the token. Without a token it is required, with an email address: the
-    /// answer then has an `orderToken`.
+    /// The buyer, if that is not the signed-in user. A request without a token must include a buyer with an email
+    /// address, and its response has an `orderToken`.
     buyer: Option<NewBuyer>,
 }
 
@@ -128,12 +126,13 @@ pub(crate) async fn with_metrics(
 
 /// Hold seats.
 ///
-/// All of them or none, for the time that `expiresAt` says. At least one of `seatIds`,
-/// `bestAvailable` and `areas` is needed. Pay with `POST /bookings/{bookingId}/payment`; a
-/// promotion code goes to `POST /bookings/{bookingId}/promotion` before that.
+/// Holds either all requested places or none, until `expiresAt`. At least one of `seatIds`, `bestAvailable` and `areas`
+/// is required. Pay with `POST /bookings/{bookingId}/payment`. To use a promotion code, first send it to
+/// `POST /bookings/{bookingId}/promotion`.
 ///
-/// People without an account send no token, but a `buyer` with an email address. The answer has an `orderToken`, which
-/// is the bearer token for all that is done with this booking. The buyer gets the same as a link by email.
+/// Guests without an account send a `buyer` with an email address instead of a token. The response then has an
+/// `orderToken`, which is the bearer token for all further requests about this booking. The buyer also receives that
+/// token by email, as a link.
 #[utoipa::path(post, path = "/bookings", tag = "bookings", security(("bearer" = [])),
     request_body = NewBooking,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -207,7 +206,8 @@ pub(crate) async fn create(
         && let Err(problem) =
             orders::check_purchase_limit(&app, email, &cached_event, &held.value).await
     {
-        // Keep the hold only if the guest can retry the request. If the release fails, the hold expires by itself.
+        // Release the hold, unless the check failed temporarily and the guest can retry with the same idempotency key.
+        // If the release fails, the hold expires by itself.
         if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
             drop(release_hold(&app, held.value.id, caller.user).await);
             return Err(problem);
@@ -223,7 +223,7 @@ pub(crate) async fn create(
 
 /// Get a booking.
 ///
-/// For its buyer, and for those who sell for its event.
+/// Available to the booking's buyer and to the event's sellers.
 #[utoipa::path(get, path = "/bookings/{bookingId}", tag = "bookings", security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
     responses((status = 200, description = "The booking. QR codes are only shown to those who hold the tickets",

@@ -33,14 +33,14 @@ const GUEST_BOOKINGS_MAX: u32 = 50;
 #[serde(deny_unknown_fields)]
 #[schema(as = Buyer)]
 pub(crate) struct NewBuyer {
-    /// The tickets are sent here, as a secret link. Required without a token.
+    /// Email address to which the secret link to the tickets is sent. Required if the request has no token.
     #[schema(max_length = 254)]
     email: Option<String>,
     #[schema(max_length = 100)]
     name: Option<String>,
     #[schema(max_length = 20)]
     phone: Option<String>,
-    /// The postal address, in lines as on an envelope.
+    /// The postal address, with line breaks as on an envelope.
     #[schema(max_length = 500)]
     address: Option<String>,
 }
@@ -132,11 +132,11 @@ pub async fn set_guest_buyer(
 
 /// Set the buyer of a booking.
 ///
-/// For bookings that were sold at the desk or by telephone, and for those of guests. Only the event's sellers and the
-/// buyer see it, it is not in the audit trail, and it can be deleted. If an email address is added or corrected after
-/// the sale, the tickets are sent there, and the link in earlier emails stops working.
+/// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
+/// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
+/// or corrected after the sale, the tickets are sent to it, and the link in earlier emails stops working.
 ///
-/// Guests can correct their own before they pay. The answer then has a new `orderToken`.
+/// Guests can correct their own details before they pay. The response then has a new `orderToken`.
 #[utoipa::path(put, path = "/bookings/{bookingId}/buyer", tag = "bookings", security(("bearer" = [])),
     request_body = NewBuyer,
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
@@ -269,7 +269,7 @@ pub(crate) async fn send_links(
 #[derive(Serialize, ToSchema)]
 #[schema(as = GuestBookings)]
 struct GuestBookingsView {
-    /// The newest first, at most 50.
+    /// At most 50 bookings, newest first.
     bookings: Vec<GuestBookingView>,
 }
 

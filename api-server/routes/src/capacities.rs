@@ -26,16 +26,17 @@ const CAPACITIES_MAX: usize = 32;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct NewCapacity {
-    /// Such as Friday.
+    /// Name of the capacity, such as Friday.
     #[schema(min_length = 1, max_length = 255)]
     name: String,
-    /// Tickets of these types that can be held or sold at the same time.
+    /// Maximum number of tickets of these types that can be held or sold at the same time.
     places: u32,
-    /// Names of the ticket types that count. A type can count towards several capacities.
+    /// Names of the ticket types that count towards this capacity. A type can count towards several capacities.
     #[schema(min_items = 1)]
     ticket_types: Vec<String>,
-    /// The day on which these tickets let in, such as 2030-05-17, until six the next morning. Types that are in
-    /// capacities of several days let in once on each. Without any date a ticket lets in once, on any day.
+    /// The day on which these tickets are valid for entry, such as 2030-05-17. The day lasts until six the next
+    /// morning. A ticket whose type is in the capacities of several days admits once on each day. A ticket with no date
+    /// admits once, on any day.
     date: Option<String>,
 }
 
@@ -75,10 +76,10 @@ pub(crate) struct NewCapacities {
 pub(crate) struct CapacityView {
     name: String,
     places: u32,
-    /// Tickets that are left.
+    /// Number of tickets still available.
     available: u32,
     ticket_types: Vec<String>,
-    /// The day on which these tickets let in.
+    /// The day on which these tickets are valid for entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     date: Option<String>,
 }
@@ -104,9 +105,10 @@ pub(crate) struct CapacitiesView {
 
 /// Set the capacities of an event.
 ///
-/// Each limits how many tickets of some types can be sold together: the hall takes so many people on Friday, and
-/// weekend passes count too. With a date they let in on that day only. They replace the ones before. A capacity can't
-/// be less than its tickets that are held or sold.
+/// Each capacity is a limit shared by several ticket types. For example, Friday tickets and weekend passes both count
+/// towards the number of people that the hall holds on Friday. If a capacity has a date, its tickets admit only on that
+/// day. The request replaces all existing capacities. A capacity can't be lower than the number of its tickets already
+/// held or sold.
 #[utoipa::path(put, path = "/events/{eventId}/capacities", tag = "terms",
     security(("bearer" = [])), request_body = NewCapacities, params(("eventId" = String, Path)),
     responses((status = 200, description = "The capacities", body = CapacitiesView),

@@ -31,12 +31,12 @@ const CODES_MAX: usize = 1_000;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewChannel {
-    /// When sales through the channel begin: with the event's sale unless given.
+    /// When sales through the channel open. If omitted, they open with the event's sale.
     opens_at: Option<String>,
-    /// When the channel closes for good, and its reserved places go on public sale. Without it they
-    /// stay reserved until the channel is deleted.
+    /// When the channel closes permanently and its reserved places go on public sale. If omitted, the places stay
+    /// reserved until the channel is deleted.
     closes_at: Option<String>,
-    /// Limit of places that can be held or sold through the channel. Unlimited unless given.
+    /// Maximum number of places that can be held or sold through the channel. If omitted, there is no limit.
     #[schema(minimum = 1)]
     max_places: Option<u32>,
     /// Number of places that are reserved for the channel, by price category.
@@ -76,7 +76,7 @@ pub(crate) struct ChannelView {
     closes_at: Option<String>,
     max_places: Option<u32>,
     quotas: BTreeMap<String, u32>,
-    /// The channel is closed, and its reserved places went on public sale.
+    /// True if the channel is closed and its reserved places have gone on public sale.
     released: bool,
     /// Places that are held or sold through the channel.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -162,7 +162,7 @@ pub(crate) async fn release(
 
 /// Reserve free seats for a channel.
 ///
-/// All of them or none.
+/// Either all seats are reserved or none are.
 #[utoipa::path(post, path = "/events/{eventId}/channels/{channel}/seats", tag = "terms",
     security(("bearer" = [])), request_body = SeatSelection,
     params(("eventId" = String, Path), ("channel" = String, Path),
@@ -193,7 +193,7 @@ pub(crate) async fn allocate_seats(
 
 /// Put reserved seats on public sale.
 ///
-/// They can be reserved for any channel.
+/// It makes no difference which channel each seat is reserved for.
 #[utoipa::path(post, path = "/events/{eventId}/free-seats", tag = "terms",
     security(("bearer" = [])), request_body = SeatSelection,
     params(("eventId" = String, Path),
@@ -223,13 +223,14 @@ pub(crate) async fn deallocate_seats(
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewAccessCodes {
-    /// Either this or `count` is required. Codes that can be guessed will be: long ones keep a presale for its buyers.
+    /// The codes to add. Either this or `count` is required. Use long codes, because outsiders will guess short ones
+    /// and get into the presale.
     #[serde(default)]
     codes: Vec<String>,
-    /// Number of codes for the server to make. They can't be guessed.
+    /// Number of unguessable codes for the server to generate.
     #[schema(minimum = 1, maximum = 1000)]
     count: Option<usize>,
-    /// Limit of bookings that can use each code. Unlimited unless given.
+    /// Maximum number of bookings that can use each code. If omitted, there is no limit.
     max_uses: Option<u32>,
 }
 
@@ -248,8 +249,8 @@ fn check_codes(codes: &[String]) -> Result<(), Problem> {
 
 /// Add access codes to a channel.
 ///
-/// Codes that exist already stay as they are. Upper and lower case and spaces around a code make no
-/// difference, so a code that differs from another only in them is refused.
+/// Existing codes are left unchanged. Case and surrounding spaces are ignored, so a code that differs from an existing
+/// one only in case or such spaces is refused.
 #[utoipa::path(post, path = "/events/{eventId}/channels/{channel}/codes", tag = "terms",
     security(("bearer" = [])), request_body = NewAccessCodes,
     params(("eventId" = String, Path), ("channel" = String, Path),
@@ -309,7 +310,7 @@ pub(crate) struct AccessCodes {
 
 /// Revoke access codes.
 ///
-/// Nothing more can be held with them. Bookings made with them stay.
+/// Revoked codes can't be used for new holds. Existing bookings are not affected.
 #[utoipa::path(post, path = "/events/{eventId}/revoke-codes", tag = "terms",
     security(("bearer" = [])), request_body = AccessCodes,
     params(("eventId" = String, Path),

@@ -22,23 +22,24 @@ endpoints![record, reverse];
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewChargeback {
-    /// The bank's reference. The same reference again is the same chargeback.
+    /// The bank's reference, which identifies the chargeback. Sending it again does not record a second one.
     #[schema(min_length = 1, max_length = 255)]
     reference: String,
-    /// In the booking's currency.
+    /// Amount of the chargeback, in the booking's currency.
     #[schema(value_type = f64, minimum = 0)]
     amount: Decimal,
     #[schema(min_length = 1, max_length = 255)]
     reason: String,
-    /// If true, doors refuse the booking's tickets while the chargeback stands.
+    /// If true, the booking's tickets are refused at the door until the chargeback is reversed.
     #[serde(default)]
     void_tickets: bool,
 }
 
 /// Record a chargeback.
 ///
-/// For money of a paid booking that a bank took back. Refunds that are not paid yet, and later
-/// ones, are reduced by it, so that nobody is paid twice. The same reference again changes nothing.
+/// Use this when a bank has reclaimed money that was paid for a booking. Refunds that are still owed, and later
+/// refunds, are reduced by that amount, so that the customer is not repaid twice. Sending the same reference again
+/// changes nothing.
 #[utoipa::path(post, path = "/bookings/{bookingId}/chargebacks", tag = "refunds",
     security(("bearer" = [])), request_body = NewChargeback,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),

@@ -92,8 +92,8 @@ pub(crate) async fn code_for_retry(
             let codes = access_codes(app, event).await?.into_iter();
             find_match(typed, codes.map(|it| (it.code, it.revoked))).filter(|code| code != typed)
         }
-        // `limit` is the time at which the sale ended. It is 0 if the organiser ended the sale
-        // manually, and then there is no late sale.
+        // `refusal.limit` is the time at which the sale ended. It is 0 if the organiser ended the sale manually, in
+        // which case there is no late sale.
         ErrorCode::SaleClosed if typed.is_empty() && refusal.limit != 0 => {
             late_sales::has_channel(app, event).await?.then(|| late_sales::CODE.to_owned())
         }

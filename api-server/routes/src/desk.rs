@@ -38,7 +38,7 @@ pub(crate) struct NewSale {
     amount: Option<Decimal>,
     /// The seller's own reference. Required for cash, card and invoice.
     reference: Option<String>,
-    /// Required for complimentary.
+    /// Why the tickets are given away. Required if `tender` is complimentary.
     reason: Option<String>,
 }
 
@@ -83,14 +83,14 @@ impl NewSale {
     }
 }
 
-/// Places for somebody at the desk.
+/// A request to hold places for a customer at the desk.
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct DeskBooking {
-    /// Ids from `GET /events/{eventId}/seats`, each once.
+    /// Seat ids from `GET /events/{eventId}/seats`, without duplicates.
     #[schema(min_items = 1, max_items = 100)]
     seat_ids: Option<Vec<String>>,
-    /// Names of ticket types, one for each of `seatIds`. All are of the event's first type unless given.
+    /// Names of ticket types, one for each of `seatIds`. If omitted, all seats get the event's first ticket type.
     ticket_types: Option<Vec<String>>,
     /// Lets the server choose seats. Can be combined with `seatIds` and `areas`: at most 100 places
     /// in all.
@@ -98,22 +98,20 @@ pub(crate) struct DeskBooking {
     /// Places in standing areas. Can be combined with seats.
     #[schema(min_items = 0, max_items = 100)]
     areas: Option<Vec<AreaRequest>>,
-    /// Gives access to a channel, such as a presale. Upper and lower case and spaces around it make
-    /// no difference.
+    /// Gives access to a channel, such as a presale. Case and surrounding spaces are ignored.
     #[schema(min_length = 1, max_length = 64)]
     access_code: Option<String>,
-    /// The buyer: the tickets are sent to their email address once they are sold.
+    /// The buyer. Once the booking is sold, the tickets are sent to the buyer's email address.
     buyer: Option<NewBuyer>,
 }
 
 /// Hold places at the desk.
 ///
-/// All of them or none. The booking belongs to the seller, who then sells it with `POST
-/// /bookings/{bookingId}/confirm-direct`.
+/// Holds either all requested places or none. The booking belongs to the seller, who then sells it with
+/// `POST /bookings/{bookingId}/confirm-direct`.
 ///
-/// The desk needs no pass of a waiting room, has no limits per user, and also sells while the sale
-/// is paused and before it opens. Limits per order apply, and places that are reserved for a
-/// channel need its access code.
+/// The desk bypasses the waiting room and the limits per user. It can also sell while the sale is paused and before it
+/// opens. Limits per order apply, and places that are reserved for a channel need its access code.
 #[utoipa::path(post, path = "/events/{eventId}/bookings", tag = "bookings",
     security(("bearer" = [])), request_body = DeskBooking,
     params(("eventId" = String, Path),
@@ -206,14 +204,14 @@ pub(crate) async fn confirm(
     booking_response(&app, &caller, sold).await
 }
 
-/// Money that an event took in and paid back.
+/// An event's revenue and refunds.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EventMoney)]
 pub(crate) struct RevenueView {
     event_id: String,
     currency: String,
-    /// Charged by payment providers.
+    /// Total charged through payment providers.
     #[schema(value_type = f64)]
     provider: Amount,
     #[schema(value_type = f64)]
@@ -231,11 +229,11 @@ pub(crate) struct RevenueView {
     /// Chargebacks that were not reversed.
     #[schema(value_type = f64)]
     charged_back: Amount,
-    /// Number of those chargebacks.
+    /// Number of chargebacks that were not reversed.
     chargebacks: u64,
     /// Bookings that were sold, including those refunded later.
     bookings_sold: u64,
-    /// Bookings that were given away.
+    /// Number of complimentary bookings.
     complimentary: u64,
 }
 
@@ -259,7 +257,7 @@ impl RevenueView {
     }
 }
 
-/// Get what an event took in and paid back.
+/// Get the revenue and refunds of an event.
 #[utoipa::path(get, path = "/events/{eventId}/money", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path)),
     responses((status = 200, description = "What came in and went back", body = RevenueView),

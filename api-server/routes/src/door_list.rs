@@ -38,11 +38,11 @@ const CONCURRENT_READS_MAX: usize = 16;
 #[serde(rename_all = "camelCase")]
 #[schema(as = DoorList)]
 struct ListView {
-    /// In the order in which they were booked.
+    /// The tickets, in the order in which they were booked.
     tickets: Vec<DoorListTicketView>,
-    /// True if this shop takes play money, and its doors admit test tickets.
+    /// True if this shop runs in test mode, so that its doors admit test tickets.
     accepts_test_tickets: bool,
-    /// Send it as `cursor` for the next page. Missing on the last page.
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -53,18 +53,19 @@ struct ListView {
 struct DoorListTicketView {
     ticket_id: String,
     booking_reference: String,
-    /// Name of the ticket's current holder. Without a name it is the beginning of the email address, or empty.
+    /// Name of the ticket's current holder. If the name is unknown, this is the part of the email address before the
+    /// `@`, or empty.
     name: String,
     seat: SeatLabel,
     #[schema(value_type = values::TicketStatus)]
     status: &'static str,
-    /// Number of times that the ticket was transferred: codes with a lower number are no longer valid.
+    /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
     version: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     redeemed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     door: Option<String>,
-    /// The days on which it lets in, once each. Missing if it lets in once, on any day.
+    /// The days on which the ticket is valid, for one entry each. Missing if it is valid for one entry on any day.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     days: Vec<DayView>,
 }
@@ -143,8 +144,8 @@ async fn read_holders(
 
 /// List the tickets of an event for a door.
 ///
-/// With the names of their holders, so that a door finds visitors who can't show a code. A door
-/// without a network also learns from it which tickets were used before.
+/// The list includes the holders' names, so that door staff can find visitors who can't show a code. An offline door
+/// also uses it to recognise tickets that were already used.
 #[utoipa::path(get, path = "/events/{eventId}/door-list", tag = "tickets",
     security(("bearer" = [])),
     params(("eventId" = String, Path),

@@ -46,7 +46,7 @@ pub(crate) struct Scan {
     booking_reference: Option<String>,
     /// Name of the door.
     door: String,
-    /// The event that the door lets in to. A ticket of another event is refused, and stays good.
+    /// The event that this door admits visitors to. A ticket for another event is refused, and stays valid.
     event_id: Option<String>,
 }
 
@@ -57,7 +57,7 @@ struct AdmissionView {
     event_id: String,
     booking_reference: String,
     seat: SeatLabel,
-    /// Such as Child. Missing if the event has no ticket types.
+    /// Name of the ticket type, such as Child. Missing if the event has no ticket types.
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket_type: Option<String>,
     #[schema(value_type = values::AdmissionStatus)]
@@ -68,17 +68,17 @@ struct AdmissionView {
     door: Option<String>,
 }
 
-/// Let a ticket in. The same Idempotency-Key again is the same scan.
+/// Redeem a ticket at the door.
 ///
-/// A ticket for several days lets in once on each of them.
+/// A request with the same Idempotency-Key counts as the same scan. A ticket for several days admits once on each day.
 #[utoipa::path(post, path = "/tickets/redeem", tag = "tickets", security(("bearer" = [])),
     request_body = Scan,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
-    responses((status = 200, description = "Welcome", body = AdmissionView),
+    responses((status = 200, description = "The ticket is redeemed", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door"),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),
         (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
-            ticket-redeemed (with door and redeemedAt), ticket-not-today (with validFrom, if it lets in later), \
+            ticket-redeemed (with door and redeemedAt), ticket-not-today (with validFrom, if it is valid later), \
             ticket-replaced, ticket-void, payment-not-captured"),
         (status = 422, description = "invalid (with tickets, if the booking has several), idempotency-key-reused")))]
 pub(crate) async fn redeem(
@@ -98,13 +98,14 @@ pub(crate) async fn redeem(
     admission_response(&app, stub.ticket, admitted).await
 }
 
-/// Let a visitor out who may come back.
+/// Check a visitor out, so that they can re-enter.
 ///
-/// The ticket is good for another admission. For visitors who show it: a mistake is undone by `unredeem`.
+/// The ticket becomes valid for another admission. Use this when a visitor shows the ticket on leaving. To undo a
+/// mistaken scan, use `unredeem` instead.
 #[utoipa::path(post, path = "/tickets/leave", tag = "tickets", security(("bearer" = [])),
     request_body = Scan,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
-    responses((status = 200, description = "See you later", body = AdmissionView),
+    responses((status = 200, description = "The ticket is valid for re-entry", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door"),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),
         (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
@@ -157,7 +158,7 @@ async fn resolve_scan(
     let booking =
         access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?.value;
     if is_test_ticket_in_live_mode(app, &stub, &booking) {
-        let detail = "the ticket was paid with play money";
+        let detail = "the ticket was paid in test mode";
         return Err(Problem::new(ErrorCode::TicketVoid, detail));
     }
     // A seat exchange invalidates codes that name the old seat.
@@ -250,14 +251,14 @@ async fn require_event(
 
 /// Undo a redemption that was a mistake.
 ///
-/// Doors can do it for ten minutes, organisers at any time.
+/// Door staff can undo a redemption for ten minutes, and organisers at any time.
 #[utoipa::path(post, path = "/tickets/{ticketId}/unredeem", tag = "tickets",
     security(("bearer" = [])),
     params(("ticketId" = String, Path),
         ("eventId" = Option<String>, Query, description = "The event that it is about: a ticket of another one \
             is refused, and stays used"),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
-    responses((status = 200, description = "The ticket is good again", body = AdmissionView),
+    responses((status = 200, description = "The ticket is valid again", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door, and after ten minutes organiser or admin"),
         (status = 404, description = "ticket-not-found, event-not-found"),
         (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
@@ -292,7 +293,7 @@ pub(crate) async fn unredeem(
     let undone = app.inventory.unredeem_ticket(booking, place, caller.user, request.key()).await;
     let undone = match undone {
         Ok(undone) => undone,
-        // The same request may have reached two servers at once.
+        // The refusal may only mean that another server has just applied this same request.
         Err(refused) => {
             let now = access::booking_of_ticket(&app, ticket, &caller, Permission::Admit);
             Box::pin(app.idempotency_cache.replay_or_refuse(&request, refused, now)).await?

@@ -1,7 +1,7 @@
-//! A handler's `#[utoipa::path]` attribute gives both its route and its part of the OpenAPI document.
+//! Derives each handler's route and its part of the OpenAPI document from its `#[utoipa::path]` attribute.
 //!
-//! `utoipa-axum` does the same, but compiles axum's wrappers once for each handler, and builds the document with every
-//! router.
+//! `utoipa-axum` is not used, because it compiles axum's wrappers once per handler, and rebuilds the document whenever
+//! a router is built.
 
 use api_app::app::App;
 use axum::routing::{MethodFilter, MethodRouter};

@@ -47,9 +47,9 @@ const FILE_NAME: &str = "bookings.csv";
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct EventBookingsView {
-    /// The oldest first.
+    /// The bookings, oldest first.
     bookings: Vec<EventBookingView>,
-    /// Send it as `cursor` for the next page. Missing on the last page.
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -263,7 +263,7 @@ impl CsvExport {
                 Ok((lines, next)) => Ok(Some((lines, (table, next)))),
                 Err(problem) => {
                     let code = problem.code().as_str();
-                    tracing::warn!(event = %table.event, code, "a table of bookings is broken off");
+                    tracing::warn!(event = %table.event, code, "CSV export of bookings aborted");
                     Err(std::io::Error::other(code))
                 }
             }
@@ -275,10 +275,9 @@ impl CsvExport {
 
 /// List the bookings of an event.
 ///
-/// For those who sell for the event: one page as JSON, or all of them as CSV.
+/// Available to the event's sellers. Returns one page as JSON, or all bookings as CSV.
 ///
-/// The CSV is sent while it is read. If the rest can't be read the transfer breaks off, so that the
-/// client sees an error.
+/// The CSV is streamed. If a read fails partway, the transfer is aborted, so that the client sees an error.
 #[utoipa::path(get, path = "/events/{eventId}/bookings", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("status" = Option<values::BookingStatus>, Query, description = "Only bookings in this state"),

@@ -73,10 +73,10 @@ pub(crate) struct NewEvent {
     /// Seconds for which places are held. 600 by default.
     #[schema(minimum = 1, maximum = 7200)]
     hold_seconds: Option<u64>,
-    /// Unlimited unless given.
+    /// Maximum number of places that one user can have. If omitted, there is no limit.
     max_seats_per_user: Option<u32>,
-    /// The organisation that the event belongs to, for good. The caller must be an owner or manager
-    /// there.
+    /// The organisation that owns the event. It can't be changed later. The caller must be an owner or manager of that
+    /// organisation.
     pub(crate) organisation_id: Option<String>,
 }
 
@@ -93,7 +93,7 @@ pub(crate) struct EventChange {
     sale_start_date: Option<String>,
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
-    /// An empty text removes it.
+    /// An empty string removes the image.
     #[schema(max_length = 1024)]
     image_url: Option<String>,
     #[schema(minimum = 1, maximum = 7200)]
@@ -120,7 +120,7 @@ pub(crate) struct EventView {
     sale_start_date: String,
     /// Seats, and places in standing areas.
     total_seats: u32,
-    /// Places on public sale; once the sale opens, without those reserved for channels.
+    /// Number of places on public sale. Once the sale has opened, it excludes places reserved for channels.
     available_seats: u32,
     #[schema(value_type = values::EventStatus)]
     status: &'static str,
@@ -275,8 +275,7 @@ pub(crate) fn parse_prices(
 
 /// Create an event.
 ///
-/// It stays a draft until it is published. Fees, limits, promotions and channels are set with
-/// requests of their own.
+/// It stays a draft until it is published. Fees, limits, promotions and channels are set with separate requests.
 #[utoipa::path(post, path = "/events", tag = "events", security(("bearer" = [])),
     request_body = NewEvent,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -444,7 +443,7 @@ pub(crate) async fn apply_venue_change(
     caller: &Caller,
 ) -> Result<(), Problem> {
     let at_venue = app.index.events_at_venue(entry.id, time::now_ms()).map_err(|error| {
-        tracing::error!(%error, "look for the events of a venue");
+        tracing::error!(%error, "failed to search for a venue's events");
         Problem::internal()
     })?;
     let place = venue_location(entry.venue.clone());
@@ -469,7 +468,7 @@ pub(crate) async fn apply_venue_change(
 
 /// Publish an event.
 ///
-/// It can be found from now on, and is on sale from `saleStartDate`.
+/// The event appears in searches at once, and goes on sale at `saleStartDate`.
 #[utoipa::path(post, path = "/events/{eventId}/publish", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),

@@ -56,14 +56,15 @@ pub(crate) struct NewExchange {
     /// New seats, by id. Seats that are given back can be among them.
     #[schema(min_items = 1, max_items = 100)]
     seat_ids: Option<Vec<String>>,
-    /// Names of ticket types, one for each of `seatIds`. All are of the event's first type unless given.
+    /// Names of ticket types, one for each of `seatIds`. If omitted, all seats get the event's first ticket type.
     ticket_types: Option<Vec<String>>,
     /// Lets the server choose new seats.
     best_available: Option<BestAvailable>,
     /// New places in standing areas.
     #[schema(min_items = 0, max_items = 100)]
     areas: Option<Vec<AreaRequest>>,
-    /// Seats to give back, by id. Everything in the booking unless `give` or `givePlaces` is there.
+    /// Ids of the seats to give back. If neither `give` nor `givePlaces` is present, all places of the booking are
+    /// given back.
     #[schema(min_items = 1, max_items = 100)]
     give: Option<Vec<String>>,
     /// Places to give back, by their number in the booking.
@@ -76,20 +77,20 @@ pub(crate) struct NewExchange {
 
 /// Exchange places of a booking for others.
 ///
-/// All or nothing. `seatIds`, `bestAvailable` and `areas` say what comes; `give` and `givePlaces`
-/// say what goes: everything unless given.
+/// The exchange is atomic. `seatIds`, `bestAvailable` and `areas` name the new places. `give` and `givePlaces` name the
+/// places to give back, which by default are all of them.
 ///
-/// If the new places of a paid booking cost less, the difference is refunded: to customers by the
-/// booking's `refundPolicy`, whose fee is for each place that goes. If they cost more the exchange
-/// is refused, and `difference` says by how much, unless an organiser says in `paid` how the
-/// difference was paid at the desk.
+/// If the new places of a paid booking cost less, the difference is refunded. For customers the booking's
+/// `refundPolicy` applies, and its fee is charged for each place given back. If the new places cost more, the exchange
+/// is refused and `difference` has the amount, unless an organiser states in `paid` how the difference was paid at the
+/// desk.
 ///
-/// The same seat with another of `ticketTypes` changes its ticket type.
+/// To change the ticket type of a seat, exchange it for the same seat with another value in `ticketTypes`.
 ///
-/// Tickets of the old places are void, and the new places have tickets of their own. If a ticket
-/// was passed on, its holder gets that of the new place. A hold keeps its end. Only organisers can
-/// exchange tickets that were given away, or the places of others, and they can do so while nothing
-/// is on sale. Fewer places than before are a refund, and need the rights for one.
+/// The tickets of the old places become void, and the new places get new tickets. If an old ticket was transferred, its
+/// holder gets the new one. A hold keeps its expiry time. Only organisers can exchange complimentary tickets or other
+/// users' places, and they can do so even while nothing is on sale. An exchange for fewer places counts as a refund,
+/// and requires permission to refund.
 #[utoipa::path(post, path = "/bookings/{bookingId}/exchange", tag = "bookings",
     security(("bearer" = [])), request_body = NewExchange,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),

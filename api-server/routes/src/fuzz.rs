@@ -1,6 +1,6 @@
 //! Decoders of request bodies, exported for fuzzing.
 //!
-//! Must not: be used by the routes, or decode anything in a way of its own.
+//! Must not: be used by the routes, or decode anything differently from them.
 
 use api_app::http::body::parses_as;
 

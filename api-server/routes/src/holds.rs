@@ -20,7 +20,7 @@ pub(crate) const NO_BODY: [u8; 32] = [0; 32];
 
 /// Extend a hold.
 ///
-/// It starts its full time again. This is possible once.
+/// Restarts the hold's timer. A hold can be extended only once.
 #[utoipa::path(post, path = "/bookings/{bookingId}/extend", tag = "bookings",
     security(("bearer" = [])),
     params(("bookingId" = String, Path),
@@ -61,7 +61,7 @@ pub(crate) struct PlacesToRelease {
 
 /// Release some places of a hold.
 ///
-/// At least one must stay. To release all of them, delete the booking.
+/// At least one place must remain. To release all places, delete the booking.
 #[utoipa::path(post, path = "/bookings/{bookingId}/release", tag = "bookings",
     security(("bearer" = [])), request_body = PlacesToRelease,
     params(("bookingId" = String, Path),

@@ -28,7 +28,7 @@ const CONCURRENT_CREATES_MAX: usize = 8;
 
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct EventImport {
-    /// Each as in `POST /events`.
+    /// The events to create, each in the format of `POST /events`.
     #[schema(min_items = 1, max_items = 500)]
     events: Vec<NewEvent>,
     /// Publish each event after it is created.
@@ -40,7 +40,7 @@ pub(crate) struct EventImport {
 struct EventImportResult {
     created: usize,
     failed: usize,
-    /// In the order of the request.
+    /// One result per event, in the order of the request.
     results: Vec<ImportedEvent>,
 }
 
@@ -57,13 +57,13 @@ struct ImportedEvent {
 
 /// Create many events.
 ///
-/// Each event is created or refused on its own, and `results` says which. Repeating the request
-/// with the same Idempotency-Key creates nothing twice. To correct events that failed, send only
-/// those, with a new key. 500 events can take more than ten seconds.
+/// Each event is created or refused independently, and `results` has the outcome of each. Repeating the request with
+/// the same Idempotency-Key creates nothing twice. To correct events that failed, send only those, with a new key. 500
+/// events can take more than ten seconds.
 ///
-/// Instead of JSON the body can be a table (`text/csv`, in any encoding and with headers in many languages): a line
-/// for each event, with its name, its date and time by the clock of the venue, and columns `price` or `price
-/// CATEGORY`. The query then has the values that are the same for all events.
+/// Instead of JSON the body can be a table (`text/csv`, in any encoding and with headers in many languages): one line
+/// per event, with its name, its date and time in the venue's time zone, and columns named `price` or `price CATEGORY`.
+/// Query parameters then supply the values that all events share.
 #[utoipa::path(post, path = "/events/import", tag = "events", security(("bearer" = [])),
     request_body(content((EventImport = "application/json"), (String = "text/csv"))),
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request"),

@@ -23,7 +23,7 @@ endpoints![pause, resume, end, set_end, set_times];
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SalePause {
-    /// Shown to customers.
+    /// Why the sale is paused. Customers see this text.
     #[schema(min_length = 1, max_length = 255)]
     reason: String,
 }
@@ -31,16 +31,16 @@ pub(crate) struct SalePause {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct SaleEnd {
-    /// null: the sale ends when the event begins.
+    /// When the sale ends. If null, it ends when the event starts.
     sale_end_date: Option<String>,
 }
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct EventTimes {
-    /// When doors open, before the event begins. null: not known.
+    /// When doors open, which must be before the event starts. Null if unknown.
     doors_date: Option<String>,
-    /// When the event ends. null: not known.
+    /// When the event ends. Null if unknown.
     end_date: Option<String>,
 }
 
@@ -70,7 +70,7 @@ async fn event_or_error_response(
 
 /// Pause the sale.
 ///
-/// Places that are held can still be paid.
+/// Existing holds can still be paid for.
 #[utoipa::path(post, path = "/events/{eventId}/pause", tag = "events", security(("bearer" = [])),
     request_body = SalePause,
     params(("eventId" = String, Path),
@@ -111,9 +111,9 @@ pub(crate) async fn resume(
         .await
 }
 
-/// End the sale for good.
+/// End the sale permanently.
 ///
-/// Payments that have begun can finish, and tickets stay valid.
+/// Payments in progress can finish, and tickets stay valid.
 #[utoipa::path(post, path = "/events/{eventId}/end", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -133,8 +133,8 @@ pub(crate) async fn end(
 
 /// Set when the sale ends.
 ///
-/// Without a time it ends when the event begins. With a later one, places are also sold while the
-/// event goes on.
+/// If no time is given, the sale ends when the event starts. If the time is after the start, places are also sold
+/// during the event.
 #[utoipa::path(put, path = "/events/{eventId}/sale-end", tag = "events", security(("bearer" = [])),
     request_body = SaleEnd, params(("eventId" = String, Path)),
     responses((status = 200, description = "The event", body = EventView),
@@ -161,7 +161,7 @@ pub(crate) async fn set_end(
 
 /// Set when doors open and when the event ends.
 ///
-/// Both move with the event's date. Calendar files of tickets show the end.
+/// Both times shift when the event's date changes. The calendar entries of tickets show the end time.
 #[utoipa::path(put, path = "/events/{eventId}/times", tag = "events", security(("bearer" = [])),
     request_body = EventTimes, params(("eventId" = String, Path)),
     responses((status = 200, description = "The event", body = EventView),

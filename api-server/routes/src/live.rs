@@ -59,10 +59,10 @@ struct AreaStateView {
     available: u32,
 }
 
-/// Get the state of all seats as one short text.
+/// Get the state of all seats as a compact string.
 ///
-/// `seats` has a letter for each seat, in the order of `GET /events/{eventId}/seats`: A is
-/// AVAILABLE, R RESERVED, S SOLD, B BLOCKED.
+/// `seats` has a letter for each seat, in the order of `GET /events/{eventId}/seats`: A is AVAILABLE, R RESERVED, S
+/// SOLD, B BLOCKED.
 #[utoipa::path(get, path = "/events/{eventId}/seats/state", tag = "events",
     params(("eventId" = String, Path)),
     responses((status = 200, description = "The state", body = SeatsStateView),
@@ -87,11 +87,10 @@ pub(crate) async fn state(
 
 /// Follow the seats as server-sent events.
 ///
-/// The first event is `state`, with the same data as `GET /events/{eventId}/seats/state`. Then
-/// `change` events follow, at most five a second. Their `seats` are pairs: the index of a seat in
-/// the order of the map, and its new letter. They also have `areas` whose number of free places
-/// changed, and `status` if it did. Each event's id is a revision: a client that reconnects with
-/// `Last-Event-ID` gets the changes since then, or `state` again.
+/// The first event is `state`, with the same data as `GET /events/{eventId}/seats/state`. Then `change` events follow,
+/// at most five a second. Each entry in their `seats` is a pair of a seat's index in the map and its new letter. They
+/// also list the `areas` whose number of free places changed, and the event's `status` if that changed. Each event's id
+/// is a revision: a client that reconnects with `Last-Event-ID` gets the changes since then, or `state` again.
 #[utoipa::path(get, path = "/events/{eventId}/seats/stream", tag = "events",
     params(("eventId" = String, Path),
         ("after" = Option<u64>, Query, description = "The last revision that the client has, instead of Last-Event-ID"),
@@ -136,7 +135,7 @@ pub(crate) fn sse_response(messages: BoxStream<'static, Message>, max: usize) ->
 
 /// Follow the seats over a WebSocket.
 ///
-/// The same messages as `GET /events/{eventId}/seats/stream`, each a text frame.
+/// Sends the same messages as `GET /events/{eventId}/seats/stream`, each as a text frame.
 #[utoipa::path(get, path = "/events/{eventId}/seats/socket", tag = "events",
     params(("eventId" = String, Path),
         ("after" = Option<u64>, Query, description = "The last revision that the client has")),

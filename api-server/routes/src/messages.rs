@@ -1,9 +1,8 @@
-//! Emails from an organiser to all ticket holders of an event, for example about a changed
-//! entrance.
+//! Emails from an organiser to all ticket holders of an event, for example about a changed entrance.
 //!
-//! Each request handles one batch of bookings and returns a cursor, so the sender sees progress.
-//! Each booking stores a hash of every message it got. The same text therefore reaches everybody
-//! once, even after a server crash or a second submission.
+//! Each request handles one batch of bookings and returns a cursor, so the sender sees progress. Each booking stores a
+//! hash of every message that was sent to it. Each holder therefore receives a given text only once, even after a
+//! server crash or a second submission.
 
 use std::collections::BTreeMap;
 
@@ -52,12 +51,12 @@ const FIRST_SLOT: u32 = 1 << 31;
 pub(crate) struct NewMessage {
     #[schema(min_length = 1, max_length = 200)]
     subject: String,
-    /// The event, its date and a link to the tickets are added.
+    /// Body of the email. The event's name and date and a link to the tickets are appended.
     #[schema(min_length = 1, max_length = 10000)]
     text: String,
     /// `nextCursor` of the previous answer.
     cursor: Option<String>,
-    /// Send nothing: count the bookings, and show the email.
+    /// If true, nothing is sent. The response counts the bookings and has a preview of the email.
     #[serde(default)]
     dry_run: bool,
 }
@@ -66,14 +65,15 @@ pub(crate) struct NewMessage {
 #[serde(rename_all = "camelCase")]
 #[schema(as = MessageProgress)]
 struct ProgressView {
-    /// Bookings whose ticket holders were written to, or would be.
+    /// Number of bookings whose ticket holders were emailed, or would be in a dry run.
     sent: usize,
-    /// Bookings that had this email already, or whose ticket holders have no address.
+    /// Number of bookings that were skipped, because they had already received this email or their ticket holders have
+    /// no address.
     skipped: usize,
-    /// The email as its readers get it.
+    /// The email as recipients will see it.
     #[serde(skip_serializing_if = "Option::is_none")]
     preview: Option<String>,
-    /// Send it as `cursor` to go on. Missing once everybody was written to.
+    /// Send this value as `cursor` to continue. Missing once all bookings have been processed.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -175,7 +175,7 @@ async fn send_to_booking(
         let (name, subject) = (Some(format!("message-{id}")), message.subject.trim().to_owned());
         match app.mailer.send(Email { dedup_key: name, to, subject, text }).await {
             Err(error) if !email::is_permanent(&error) => {
-                tracing::warn!(booking = %booking.id, %error, "send a message");
+                tracing::warn!(booking = %booking.id, %error, "failed to email ticket holders");
                 let detail = "email can't be sent now; send this again to go on where it stopped";
                 return Err(Problem::new(ErrorCode::Unavailable, detail));
             }
@@ -188,10 +188,10 @@ async fn send_to_booking(
     Ok(true)
 }
 
-/// Write to all who hold tickets of an event.
+/// Email all ticket holders of an event.
 ///
-/// Each request writes to the holders of up to 50 bookings. Send it again with `cursor` until the answer has no
-/// `nextCursor`. The same words go to each booking once, however often they are sent.
+/// Each request emails the holders of up to 50 bookings. Repeat it with `cursor` until the response has no
+/// `nextCursor`. Each booking receives a given message only once, however often it is submitted.
 #[utoipa::path(post, path = "/events/{eventId}/messages", tag = "events", security(("bearer" = [])),
     request_body = NewMessage,
     params(("eventId" = String, Path)),

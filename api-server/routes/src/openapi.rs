@@ -41,16 +41,16 @@ endpoints![openapi_json];
 )]
 struct Document;
 
-/// An RFC 9457 problem document. Some codes bring more members, such as `seatIds`.
+/// An RFC 9457 problem document. Some codes add further members, such as `seatIds`.
 #[derive(utoipa::ToSchema)]
 #[expect(dead_code, reason = "describes what `Problem` writes")]
 struct ProblemDocument {
-    /// `urn:rowlock:problem:` and the code.
+    /// `urn:rowlock:problem:` followed by the code.
     r#type: String,
     title: String,
     status: u16,
     detail: String,
-    /// Stable, for programs. `x-codes` has all of them, each with its status and title.
+    /// A stable error code for programs to match on. `x-codes` lists all codes, each with its status and title.
     code: String,
 }
 
@@ -95,7 +95,7 @@ const JSON_CONTENT: &str = "/content/application~1json";
 /// They all use the same sample data.
 const EXAMPLES: &str = include_str!("examples.json");
 
-/// Returns the document as the attributes of all handlers describe it.
+/// Returns the document that utoipa derives from the attributes of all handlers.
 fn derived_document() -> utoipa::openapi::OpenApi {
     let mut document = Document::openapi();
     for resource in RESOURCES.iter().chain([&RESOURCE]) {
@@ -104,7 +104,7 @@ fn derived_document() -> utoipa::openapi::OpenApi {
     document
 }
 
-/// The OpenAPI document.
+/// Returns the complete OpenAPI document, which is built on first use.
 pub fn openapi() -> &'static Value {
     static DOCUMENT: OnceLock<Value> = OnceLock::new();
     DOCUMENT.get_or_init(|| {
@@ -138,8 +138,8 @@ fn complete_operations(document: &mut Value, examples: &Map<String, Value>) {
     }
 }
 
-/// Adds examples of parameters, request bodies and responses to an operation. A response uses its
-/// schema's example, or else the operation's if the operation has no request body.
+/// Adds examples of parameters, request bodies and responses to an operation. A response gets the example of its
+/// schema. If the schema has none and the operation has no request body, the response gets the operation's example.
 fn add_examples(name: &str, operation: &mut Map<String, Value>, examples: &Map<String, Value>) {
     for parameter in
         operation.get_mut("parameters").and_then(Value::as_array_mut).into_iter().flatten()

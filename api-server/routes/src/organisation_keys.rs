@@ -24,21 +24,21 @@ endpoints![list, create, revoke];
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct NewOrganisationApiKey {
-    /// Shown in lists.
+    /// Name of the key, shown in lists.
     #[schema(min_length = 1, max_length = 64)]
     name: String,
     #[schema(value_type = Vec<values::Scope>, min_items = 1)]
     scopes: Vec<String>,
     #[schema(value_type = values::OrganisationKeyRole)]
     role: Option<String>,
-    /// The key doesn't expire unless this is given.
+    /// When the key expires. If omitted, it never expires.
     expires_at: Option<String>,
 }
 
 /// Create an API key for an organisation.
 ///
-/// With it a program acts for the organisation, in a role and within the key's scopes. An
-/// organisation has at most 16.
+/// The key lets a program act on behalf of the organisation, with the key's role and scopes. An organisation can have
+/// at most 16 keys.
 #[utoipa::path(post, path = "/organisations/{organisationId}/api-keys", tag = "organisations",
     security(("bearer" = [])), request_body = NewOrganisationApiKey,
     params(("organisationId" = String, Path),

@@ -33,7 +33,7 @@ const ATTEMPTS_MAX: usize = 4;
 pub(crate) struct NewWebhook {
     /// A public https address.
     url: String,
-    /// Everything unless given.
+    /// Message types to send. If omitted, all types are sent.
     #[schema(value_type = Option<Vec<values::WebhookType>>)]
     types: Option<Vec<String>>,
 }
@@ -43,10 +43,10 @@ pub(crate) struct NewWebhook {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct WebhookPatch {
     url: Option<String>,
-    /// An empty list means everything.
+    /// Message types to send. An empty list means all types.
     #[schema(value_type = Option<Vec<values::WebhookType>>)]
     types: Option<Vec<String>>,
-    /// Nothing that happens while a webhook is disabled is sent later.
+    /// Enables or disables the webhook. Changes that happen while it is disabled are never delivered.
     enabled: Option<bool>,
 }
 
@@ -62,7 +62,7 @@ pub(crate) struct WebhookDeliveryView {
     /// HTTP status of the response. Missing if there was none.
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<u32>,
-    /// True if the status was 200 to 299. Other deliveries are repeated.
+    /// True if the status was 200 to 299. Other deliveries are retried.
     taken: bool,
 }
 
@@ -83,17 +83,17 @@ impl WebhookDeliveryView {
 pub(crate) struct WebhookView {
     id: String,
     url: String,
-    /// An empty list means everything.
+    /// Message types to send. An empty list means all types.
     #[schema(value_type = Vec<values::WebhookType>)]
     types: Vec<String>,
     /// Set to false after five days without a successful delivery.
     enabled: bool,
-    /// Since when messages wait for a successful delivery.
+    /// The time since which messages have been waiting for a successful delivery.
     #[serde(skip_serializing_if = "Option::is_none")]
     late_since: Option<String>,
-    /// The last 32, the newest first.
+    /// The last 32 deliveries, newest first.
     deliveries: Vec<WebhookDeliveryView>,
-    /// Signs the messages. Only in the answers that create or rotate it.
+    /// The secret that messages are signed with. It is returned only when it is created or rotated.
     #[serde(skip_serializing_if = "Option::is_none")]
     secret: Option<String>,
 }
@@ -206,7 +206,7 @@ pub(crate) async fn create(
 
 /// List the webhooks of an organisation.
 ///
-/// Each with its last deliveries.
+/// Each webhook is listed with its most recent deliveries.
 #[utoipa::path(get, path = "/organisations/{organisationId}/webhooks", tag = "organisations",
     security(("bearer" = [])), params(("organisationId" = String, Path)),
     responses((status = 200, description = "All of them", body = WebhooksView),
@@ -240,7 +240,7 @@ pub(crate) async fn get(
     Ok(reply::json_at(StatusCode::OK, found.at, &WebhookView::of(number, &webhook, None)))
 }
 
-/// A webhook that was changed.
+/// The result of updating a webhook.
 struct Changed {
     organisation: OrganisationId,
     number: u128,

@@ -69,24 +69,24 @@ impl OrganisationName {
 pub(crate) struct OrganisationPatch {
     #[schema(min_length = 1, max_length = 255)]
     name: Option<String>,
-    /// Name on receipts, if it is another one.
+    /// Name to print on receipts, if it differs from `name`.
     #[schema(max_length = 255)]
     legal_name: Option<String>,
-    /// On receipts, with a line break after each line.
+    /// Postal address to print on receipts, with a line break after each line.
     #[schema(max_length = 1024)]
     address: Option<String>,
-    /// Such as a VAT number.
+    /// Tax identification number, such as a VAT number.
     #[schema(max_length = 255)]
     tax_id: Option<String>,
-    /// For questions about receipts.
+    /// Contact address for questions about receipts.
     #[schema(max_length = 255)]
     email: Option<String>,
-    /// Address of the terms of sale.
+    /// URL of the terms of sale.
     #[schema(max_length = 1024)]
     terms_url: Option<String>,
-    /// Language of emails, tickets and receipts to customers: en or de. Empty: emails and receipts are in German for
-    /// halls in Germany, Austria and Switzerland, and in English for others; tickets are in the language of the person
-    /// who prints them.
+    /// Language of the emails, tickets and receipts for customers: en or de. If empty, emails and receipts are in
+    /// German for venues in Germany, Austria and Switzerland, and in English elsewhere, and tickets are in the language
+    /// of the person who prints them.
     #[schema(max_length = 2)]
     language: Option<String>,
 }
@@ -129,7 +129,7 @@ pub(crate) struct OrganisationView {
     id: String,
     name: String,
     created_at: String,
-    /// Name on receipts, if it is another one.
+    /// Name to print on receipts, if it differs from `name`.
     #[serde(skip_serializing_if = "String::is_empty")]
     legal_name: String,
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -172,16 +172,16 @@ impl OrganisationView {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct OrganisationsView {
     organisations: Vec<OrganisationView>,
-    /// Send it as `cursor` for the next page. Missing on the last page.
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
 
 /// Create an organisation.
 ///
-/// The caller becomes its first owner. This needs the role founder, which the operator of this server gives with
-/// `rowctl token --role founder`. Such a token creates one organisation. With the role organiser one can create
-/// several.
+/// The caller becomes its first owner. This requires the role founder, which the server's operator grants with
+/// `rowctl token --role founder`. A founder token can create one organisation. A caller with the role organiser can
+/// create several.
 #[utoipa::path(post, path = "/organisations", tag = "organisations", security(("bearer" = [])),
     request_body = OrganisationName,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -250,7 +250,7 @@ pub(crate) async fn list(
 
 /// List my organisations.
 ///
-/// A membership may appear here a moment after it begins.
+/// A new membership may take a moment to appear in this list.
 #[utoipa::path(get, path = "/users/me/organisations", tag = "organisations",
     security(("bearer" = [])),
     responses((status = 200, description = "All of them", body = OrganisationsView)))]
@@ -279,8 +279,8 @@ pub(crate) async fn get(
 
 /// Change an organisation.
 ///
-/// Its name, the legal details that its receipts show, and the language that it writes in. A receipt that was issued
-/// stays as it is.
+/// Changes its name, the legal details on its receipts, or the language of its emails and documents. Receipts that were
+/// already issued don't change.
 #[utoipa::path(patch, path = "/organisations/{organisationId}", tag = "organisations",
     security(("bearer" = [])), request_body = OrganisationPatch, params(("organisationId" = String, Path)),
     responses((status = 200, description = "The organisation", body = OrganisationView),
@@ -451,7 +451,7 @@ pub(crate) struct InvitationsView {
 
 /// Invite somebody by email.
 ///
-/// The invitation is valid for a week, once, for the account with that address.
+/// The invitation is valid for a week. It can be used once, and only by the account with that email address.
 #[utoipa::path(post, path = "/organisations/{organisationId}/invitations", tag = "organisations",
     security(("bearer" = [])), request_body = NewInvitation,
     params(("organisationId" = String, Path),
@@ -520,13 +520,13 @@ pub(crate) async fn withdraw(
 
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct InvitationAcceptance {
-    /// From the link in the email.
+    /// The token from the link in the email.
     token: String,
 }
 
 /// Accept an invitation.
 ///
-/// The token is in the link of the email. The email must have gone to the address of the caller's
+/// The token comes from the link in the invitation email, which must have been sent to the address of the caller's
 /// account.
 #[utoipa::path(post, path = "/invitations/accept", tag = "organisations",
     security(("bearer" = [])), request_body = InvitationAcceptance,

@@ -73,17 +73,16 @@ struct PendingPaymentView {
     #[schema(value_type = f64)]
     total_amount: Amount,
     currency: String,
-    /// Until when the customer can do it.
+    /// Deadline for the customer to complete `action`.
     expires_at: String,
     action: ActionView,
 }
 
 /// Pay for a booking.
 ///
-/// If the customer's bank asks for confirmation (3-D Secure), the answer is 202 with an `action`
-/// for the customer; afterwards send the same payment again for its result. Repeating a payment
-/// gives the same answer, and two at the same time charge once. Another payment method replaces the
-/// first.
+/// If the customer's bank asks for confirmation (3-D Secure), the response is 202 with an `action` for the customer.
+/// After the action, send the same request again to get the result. A retry gets the same response, and concurrent
+/// requests charge only once. A request with another payment method replaces the earlier one.
 #[utoipa::path(post, path = "/bookings/{bookingId}/payment", tag = "bookings",
     security(("bearer" = [])), request_body = NewPayment,
     params(("bookingId" = String, Path),
@@ -91,7 +90,7 @@ struct PendingPaymentView {
     responses((status = 200, description = "Paid; the tickets", body = PaymentView),
         (status = 202, description = "The customer has to confirm the payment: see `action`", body = PendingPaymentView),
         (status = 402, description = "card-declined, payment-action-required: the places are still held"),
-        (status = 403, description = "order-refused: too much speaks for fraud; nothing was charged"),
+        (status = 403, description = "order-refused: the fraud score is too high; nothing was charged"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, payment-in-progress, \
             sale-closed"),

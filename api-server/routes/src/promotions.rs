@@ -30,7 +30,7 @@ endpoints![add, close, apply, remove];
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewPromotion {
-    /// If it is left out, the server makes one that can't be guessed.
+    /// The code that buyers enter. If omitted, the server generates one that can't be guessed.
     #[schema(min_length = 1, max_length = 64)]
     code: Option<String>,
     #[schema(value_type = Option<f64>, minimum = 0)]
@@ -39,19 +39,19 @@ pub(crate) struct NewPromotion {
     per_booking: Option<Decimal>,
     #[schema(value_type = Option<f64>, minimum = 0, maximum = 100)]
     percent: Option<Decimal>,
-    /// Names of the price categories that it applies to. All unless given.
+    /// Names of the price categories that the promotion applies to. If omitted, it applies to all.
     #[serde(default)]
     categories: Vec<String>,
-    /// Limit of bookings that can use it. Unlimited unless given.
+    /// Maximum number of bookings that can use the code. Without a value, there is no limit.
     #[schema(minimum = 1)]
     max_uses: Option<u32>,
     #[schema(minimum = 1)]
     max_uses_per_user: Option<u32>,
-    /// Smallest number of places of those categories that a booking needs.
+    /// Minimum number of places in `categories` that a booking must have.
     min_places: Option<u32>,
-    /// When it becomes valid.
+    /// When the promotion becomes valid.
     from: Option<String>,
-    /// When it expires.
+    /// When the promotion expires.
     until: Option<String>,
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct PromotionView {
     from: Option<String>,
     until: Option<String>,
     closed: bool,
-    /// Bookings that use it.
+    /// Number of bookings that use the code.
     #[serde(skip_serializing_if = "Option::is_none")]
     uses: Option<u32>,
 }
@@ -127,8 +127,8 @@ impl PromotionView {
 
 /// Create a promotion.
 ///
-/// A promotion can't be changed. The same request again changes nothing. Upper and lower case and
-/// spaces around a code make no difference, so a code that differs from another only in them is refused.
+/// A promotion can't be changed later. Repeating the request changes nothing. Case and surrounding spaces are ignored,
+/// so a code that differs from an existing one only in case or such spaces is refused.
 #[utoipa::path(post, path = "/events/{eventId}/promotions", tag = "terms",
     security(("bearer" = [])), request_body = NewPromotion,
     params(("eventId" = String, Path),
@@ -161,7 +161,7 @@ pub(crate) async fn add(
 
 /// Close a promotion.
 ///
-/// Bookings that have it keep it.
+/// Bookings that already use the promotion keep their discount.
 #[utoipa::path(delete, path = "/events/{eventId}/promotions/{code}", tag = "terms",
     security(("bearer" = [])), params(("eventId" = String, Path), ("code" = String, Path)),
     responses((status = 204, description = "It is closed"),
@@ -194,8 +194,7 @@ pub(crate) struct PromotionCode {
 
 /// Apply a promotion code to a hold.
 ///
-/// Replaces the code that the hold had. The answer has the new total. Upper and lower case and
-/// spaces around the code make no difference.
+/// Replaces the code that the hold had. The answer has the new total. Case and spaces around the code are ignored.
 #[utoipa::path(post, path = "/bookings/{bookingId}/promotion", tag = "bookings",
     security(("bearer" = [])), request_body = PromotionCode,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),

@@ -50,9 +50,8 @@ pub(crate) async fn stripe(
 
 /// Receive a webhook from PayPal.
 ///
-/// Only PayPal calls this. Its signature (`PAYPAL-TRANSMISSION-SIG`) is checked if the server knows
-/// the webhook's id. The server asks PayPal about what a message says, so messages may come twice,
-/// late and in any order.
+/// Only PayPal calls this. Its signature (`PAYPAL-TRANSMISSION-SIG`) is checked if the webhook's id is configured. The
+/// server confirms each message's content with PayPal, so messages may safely arrive twice, late or out of order.
 #[utoipa::path(post, path = "/webhooks/paypal", tag = "providers",
     request_body = serde_json::Value,
     responses((status = 200, description = "Received", body = WebhookReceipt),
@@ -87,7 +86,7 @@ async fn verify_and_handle(
     let body = read_body(body, WEBHOOK_BYTES_MAX).await?;
     let now_s = time::now_ms() / 1_000;
     if let Err(error) = app.provider.fetch_webhook_key(provider, signature).await {
-        tracing::warn!(%error, "fetch the key of a webhook");
+        tracing::warn!(%error, "failed to fetch the provider's webhook signing key");
         let detail = "the webhook can't be checked now; send it again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
     }
@@ -99,7 +98,7 @@ async fn verify_and_handle(
         ),
         WebhookError::Unreadable(detail) => Problem::malformed(detail),
         WebhookError::NotSigned(detail) => {
-            tracing::warn!(what = detail, "a webhook is refused");
+            tracing::warn!(what = detail, "refused a webhook with an invalid signature");
             Problem::new(ErrorCode::NotAllowed, detail)
         }
     })?;

@@ -26,7 +26,7 @@ endpoints![download, list];
 #[serde(rename_all = "camelCase")]
 #[schema(as = BookingPaperView)]
 pub(crate) struct IssuedReceiptView {
-    /// Year and running number. A seller's numbers have no gaps within a year.
+    /// The document's number: the year and a sequence number. A seller's numbers have no gaps within a year.
     number: String,
     #[schema(value_type = values::PaperKind)]
     kind: &'static str,
@@ -35,7 +35,7 @@ pub(crate) struct IssuedReceiptView {
     #[schema(value_type = f64)]
     amount: Amount,
     currency: String,
-    /// Number of the receipt that a credit note is for.
+    /// In a credit note, the number of the receipt that it corrects.
     #[serde(skip_serializing_if = "Option::is_none")]
     corrects: Option<String>,
     download_url: String,
@@ -68,7 +68,7 @@ impl IssuedReceiptView {
 
 /// List receipts and credit notes.
 ///
-/// A paper that is due gets its number when it is first asked for, and never changes after that.
+/// A receipt or credit note gets its number when it is first requested, and never changes after that.
 #[utoipa::path(get, path = "/bookings/{bookingId}/receipts", tag = "bookings",
     security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
@@ -88,8 +88,8 @@ pub(crate) async fn list(
 
 /// Download a receipt.
 ///
-/// For the buyer, and for those who sell for the event. With `refund` or `payment` it is another paper of the booking,
-/// as `GET /bookings/{bookingId}/receipts` lists them.
+/// Available to the buyer and to the event's sellers. With `refund` or `payment`, returns one of the booking's credit
+/// notes or further receipts, as listed by `GET /bookings/{bookingId}/receipts`.
 #[utoipa::path(get, path = "/bookings/{bookingId}/receipt.pdf", tag = "bookings",
     security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference"),

@@ -49,7 +49,7 @@ impl NewRefundPolicy {
     }
 }
 
-/// Until when customers can return places, and the fee for it.
+/// The deadline for customers to return places, and the fee for a return.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RefundPolicyView {

@@ -35,22 +35,22 @@ const LIMIT_MAX: u32 = 500;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewRefund {
-    /// Seats to refund, by id. Everything in the booking unless `seatIds` or `places` is there.
+    /// Ids of the seats to refund. If neither `seatIds` nor `places` is present, the whole booking is refunded.
     seat_ids: Option<Vec<String>>,
     /// Places to refund, by their number in the booking.
     places: Option<Vec<u32>>,
     #[schema(min_length = 1, max_length = 255)]
     reason: String,
-    /// Keeps the places out of sale. Only for organisers.
+    /// If true, the refunded places are blocked instead of going back on sale. Only organisers can set this.
     #[serde(default)]
     block: bool,
 }
 
 /// Refund a booking, or some of its places.
 ///
-/// Organisers can refund any booking. Customers can return places of their own, as far as the
-/// booking's `refundPolicy` allows. The refund is recorded before the payment provider is asked, so
-/// it is paid even if the provider is down. The same Idempotency-Key again is the same refund.
+/// Organisers can refund any booking. Customers can return their own places, as far as the booking's `refundPolicy`
+/// allows. The refund is recorded before the payment provider is asked, so it is paid even if the provider is down. A
+/// retry with the same Idempotency-Key does not refund again.
 #[utoipa::path(post, path = "/bookings/{bookingId}/refund", tag = "bookings",
     security(("bearer" = [])), request_body = NewRefund,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
@@ -107,7 +107,7 @@ pub(crate) async fn refund(
     booking_response(&app, &caller, Answered { value, at: decided.at }).await
 }
 
-/// A refund of an event.
+/// One entry in an event's list of refunds.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EventRefund)]
@@ -137,7 +137,7 @@ struct RefundLineView {
 struct RefundsView {
     /// Ordered by booking. A page may be empty although more pages follow.
     refunds: Vec<RefundLineView>,
-    /// Send it as `after` for the next page. Missing on the last page.
+    /// Send this value as `after` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<u32>,
 }
@@ -185,7 +185,7 @@ pub(crate) async fn list(
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
-/// Time that the payment provider gets to pay a refund before it may be settled manually.
+/// Time allowed for the payment provider to pay a refund. After that, the refund may be settled manually.
 const PROVIDER_TIME_MS: u64 = 24 * 60 * 60 * 1000;
 
 #[derive(Deserialize, ToSchema)]
@@ -198,9 +198,9 @@ pub(crate) struct RefundSettlement {
 
 /// Record that a refund was paid at the desk.
 ///
-/// Refunds of card and PayPal payments are paid by the payment provider. If it could not pay one for a day, pay it in
-/// another way and record that here: some providers refund nothing that is older than half a year. The provider is
-/// asked once more before that, so that nobody is paid twice.
+/// Refunds of card and PayPal payments are normally paid by the payment provider, but some providers don't refund
+/// payments older than half a year. If the provider has failed to pay a refund for a day, pay it in another way and
+/// record that here. The server first tries the provider once more, so that the customer is not refunded twice.
 #[utoipa::path(post, path = "/bookings/{bookingId}/refunds/{number}/settle", tag = "bookings",
     security(("bearer" = [])), request_body = RefundSettlement,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),

@@ -1,4 +1,4 @@
-//! The files that have endpoints. Each lists its own.
+//! The list of all modules that have endpoints. Each module declares its endpoints with `endpoints!`.
 
 use crate::endpoint::Resource;
 

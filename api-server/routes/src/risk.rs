@@ -35,10 +35,11 @@ const FRAUD_REFUND_REASON: &str = "The order was not accepted";
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewRiskLimits {
-    /// Orders with at least so many points need a review before their tickets are good. If this is left out, none do.
+    /// Orders with at least this fraud score must be reviewed before their tickets are valid. If omitted, no orders are
+    /// reviewed.
     #[schema(minimum = 1, maximum = 10000)]
     look_from: Option<u32>,
-    /// Orders with at least so many points are refused. If this is left out, none are.
+    /// Orders with at least this fraud score are refused. If omitted, no orders are refused.
     #[schema(minimum = 1, maximum = 10000)]
     refuse_from: Option<u32>,
 }
@@ -50,20 +51,20 @@ struct EventRisk {
     look_from: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     refuse_from: Option<u32>,
-    /// Orders that wait for a review.
+    /// Number of orders that await a review.
     waiting: u32,
     rules: Vec<RuleView>,
 }
 
-/// Results of a rule at this event.
+/// Statistics of one fraud rule for this event.
 #[derive(Serialize, ToSchema)]
 #[schema(as = RiskRule)]
 struct RuleView {
     rule: &'static str,
     description: &'static str,
-    /// Orders that it spoke against.
+    /// Number of orders that the rule flagged.
     orders: u32,
-    /// Orders that it spoke against although they were fine: the rule was wrong.
+    /// Number of flagged orders that a review found to be legitimate (false positives).
     fine: u32,
     fraud: u32,
 }
@@ -114,9 +115,9 @@ async fn risk_response(app: &App, event: EventId) -> Result<Response, Problem> {
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
-/// Get the rules against fraud.
+/// Get the fraud rules of an event.
 ///
-/// With the event's limits, and how often each rule was wrong.
+/// Includes the event's score thresholds, and each rule's number of false positives.
 #[utoipa::path(get, path = "/events/{eventId}/risk", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path)),
     responses((status = 200, description = "Limits and rules", body = EventRisk),
@@ -175,19 +176,19 @@ struct RiskyOrder {
 
 #[derive(Serialize, ToSchema)]
 struct RiskyOrders {
-    /// In the order in which they were made. A page may be empty although more pages follow.
+    /// The orders, oldest first. A page may be empty although more pages follow.
     orders: Vec<RiskyOrder>,
-    /// Send it as `after` for the next page. Missing on the last page.
+    /// Send this value as `after` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<u32>,
 }
 
 /// List orders that may be fraud.
 ///
-/// Every order that at least one rule speaks against, paid or not.
+/// Lists every order that at least one rule has flagged, whether or not it is paid.
 #[utoipa::path(get, path = "/events/{eventId}/risk/orders", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
-        ("waiting" = Option<bool>, Query, description = "true: only orders that wait for somebody to look"),
+        ("waiting" = Option<bool>, Query, description = "true: only orders that await a review"),
         ("after" = Option<u32>, Query, description = "`next` of the previous page"),
         ("limit" = Option<u32>, Query, minimum = 1, maximum = 500, description = "How many a page has; 100 by default")),
     responses((status = 200, description = "A page of orders", body = RiskyOrders),
@@ -219,14 +220,14 @@ pub(crate) async fn orders(
 #[serde(deny_unknown_fields)]
 #[schema(as = Judgement)]
 pub(crate) struct RiskReview {
-    /// true: the tickets are good, and are sent. false: it was fraud; the places go back on sale and the money is
-    /// refunded.
+    /// If true, the order is legitimate, and its tickets become valid and are sent. If false, the order is fraud, so
+    /// its places go back on sale and the money is refunded.
     fine: bool,
 }
 
-/// Judge an order that may be fraud.
+/// Review an order that may be fraud.
 ///
-/// Repeating it changes nothing. A judgement can be taken back; a refund can't.
+/// Repeating the request changes nothing. A verdict can be changed later, but a refund can't be undone.
 #[utoipa::path(post, path = "/bookings/{bookingId}/judgement", tag = "bookings",
     security(("bearer" = [])), request_body = RiskReview,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),

@@ -10,7 +10,7 @@ use crate::values;
 #[serde(rename_all = "camelCase")]
 #[schema(as = BookingRisk)]
 pub(crate) struct RiskView {
-    /// The points of all reasons.
+    /// The fraud score: the sum of the points of all `reasons`.
     score: u32,
     reasons: Vec<ReasonView>,
     #[schema(value_type = values::RiskStatus)]

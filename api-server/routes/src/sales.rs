@@ -39,8 +39,8 @@ struct EventSalesView {
     total: SumsView,
     /// Ordered by name. Empty in a report by event or tax.
     rows: Vec<RowView>,
-    /// Price of the bookings that are sold now, by rate of tax. Amounts without a rate, such as fees for places that
-    /// customers returned, have a line without a name. Missing if the event has no taxes.
+    /// Price of the currently sold bookings, by tax rate. Amounts that have no rate, such as return fees, are in a line
+    /// without a name. Missing if the event has no taxes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     taxes: Vec<TaxLineView>,
 }
@@ -58,16 +58,16 @@ struct RowView {
 #[serde(rename_all = "camelCase")]
 #[schema(as = SalesSums)]
 struct SumsView {
-    /// Bookings that were sold, including those refunded later. Missing by category and ticket type, as
-    /// are `complimentary` and `refunds`.
+    /// Number of bookings sold, including those refunded later. This field, `complimentary` and the refund totals are
+    /// missing in rows by category or ticket type.
     #[serde(skip_serializing_if = "Option::is_none")]
     bookings: Option<u64>,
-    /// Bookings that were given away.
+    /// Number of complimentary bookings.
     #[serde(skip_serializing_if = "Option::is_none")]
     complimentary: Option<u64>,
     /// Valid tickets.
     tickets: u64,
-    /// All income. By category and ticket type: the price of the places that are sold now.
+    /// Total income. In rows by category or ticket type, it is the price of the currently sold places.
     #[schema(value_type = f64)]
     gross: Amount,
     /// Refunds, paid or still owed.
@@ -82,7 +82,7 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     net: Option<Amount>,
-    /// Fees for places that customers returned: a part of `net`.
+    /// Fees charged for places that customers returned. They are included in `net`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     return_fees: Option<Amount>,
@@ -131,11 +131,10 @@ impl EventSalesView {
 
 /// Get a sales report.
 ///
-/// By event, day, category, ticket type or rate of tax, as JSON or CSV.
+/// The report is grouped by event, day, category, ticket type or tax rate, and is available as JSON or CSV.
 ///
-/// The sums are those of `GET /events/{eventId}/money`. By day, a booking counts on the day on
-/// which it was sold, and refunds and chargebacks on the day on which they came. Days are those of
-/// the event's venue.
+/// Its totals match those of `GET /events/{eventId}/money`. In a report by day, each sale, refund and chargeback counts
+/// on the day on which it happened, in the venue's time zone.
 #[utoipa::path(get, path = "/reports/sales", tag = "events", security(("bearer" = [])),
     params(("events" = String, Query, description = "1 to 100 event ids, separated by commas"),
         ("by" = Option<values::SalesGroup>, Query, description = "event by default"),

@@ -38,7 +38,7 @@ const CONCURRENT_LOOKUPS_MAX: usize = 16;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ScanBatch {
-    /// In the order in which they were made.
+    /// The scans, in the order in which they were made.
     #[schema(min_items = 1, max_items = 1000)]
     scans: Vec<OfflineScan>,
 }
@@ -46,14 +46,14 @@ pub(crate) struct ScanBatch {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct OfflineScan {
-    /// Identifies the scan when it is sent again. If the door tried to redeem the ticket online,
-    /// the Idempotency-Key of that request.
+    /// Identifies the scan, so that a repeated upload is recognised. If the door first tried to redeem the ticket
+    /// online, use the Idempotency-Key of that request.
     scan_id: String,
     /// The content of the ticket's QR code.
     code: String,
     /// The name of the door.
     door: String,
-    /// By the door's own clock.
+    /// Time of the scan, by the door's own clock.
     scanned_at: String,
 }
 
@@ -64,7 +64,7 @@ struct ScanBatchResult {
     admitted: usize,
     /// Scans of tickets that had been used before.
     conflicts: usize,
-    /// In the order of the batch.
+    /// One result per scan, in the order of the batch.
     results: Vec<ScanResult>,
 }
 
@@ -76,7 +76,8 @@ struct ScanResult {
     /// Missing if the code is not from a ticket of this shop.
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket_id: Option<String>,
-    /// The event that the ticket is for, if it is another one. Such a ticket is `UNKNOWN` here, and was not used.
+    /// The ticket's event, if it differs from the event in the path. Such a ticket has the status `UNKNOWN`, and is not
+    /// redeemed.
     #[serde(skip_serializing_if = "Option::is_none")]
     event_id: Option<String>,
     /// The door that had admitted the ticket, if this is a conflict.
@@ -86,10 +87,9 @@ struct ScanResult {
     redeemed_at: Option<String>,
 }
 
-/// ADMITTED: the ticket counts as used now. REPEATED: this scan was sent before. CONFLICT: another
-/// scan had used the ticket. REPLACED: the ticket was passed on or exchanged, and this was its old
-/// code. VOID: not paid, refunded, voided, or paid in a sandbox. UNKNOWN: not a ticket of this
-/// event.
+/// ADMITTED: the ticket counts as used now. REPEATED: this scan was sent before. CONFLICT: another scan had used the
+/// ticket. REPLACED: the ticket was transferred or exchanged, and this was its old code. VOID: not paid, refunded,
+/// voided, or paid in a sandbox. UNKNOWN: not a ticket of this event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 enum ScanStatus {
@@ -226,7 +226,8 @@ fn check_scan(
     if seat.is_some_and(|seat| seat != stub.seat) {
         return CheckedScan::Rejected(ScanStatus::Replaced, Some(stub.ticket));
     }
-    // Use the key of the scan's online attempt, so that it counts as a retry.
+    // Derive the same idempotency key as the scan's online attempt had, so that the cluster treats this scan as a retry
+    // of that attempt.
     let key = IdempotencyKey(Some(scan.scan_id.trim().to_owned()));
     let scan = Scan {
         key: key.request(&caller.subject, REDEEM_ROUTE).key(),
@@ -298,7 +299,7 @@ struct AdmissionsView {
     /// Valid tickets, used or not.
     sold: u32,
     admitted: u32,
-    /// The first thousand, ordered by name.
+    /// Counts for the first 1,000 doors, ordered by name.
     doors: Vec<DoorView>,
 }
 
@@ -355,7 +356,7 @@ struct VoidedView {
 
 /// Void a ticket.
 ///
-/// For good, for example after a theft. Its place stays sold until it is refunded.
+/// Voids the ticket permanently, for example after a theft. Its place stays sold until it is refunded.
 #[utoipa::path(post, path = "/tickets/{ticketId}/void", tag = "tickets",
     security(("bearer" = [])), request_body = TicketVoiding,
     params(("ticketId" = String, Path),

@@ -33,7 +33,7 @@ struct SearchView {
     pagination: Pagination,
     #[serde(skip_serializing_if = "Option::is_none")]
     facets: Option<FacetsView>,
-    /// No event has the words as they were written, so events with similar words are shown.
+    /// True if no event matched the words exactly, so that the results are for similar words.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     typos_allowed: bool,
 }
@@ -78,7 +78,7 @@ pub(crate) struct Pagination {
     #[serde(skip_serializing_if = "Option::is_none")]
     page: Option<usize>,
     pages: usize,
-    /// Send it as `cursor` for the next page. Missing on the last page.
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -151,7 +151,7 @@ pub async fn run(app: &App, search_query: SearchQuery) -> Result<Found, Problem>
     let searched =
         run_with_permit(&app.searches, move || index.index.search(&search_query)).await?;
     searched.map_err(|error| {
-        tracing::error!(%error, "search");
+        tracing::error!(%error, "search failed");
         Problem::internal()
     })
 }
@@ -174,7 +174,7 @@ async fn run_with_permit<T: Send + 'static>(
 
 /// Search for events.
 ///
-/// Published events, public to everybody.
+/// Searches all published events. No token is required.
 #[utoipa::path(get, path = "/events/search", tag = "events",
     params(
         ("q" = Option<String>, Query, max_length = 200, description = "Words to search for. Each must be the beginning of a word of the event, but for small \

@@ -73,7 +73,7 @@ const SELECTION_SEATS_MAX: usize = 10_000;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct SeatSelection {
-    /// Each seat once.
+    /// Ids of the seats, without duplicates.
     #[schema(min_items = 1, max_items = 10000)]
     seat_ids: Vec<String>,
 }

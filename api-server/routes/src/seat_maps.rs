@@ -31,7 +31,7 @@ pub(crate) struct MapView<'a> {
     width: u32,
     height: u32,
     categories: Vec<CategoryView<'a>>,
-    /// The point that everybody looks at, such as the stage.
+    /// The point that the audience faces, such as the stage.
     #[serde(skip_serializing_if = "Option::is_none")]
     focus: Option<FocusView>,
     sections: Vec<SectionView<'a>>,
@@ -91,7 +91,7 @@ struct SeatView<'a> {
     category: &'a str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     wheelchair: bool,
-    /// For somebody who accompanies a wheelchair user.
+    /// True if the seat is for the companion of a wheelchair user.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     companion: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -32,7 +32,7 @@ pub(crate) struct Source {
 #[derive(Debug)]
 pub(crate) struct ParsedPlan {
     pub(crate) map: SeatMap,
-    /// `map`, encoded.
+    /// The binary encoding of `map`.
     pub(crate) bytes: Vec<u8>,
     notes: Vec<String>,
     columns: BTreeMap<String, String>,
@@ -103,11 +103,11 @@ fn invalid_plan(field: &str, errors: &PlanErrors) -> Problem {
 #[serde(rename_all = "camelCase")]
 #[schema(as = VenuePreview)]
 pub(crate) struct PreviewView<'a> {
-    /// As `GET /venues/{venueId}/seat-map` will return it.
+    /// The seat map, as `GET /venues/{venueId}/seat-map` will return it.
     seat_map: MapView<'a>,
-    /// Details of the plan that a seat map can't hold, and guesses that were made.
+    /// Notes on details of the plan that a seat map can't represent, and on guesses that the parser made.
     notes: &'a [String],
-    /// The header of each column that a list of seats was read by, by its meaning.
+    /// For a CSV seat list, maps each meaning (such as `row`) to the header of the column that was used for it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     columns: &'a BTreeMap<String, String>,
     /// Seats that are sold first as the best available.

@@ -49,7 +49,7 @@ struct SeatView<'a> {
     status: &'static str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     wheelchair: bool,
-    /// For somebody who accompanies a wheelchair user.
+    /// True if the seat is for the companion of a wheelchair user.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     companion: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -58,7 +58,7 @@ struct SeatView<'a> {
 
 /// List the seats of an event.
 ///
-/// All of them, with prices and current states.
+/// Returns all seats, with their prices and current states.
 #[utoipa::path(get, path = "/events/{eventId}/seats", tag = "events",
     params(("eventId" = String, Path),
         ("section" = Option<String>, Query, description = "Only this section"),
@@ -120,7 +120,7 @@ async fn to_json(
     let areas = if filtered { Vec::new() } else { areas::of_event(event, &layout) };
     let json = serde_json::to_vec(&SeatsView { seats: seats.collect(), areas });
     let json = json.map_err(|error| {
-        tracing::error!(%error, "write the seats of an event");
+        tracing::error!(%error, "failed to serialise an event's seats");
         Problem::internal()
     })?;
     app.seat_cache.reserve_memory(json).await

@@ -26,18 +26,19 @@ use crate::user_view::PersonView;
 
 endpoints![list, open, close];
 
-/// Placeholder for the seller of events that belong to no organisation.
+/// Seller id for the shifts of events that belong to no organisation.
 const NO_ORGANISATION: OrganisationId = OrganisationId(0);
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewShift {
-    /// The organisation whose events the clerk sells. Unless given, events that belong to no organisation.
+    /// The organisation whose events the clerk sells. If omitted, the shift is for events that belong to no
+    /// organisation.
     organisation_id: Option<String>,
     /// ISO 4217, such as EUR.
     #[schema(min_length = 3, max_length = 3)]
     currency: String,
-    /// Cash in the drawer.
+    /// Cash in the drawer at the start of the shift.
     #[schema(value_type = f64, minimum = 0)]
     cash_float: Decimal,
 }
@@ -48,10 +49,10 @@ pub(crate) struct ShiftCount {
     organisation_id: Option<String>,
     #[schema(min_length = 3, max_length = 3)]
     currency: String,
-    /// Cash in the drawer, with what was there at the beginning.
+    /// Cash counted in the drawer, including the opening float.
     #[schema(value_type = f64, minimum = 0)]
     counted: Decimal,
-    /// Another clerk, whose shift a manager closes.
+    /// The clerk whose shift to close, if a manager closes it for them. Defaults to the caller.
     user_id: Option<String>,
 }
 
@@ -64,13 +65,13 @@ struct ShiftView {
     mine: bool,
     currency: String,
     opened_at: String,
-    /// Missing while the shift is open, as are `counted` and `difference`.
+    /// When the shift was closed. This field, `counted` and `difference` are missing while it is open.
     #[serde(skip_serializing_if = "Option::is_none")]
     closed_at: Option<String>,
     /// Cash in the drawer at the beginning.
     #[schema(value_type = f64)]
     cash_float: Amount,
-    /// Bookings that were paid at the desk, and exchanges for dearer places.
+    /// Number of bookings paid at the desk, including exchanges for more expensive places.
     sales: u64,
     #[schema(value_type = f64)]
     cash: Amount,
@@ -96,7 +97,7 @@ struct ShiftView {
     difference: Option<Amount>,
 }
 
-/// The closed shifts of a clerk.
+/// Totals of a clerk's closed shifts.
 #[derive(Serialize, ToSchema)]
 #[schema(as = ClerkShifts)]
 struct ClerkView {
@@ -114,9 +115,9 @@ struct ClerkView {
 #[derive(Serialize, ToSchema)]
 #[schema(as = Shifts)]
 struct ShiftsView {
-    /// The newest first.
+    /// The shifts, newest first.
     shifts: Vec<ShiftView>,
-    /// Sums of the closed shifts among them, by clerk and currency.
+    /// Totals of the closed shifts in `shifts`, by clerk and currency.
     clerks: Vec<ClerkView>,
 }
 
@@ -231,8 +232,8 @@ async fn shift_response(
 
 /// Open a shift.
 ///
-/// For the caller, with the cash that is in the drawer. From then on, what the caller takes and pays back at the
-/// desk is added up. A clerk has one open shift in each currency.
+/// Opens a shift for the caller, with the cash that is in the drawer. The caller's desk payments and refunds are
+/// totalled from then on. A clerk can have one open shift per currency.
 #[utoipa::path(post, path = "/shifts", tag = "bookings", security(("bearer" = [])), request_body = NewShift,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 201, description = "The shift", body = ShiftView),
@@ -259,7 +260,7 @@ pub(crate) async fn open(
 
 /// Close a shift.
 ///
-/// With a count of the cash in the drawer. The answer says how much there must be, and the difference.
+/// Send the amount of cash counted in the drawer. The response has the expected amount and the difference.
 #[utoipa::path(post, path = "/shifts/close", tag = "bookings", security(("bearer" = [])),
     request_body = ShiftCount,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -296,8 +297,8 @@ pub(crate) async fn close(
 
 /// List shifts at the desk.
 ///
-/// With what each clerk took, the cash that must be in the drawer, and what was counted. Managers see all
-/// clerks, sellers see themselves.
+/// Each shift shows the clerk's revenue, the expected cash and the counted cash. Managers see the shifts of all clerks,
+/// and sellers see only their own.
 #[utoipa::path(get, path = "/shifts", tag = "bookings", security(("bearer" = [])),
     params(("organisationId" = Option<String>, Query, description = "Events that belong to no organisation unless given"),
         ("from" = Option<String>, Query, description = "Only shifts that were opened since then, such as \

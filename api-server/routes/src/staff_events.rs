@@ -87,9 +87,9 @@ async fn list_page(
 
 /// List the events that I work with.
 ///
-/// In any state: events of the caller's organisations, and events without an organisation for
-/// organisers and doors. Drafts are only for those who manage them; administrators see all events.
-/// An event leaves the lists thirty days after its date.
+/// Lists the events of the caller's organisations, in any state. Callers with the role organiser or door also see
+/// events that have no organisation. Drafts are shown only to their managers, and administrators see all events. An
+/// event drops out of the lists thirty days after its date.
 #[utoipa::path(get, path = "/events", tag = "events", security(("bearer" = [])),
     params(("status" = Option<values::EventStatus>, Query, description = "Only events in this state"),
         ("q" = Option<String>, Query, max_length = 200, description = "Words to search for. The other filters and sort orders of `GET /events/search` \
@@ -111,7 +111,7 @@ pub(crate) async fn mine(
 
 /// List the events of an organisation.
 ///
-/// In any state, for its members. Drafts are only for owners and managers.
+/// Members see the organisation's events in any state, but only owners and managers see drafts.
 #[utoipa::path(get, path = "/organisations/{organisationId}/events", tag = "organisations",
     security(("bearer" = [])),
     params(("organisationId" = String, Path),

@@ -27,24 +27,24 @@ const fn included() -> bool {
     true
 }
 
-/// A rate, and what it applies to: everything, unless `categories` or `fees` name something.
+/// A tax rate. It applies to all prices and fees, unless `categories` or `fees` restrict it.
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct NewTax {
-    /// Such as VAT.
+    /// Name of the tax, such as VAT.
     #[schema(min_length = 1, max_length = 255)]
     name: String,
-    /// With up to three decimal places.
+    /// The rate in percent, with up to three decimal places.
     #[schema(value_type = f64, minimum = 0, maximum = 100)]
     percent: Decimal,
-    /// If true, prices and fees include it. If not, it is added to them.
+    /// True if prices and fees include the tax, and false if it is added to them.
     #[serde(default = "included")]
     #[schema(default = true)]
     included: bool,
-    /// Names of price categories.
+    /// Names of the price categories that the tax applies to.
     #[serde(default)]
     categories: Vec<String>,
-    /// Names of fees.
+    /// Names of the fees that the tax applies to.
     #[serde(default)]
     fees: Vec<String>,
 }
@@ -52,7 +52,7 @@ struct NewTax {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewTaxes {
-    /// If several apply to a place or a fee, the first counts.
+    /// The tax rates. If several match a place or a fee, the first one applies.
     #[schema(min_items = 0, max_items = 16)]
     taxes: Vec<NewTax>,
 }
@@ -63,9 +63,9 @@ pub(crate) struct TaxView {
     name: String,
     #[schema(value_type = f64)]
     percent: Amount,
-    /// True if prices and fees include it. If not, it is added to them.
+    /// True if prices and fees include the tax, and false if it is added to them.
     included: bool,
-    /// Price categories that it applies to. Without these and `fees` it applies to everything.
+    /// Price categories that the tax applies to. If both this list and `fees` are empty, it applies to everything.
     categories: Vec<String>,
     fees: Vec<String>,
 }
@@ -95,9 +95,9 @@ pub(crate) struct TaxLineView {
     name: String,
     #[schema(value_type = f64)]
     percent: Amount,
-    /// True if the prices include it.
+    /// True if the prices include the tax.
     included: bool,
-    /// With the tax. Can be negative in the refund of an exchange.
+    /// Amount including the tax. It can be negative in the refund of an exchange.
     #[schema(value_type = f64)]
     gross: Amount,
     #[schema(value_type = f64)]
@@ -130,10 +130,11 @@ impl TaxLineView {
 
 /// Set the taxes of an event.
 ///
-/// Replaces all of them, for new bookings. Existing ones keep their taxes.
+/// Replaces all taxes for new bookings. Existing bookings keep their taxes.
 ///
 /// The tax at each rate is computed once for the whole booking, and rounded half up. The tax of a refund is the
-/// booking's tax with the refunded places, less its tax without them: so the taxes of partial refunds add up.
+/// difference between the booking's tax with and without the refunded places, so the taxes of partial refunds add up to
+/// the booking's tax.
 #[utoipa::path(put, path = "/events/{eventId}/taxes", tag = "terms", security(("bearer" = [])),
     request_body = NewTaxes, params(("eventId" = String, Path)),
     responses((status = 200, description = "The taxes", body = TaxesView),

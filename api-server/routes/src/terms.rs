@@ -35,7 +35,7 @@ const FEES_MAX: usize = 32;
 const CODES_DEFAULT: u32 = 100;
 const CODES_MAX: u32 = 1_000;
 
-/// Limits for one user or one order. A limit that is left out is unlimited.
+/// Limits per user and per order. If a field is omitted, that limit does not apply.
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schema(as = EventLimits)]
@@ -66,7 +66,7 @@ impl LimitsView {
 
 /// Set the limits of an event.
 ///
-/// Replaces all of them: a limit that is left out is removed. Places that are held stay held.
+/// Replaces all limits, so an omitted limit is removed. Existing holds are not affected.
 #[utoipa::path(put, path = "/events/{eventId}/limits", tag = "terms", security(("bearer" = [])),
     request_body = LimitsView, params(("eventId" = String, Path)),
     responses((status = 200, description = "The limits", body = LimitsView),
@@ -104,10 +104,10 @@ struct NewFee {
     per_place: Option<Decimal>,
     #[schema(value_type = Option<f64>, minimum = 0)]
     per_booking: Option<Decimal>,
-    /// Of the price after the discount.
+    /// The fee as a percentage of the price after the discount.
     #[schema(value_type = Option<f64>, minimum = 0, maximum = 100)]
     percent: Option<Decimal>,
-    /// Names of the price categories that it applies to. All unless given.
+    /// Names of the price categories that the fee applies to. If omitted, it applies to all.
     #[serde(default)]
     categories: Vec<String>,
 }
@@ -127,7 +127,7 @@ pub(crate) struct FeesView {
 
 /// Set the fees of an event.
 ///
-/// Replaces all of them, for new bookings. Existing ones keep their fees. Fees that a tax names must stay.
+/// Replaces all fees for new bookings. Existing bookings keep their fees. A fee that a tax refers to can't be removed.
 #[utoipa::path(put, path = "/events/{eventId}/fees", tag = "terms", security(("bearer" = [])),
     request_body = NewFees, params(("eventId" = String, Path)),
     responses((status = 200, description = "The fees", body = FeesView),
@@ -206,9 +206,9 @@ pub(crate) async fn reprice(
 struct CodeView {
     code: String,
     channel: String,
-    /// Limit of bookings that can use it.
+    /// Maximum number of bookings that can use the code. Without a value, there is no limit.
     max_uses: Option<u32>,
-    /// Bookings that use it.
+    /// Number of bookings that use the code.
     uses: u32,
     revoked: bool,
 }
@@ -237,7 +237,7 @@ pub(crate) struct TermsView {
     channels: Vec<ChannelView>,
     /// One page of access codes.
     codes: Vec<CodeView>,
-    /// Send it as `cursor` for the next page of codes. Missing on the last page.
+    /// Send this value as `cursor` to get the next page of codes. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }

@@ -21,7 +21,7 @@ endpoints![authenticate];
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PaymentAuthentication {
-    /// From the answer of the payment.
+    /// The `clientSecret` from the response to the payment request.
     client_secret: String,
     /// True if the customer confirms the payment.
     success: bool,

@@ -91,7 +91,7 @@ pub(crate) async fn ticket(
             })?;
             let visit = wallet_details(event, place, &printed);
             let link = wallet.link(&visit, time::now_ms() / 1_000).await.map_err(|error| {
-                tracing::error!(%error, "make a pass for Google Wallet");
+                tracing::error!(%error, "failed to create a Google Wallet pass");
                 let detail =
                     "Google Wallet does not take the ticket now; the ticket is valid without it";
                 Problem::new(ErrorCode::Unavailable, detail)
@@ -111,7 +111,7 @@ pub(crate) async fn ticket(
             let now = Duration::from_millis(time::now_ms());
             let pass =
                 wallet.pass(&wallet_details(event, place, &printed), now).map_err(|error| {
-                    tracing::error!(%error, "make a pass");
+                    tracing::error!(%error, "failed to create an Apple Wallet pass");
                     Problem::internal()
                 })?;
             Ok(attachment(apple::MEDIA_TYPE, &format!("{id}.pkpass"), pass))
@@ -382,7 +382,7 @@ fn calendar_response(found: &Answered<Event>, name: &str, notes: Vec<String>) ->
 }
 
 fn render_failed(error: RenderError) -> Problem {
-    tracing::error!(%error, "draw a ticket");
+    tracing::error!(%error, "failed to render a ticket");
     Problem::internal()
 }
 

@@ -32,26 +32,26 @@ endpoints![prices, set];
 const TYPES_MAX: usize = 32;
 const TYPE_BYTES_MAX: usize = 64;
 
-/// A ticket type. Its price is `percent` of that of the category, or `prices`.
+/// A ticket type. Its price is either a `percent` of the category's price, or is listed in `prices`.
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct NewTicketType {
     #[schema(min_length = 1, max_length = 64)]
     name: String,
-    /// Text for buyers that says who can have it.
+    /// Text that tells buyers who is eligible for this ticket type.
     #[schema(max_length = 255)]
     condition: Option<String>,
-    /// Of the category's price. 100 unless this or `prices` is given.
+    /// Price as a percentage of the category's price. It is 100 if neither this nor `prices` is given.
     #[schema(value_type = Option<f64>, minimum = 0, maximum = 100)]
     percent: Option<Decimal>,
     /// A price for each category of the seating plan that has places.
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
-    /// Limit of tickets of this type that a booking can have. Unlimited unless given.
+    /// Maximum number of tickets of this type in one booking. If omitted, there is no limit.
     #[schema(minimum = 1)]
     max_per_booking: Option<u32>,
-    /// For those who accompany wheelchair users: a booking can have as many of them as it has wheelchair
-    /// places.
+    /// True if the type is for companions of wheelchair users. A booking can have one such ticket for each of its
+    /// wheelchair places.
     #[serde(default)]
     companion: bool,
 }
@@ -93,7 +93,7 @@ impl NewTicketType {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewTicketTypes {
-    /// In the order in which buyers see them. Places for which no type is named are of the first.
+    /// The ticket types, in the order in which buyers see them. The first is the default for places that name no type.
     #[schema(min_items = 0, max_items = 32)]
     ticket_types: Vec<NewTicketType>,
 }
@@ -103,10 +103,10 @@ pub(crate) struct NewTicketTypes {
 #[schema(as = TicketType)]
 pub(crate) struct TicketTypeView {
     name: String,
-    /// Text for buyers that says who can have it.
+    /// Text that tells buyers who is eligible for this ticket type.
     #[serde(skip_serializing_if = "Option::is_none")]
     condition: Option<String>,
-    /// Of the category's price. Missing if the type has prices of its own.
+    /// Price as a percentage of the category's price. Missing if the type has fixed prices.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     percent: Option<Amount>,
@@ -114,12 +114,13 @@ pub(crate) struct TicketTypeView {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
     max_per_booking: Option<u32>,
-    /// For those who accompany wheelchair users: a booking can have as many as it has wheelchair places.
+    /// True if the type is for companions of wheelchair users. A booking can have one such ticket for each of its
+    /// wheelchair places.
     companion: bool,
     /// Tickets of this type that are left. Missing if it counts towards no capacity.
     #[serde(skip_serializing_if = "Option::is_none")]
     available: Option<u32>,
-    /// The days on which it lets in, once each. Missing if it lets in once, on any day.
+    /// The days on which the ticket is valid, for one entry each. Missing if it is valid for one entry on any day.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     dates: Vec<String>,
 }
@@ -173,8 +174,8 @@ pub(crate) struct TicketTypesView {
 
 /// Set the ticket types of an event.
 ///
-/// Such as adult, child and carer. They replace the ones before, for new bookings: existing ones keep
-/// theirs, with their prices. An empty list removes them.
+/// Typical types are adult, child and carer. The request replaces all types for new bookings. Existing bookings keep
+/// their types and prices. An empty list removes all types.
 #[utoipa::path(put, path = "/events/{eventId}/ticket-types", tag = "terms",
     security(("bearer" = [])), request_body = NewTicketTypes, params(("eventId" = String, Path)),
     responses((status = 200, description = "The ticket types", body = TicketTypesView),
@@ -215,17 +216,18 @@ struct PricesView {
     /// Price of a place in each category.
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
-    /// Ticket types of the event. Places for which none is named are of the first. Empty if the event has no types.
+    /// Ticket types of the event, or an empty list if it has none. The first is the default for places that name no
+    /// type.
     ticket_types: Vec<TicketTypeView>,
-    /// On top of the prices.
+    /// Fees that are charged on top of the prices.
     fees: Vec<FeeView>,
-    /// If several apply to a place or a fee, the first counts.
+    /// The tax rates. If several match a place or a fee, the first one applies.
     taxes: Vec<TaxView>,
 }
 
 /// Get the prices of an event.
 ///
-/// By category and ticket type, with fees and taxes.
+/// Lists the prices by category and ticket type, with the fees and taxes.
 #[utoipa::path(get, path = "/events/{eventId}/prices", tag = "events",
     params(("eventId" = String, Path)),
     responses((status = 200, description = "What a new booking pays", body = PricesView),

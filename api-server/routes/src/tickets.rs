@@ -38,24 +38,24 @@ pub struct TicketView {
     place: u32,
     /// A place in a standing area has the name of the area as its section, and no row or number.
     pub seat: SeatLabel,
-    /// Such as Child. Missing if the event has no ticket types.
+    /// Name of the ticket type, such as Child. Missing if the event has no ticket types.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ticket_type: Option<String>,
     #[schema(value_type = values::TicketStatus)]
     status: &'static str,
-    /// When it was used at a door. Missing for those who passed the ticket on.
+    /// When the ticket was redeemed at a door. Not shown to a user who has transferred the ticket.
     #[serde(skip_serializing_if = "Option::is_none")]
     redeemed_at: Option<String>,
-    /// The content of the QR code. Missing if the ticket is void or under review, and for those who passed it on.
+    /// The content of the QR code. Missing if the ticket is void or under review, or if the viewer has transferred it.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<String>,
     /// The QR code as a data URI of a PNG image.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub qr_code: Option<String>,
-    /// The ticket as a PDF. Other formats are available with another `format`.
+    /// URL of the ticket as a PDF. Change its `format` parameter to get other formats.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) download_url: Option<String>,
-    /// Paid in a sandbox. Doors of a shop that takes real money refuse it.
+    /// True if the ticket was paid in test mode. A shop that takes real money refuses it at the door.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
 }
@@ -184,7 +184,7 @@ fn require_unused(booking: &Booking, place: BookedPlace<'_>) -> Result<(), Probl
     Err(Error::Refused(Refusal { code, seats, limit, detail, at: None }).into())
 }
 
-/// Get a ticket of mine.
+/// Get one of my tickets.
 #[utoipa::path(get, path = "/tickets/{ticketId}", tag = "tickets", security(("bearer" = [])),
     params(("ticketId" = String, Path)),
     responses((status = 200, description = "The ticket", body = TicketView),
@@ -226,9 +226,9 @@ struct TransferView {
     status: &'static str,
 }
 
-/// Pass a ticket on to another user.
+/// Transfer a ticket to another user.
 ///
-/// Its old QR code stops working.
+/// The ticket's old QR code stops working.
 #[utoipa::path(post, path = "/tickets/{ticketId}/transfer", tag = "tickets",
     security(("bearer" = [])), request_body = TicketTransfer,
     params(("ticketId" = String, Path),

@@ -38,11 +38,11 @@ const CONCURRENT_READS_MAX: usize = 16;
 #[derive(Serialize, ToSchema)]
 #[schema(as = MyBookings)]
 struct UserBookingsView {
-    /// The newest first.
+    /// The bookings, newest first.
     bookings: Vec<BookingSummaryView>,
     pagination: CursorPagination,
-    /// True while a part of the platform does not answer: bookings of the last days may be missing. Not there
-    /// otherwise.
+    /// Present, and true, only while part of the cluster is unreachable. Bookings from the last few days may then be
+    /// missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<bool>,
 }
@@ -55,7 +55,7 @@ struct CursorPagination {
     #[serde(skip_serializing_if = "Option::is_none")]
     page: Option<u32>,
     pages: u64,
-    /// Send it as `cursor` for the next page. Missing on the last page.
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -152,7 +152,7 @@ impl ListParams {
 
 /// List my bookings.
 ///
-/// Includes bookings of which somebody passed me a ticket.
+/// Includes other users' bookings from which a ticket was transferred to the caller.
 #[utoipa::path(get, path = "/users/me/bookings", tag = "accounts", security(("bearer" = [])),
     params(
         ("page" = Option<u32>, Query, minimum = 1, maximum = 1000000, description = "From 1. Can't be combined with `cursor`"),

@@ -50,20 +50,20 @@ impl UserView {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PersonView {
     pub(crate) user_id: String,
-    /// Missing for users without an account here: those of outside issuers, and those who deleted
-    /// theirs.
+    /// Missing if the user has no account here, because they use an external identity provider or deleted their
+    /// account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) email: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) first_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) last_name: Option<String>,
-    /// The whole name, also of people without an account.
+    /// The full name. It is also available for buyers without an account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) phone: Option<String>,
-    /// The postal address, in lines as on an envelope.
+    /// The postal address, with line breaks as on an envelope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) address: Option<String>,
 }

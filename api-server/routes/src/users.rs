@@ -30,8 +30,8 @@ pub(crate) struct UserChange {
     last_name: Option<String>,
     #[schema(max_length = 20)]
     phone: Option<String>,
-    /// Also send text messages about tickets and waitlists. This needs a phone number that begins
-    /// with `+` and the country code, and a `phoneCode`. Changing the number switches it off.
+    /// If true, the user also gets SMS about tickets and waitlists. Enabling this requires a `phoneCode`, and a phone
+    /// number that starts with `+` and the country code. Changing the number disables it.
     text_messages: Option<bool>,
     /// The code that `POST /users/me/phone-code` has sent to the phone number.
     phone_code: Option<String>,
@@ -105,7 +105,7 @@ pub(crate) async fn update(
 
 /// Send a code to my phone number.
 ///
-/// It switches text messages on: see `phoneCode` of `PATCH /users/me`.
+/// The code is needed to enable text messages. See `phoneCode` of `PATCH /users/me`.
 #[utoipa::path(post, path = "/users/me/phone-code", tag = "accounts", security(("bearer" = [])),
     responses((status = 202, description = "A text message with the code is on its way"),
         (status = 404, description = "user-not-found; not-found: this server sends no text messages"),
@@ -126,14 +126,14 @@ pub(crate) async fn send_phone_code(
 pub(crate) struct NewPassword {
     current_password: String,
     password: String,
-    /// true: API keys of the account stop working too. By default they continue.
+    /// If true, the account's API keys are revoked too. By default they stay valid.
     #[serde(default)]
     revoke_api_keys: bool,
 }
 
 /// Change my password.
 ///
-/// Ends all sessions. The answer has the tokens of a new one. An email tells the user.
+/// Ends all sessions. The response has the tokens of a new session. The user is notified by email.
 #[utoipa::path(post, path = "/users/me/password", tag = "accounts", security(("bearer" = [])),
     request_body = NewPassword,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),

@@ -35,29 +35,30 @@ macro_rules! values {
 }
 
 values! {
-    /// REDEEMED, or VALID after it was undone.
+    /// REDEEMED after an admission, or VALID after the admission was undone.
     AdmissionStatus = ["REDEEMED", "VALID"];
-    /// By the share of places that are left: under half is MEDIUM, under a tenth LOW.
+    /// Availability by the share of places that are left. It is MEDIUM below half, and LOW below a tenth.
     Availability = [AvailabilityLevel::High, AvailabilityLevel::Medium, AvailabilityLevel::Low, AvailabilityLevel::SoldOut].map(AvailabilityLevel::as_str);
     /// Outcome of a payment in the sandbox.
     AuthenticationStatus = ["SUCCEEDED", "DECLINED", "CANCELED", "PROCESSING"];
-    /// Role of a program in an organisation.
+    /// Role of an API key in an organisation.
     OrganisationKeyRole = [Member::Manager, Member::Seller, Member::Door].map(member);
-    /// Permission of a program.
+    /// A permission that an API key can have.
     Scope = KeyScope::ALL.map(KeyScope::as_str);
-    /// Of a user's key: customer, organiser, door or admin. Of an organisation's: manager, seller or door.
+    /// Role of an API key. A user's key is customer, organiser, door or admin. An organisation's key is manager, seller
+    /// or door.
     ApiKeyRole = ["customer", "organiser", "door", "admin", "manager", "seller"];
     /// The caller's part in the booking: BUYER, or HOLDER of tickets that somebody else bought.
     BookingRole = ["BUYER", "HOLDER"];
     /// PENDING (held or being paid), CONFIRMED (paid), CANCELLED (released), EXPIRED or REFUNDED.
     BookingStatus = ["PENDING", "CONFIRMED", "CANCELLED", "EXPIRED", "REFUNDED"];
-    /// UPCOMING is published with the sale still to open.
+    /// Status of an event. UPCOMING means that the event is published but its sale has not opened yet.
     EventStatus = STATUSES;
     /// Language of emails, tickets and receipts.
     Language = UiLanguage::ALL.map(UiLanguage::tag);
     /// Role of a member in an organisation.
     MemberRole = [Member::Owner, Member::Manager, Member::Seller, Member::Door].map(member);
-    /// A CREDIT_NOTE is for money that was refunded.
+    /// Type of document: a RECEIPT for a payment, or a CREDIT_NOTE for a refund.
     PaperKind = [RECEIPT, CREDIT_NOTE];
     /// redirect: send the customer to `redirectUrl`. client: hand `clientSecret` to the provider's own scripts.
     PaymentActionType = ["redirect", "client"];
@@ -66,45 +67,47 @@ values! {
     QueuePlaceStatus = ["IN_DRAW", "WAITING", "ADMITTED", "OVER", "LEFT"];
     /// UPCOMING, ENTERING (users enter the draw), DRAWING, ADMITTING, or CLOSED (there is no waiting room any more).
     QueueStatus = ["UPCOMING", "ENTERING", "DRAWING", "ADMITTING", "CLOSED"];
-    /// Payer of the refund: the payment provider, or the DESK by hand.
+    /// Who pays the refund: the payment PROVIDER, or staff at the DESK.
     RefundPayer = ["PROVIDER", "DESK"];
     /// OWED until the money is paid back, then PAID.
     RefundStatus = ["OWED", "PAID"];
-    /// RESERVED is held by somebody who has not paid yet; BLOCKED is not for sale.
+    /// Status of a seat. RESERVED means held but not yet paid. BLOCKED means not for sale.
     SeatStatus = [SeatState::Available, SeatState::Held, SeatState::Sold, SeatState::Blocked].map(seat_status);
-    /// REDEEMED was used at a door; TRANSFERRED is shown to those who passed the ticket on; UNDER_REVIEW waits until
-    /// the organiser has looked at the order.
+    /// Status of a ticket. REDEEMED means that it was used at a door. TRANSFERRED is shown to a user who has
+    /// transferred it. UNDER_REVIEW means that the organiser has yet to review the order.
     TicketStatus = ["VALID", "REDEEMED", "VOID", "TRANSFERRED", "UNDER_REVIEW"];
-    /// NOTED needs no review; WAITING needs one before its tickets are good; FINE and FRAUD are results of reviews.
+    /// Status of a fraud review. NOTED means that no review is needed. WAITING means that the tickets are not valid
+    /// until the order is reviewed. FINE and FRAUD are the verdicts.
     RiskStatus = ["NOTED", "WAITING", "FINE", "FRAUD"];
     /// Authentication scheme of the access token.
     TokenType = ["Bearer"];
-    /// Of an account, or of an outside issuer's token.
+    /// Role of an account, or of a token from an external identity provider.
     UserRole = [Role::Customer, Role::Founder, Role::Organiser, Role::Door, Role::Admin].map(Role::as_str);
-    /// PASSED_OVER: the user could not have more places. CLOSED: the sale is over.
+    /// Status of a waitlist entry. PASSED_OVER means that the user had reached their limit of places. CLOSED means that
+    /// the sale is over.
     WaitlistStatus = [
         "WAITING", "OFFERED", "BOUGHT", "DECLINED", "EXPIRED", "PASSED_OVER", "LEFT", "CLOSED",
     ];
     /// Type of a webhook message.
     WebhookType = KINDS;
 
-    /// As JSON, or as a table for spreadsheets.
+    /// Format of a list: JSON, or CSV for spreadsheets.
     TableFormat = ["json", "csv"];
-    /// Separator of a CSV file for Excel, which expects one or the other by country.
+    /// Separator of a CSV file for Excel, which expects a comma or a semicolon depending on the locale.
     TableSeparator = SEPARATORS;
-    /// As positions in millimetres, or as a drawing.
+    /// Format of a seat map: JSON with positions in millimetres, or an SVG drawing.
     SeatMapFormat = ["json", "svg"];
     /// html is a page; svg and png are the QR code alone; ics is a calendar entry; google-wallet answers with a JSON
     /// object whose `saveUrl` saves the ticket on a phone; apple-wallet is a pass.
     TicketFormat = ["html", "pdf", "svg", "png", "ics", "google-wallet", "apple-wallet"];
-    /// pdf has one page a ticket; ics is one calendar entry.
+    /// Format of a booking's download: pdf has one page per ticket, and ics is a single calendar entry.
     BookingFormat = ["pdf", "ics"];
     /// Size of a PDF's pages.
     Paper = ["a4", "phone"];
-    /// Grouping of a sales report: it has a row for each.
+    /// Grouping of a sales report. The report has one row per group.
     SalesGroup = ["event", "day", "category", "ticket-type", "tax"];
-    /// relevance without `q` is by date; price is that of the cheapest place; popularity is the share of places that
-    /// are taken.
+    /// Sort order of search results. `relevance` sorts by date if there is no `q`. `price` sorts by the cheapest place,
+    /// and `popularity` by the share of places taken.
     EventSort = Order::ALL.map(|(_, word)| word);
 }
 

@@ -56,14 +56,14 @@ pub(crate) struct NewVenue {
     /// unless there is a `seatList`.
     #[schema(value_type = Option<Object>)]
     seat_map: Option<Box<RawValue>>,
-    /// Elements that such a plan can't express: standing areas, accessible seats, tables, the focus.
+    /// Elements that a pretix plan can't express: standing areas, accessible seats, tables and the focus point.
     #[schema(value_type = Option<Object>)]
     seat_map_companion: Option<Box<RawValue>>,
     /// Instead of `seatMap`: a list of seats as CSV, one seat a line, with columns for section, row
     /// and seat.
     seat_list: Option<String>,
-    /// The organisation that the venue belongs to, for good. Only that organisation can hold events
-    /// there.
+    /// The organisation that owns the venue. It can't be changed later. Only that organisation can hold events at the
+    /// venue.
     organisation_id: Option<String>,
 }
 
@@ -189,7 +189,7 @@ pub(crate) async fn create(
     if dry_run {
         let preview = tokio::task::spawn_blocking(move || seating_plans::preview(read)).await;
         let preview = preview.map_err(|_| Problem::internal())?.map_err(|error| {
-            tracing::error!(%error, "write the preview of a seating plan");
+            tracing::error!(%error, "failed to serialise a seating plan's preview");
             Problem::internal()
         })?;
         return Ok(([(header::CONTENT_TYPE, "application/json")], preview).into_response());
@@ -212,8 +212,8 @@ pub(crate) async fn create(
     };
     let entry = VenueEntry { id, venue };
     let key = request.with_body(&body.fingerprint).key();
-    // The id is derived from the request. If a different venue has it, either this is a retry and
-    // the venue was edited since, or the key was reused with another body.
+    // The id is derived from the request. If a venue with this id exists but has other contents, either this is a retry
+    // and the venue was edited since, or the key was reused with another body.
     let created = match app.inventory.venue(id).await {
         Ok(found) if found.value == entry => found,
         Ok(found)
@@ -241,10 +241,10 @@ pub(crate) struct VenueChange {
     city: Option<String>,
     #[schema(min_length = 1, max_length = 255)]
     country: Option<String>,
-    /// An empty text removes it.
+    /// An empty string removes the address.
     #[schema(max_length = 1024)]
     address: Option<String>,
-    /// Together with `longitude`.
+    /// Must be given together with `longitude`.
     #[schema(minimum = -90, maximum = 90)]
     latitude: Option<f64>,
     #[schema(minimum = -180, maximum = 180)]
@@ -255,8 +255,8 @@ pub(crate) struct VenueChange {
 
 /// Change a venue.
 ///
-/// Also changes the place of its upcoming events, as far as you manage them. The seating plan and
-/// the organisation can't change.
+/// Also updates the location of those upcoming events at the venue that you manage. The seating plan and the
+/// organisation can't change.
 #[utoipa::path(patch, path = "/venues/{venueId}", tag = "venues", security(("bearer" = [])),
     request_body = VenueChange, params(("venueId" = String, Path)),
     responses((status = 200, description = "The venue as it is now", body = VenueView),
@@ -294,7 +294,7 @@ pub(crate) async fn update(
 struct VenuesView {
     /// Ordered by name.
     venues: Vec<VenueView>,
-    /// Over all pages.
+    /// Number of matching venues across all pages.
     total: usize,
 }
 

@@ -39,10 +39,10 @@ const REVEAL_MS: u64 = 10 * 60 * 1_000;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewQueue {
-    /// When admission begins: with the event's sale unless given.
+    /// When admission starts. If omitted, it starts when the event's sale opens.
     opens_at: Option<String>,
-    /// A random order for users who enter before `opensAt`. Without it nobody can enter before
-    /// then, and the order is first come, first served.
+    /// A draw that puts users who enter before `opensAt` in a random order. Without a draw, nobody can enter before
+    /// `opensAt`, and users are admitted first come, first served.
     draw: Option<NewDraw>,
     admission: Option<NewAdmission>,
     /// Lifetime of a queue token. An hour by default.
@@ -54,12 +54,12 @@ pub(crate) struct NewQueue {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schema(as = NewQueueDraw)]
 struct NewDraw {
-    /// From when users can enter the draw. It must be in the future.
+    /// When the draw opens for entries. It must be in the future.
     opens_at: String,
     /// Source of the public value, such as a round of a randomness beacon after `opensAt` of the waiting room.
     public_source: String,
-    /// SHA-256 of a secret of 32 bytes that only you know, in hexadecimal digits. Without it the
-    /// server creates a secret, and shows it once.
+    /// SHA-256 of a secret of 32 bytes that only you know, in hexadecimal digits. If omitted, the server generates a
+    /// secret and returns it once.
     commitment: Option<String>,
     /// After this time the draw goes ahead without the secret. Ten minutes after the opening by
     /// default.
@@ -70,16 +70,16 @@ struct NewDraw {
 #[serde(rename_all = "camelCase")]
 #[schema(as = NewQueueAdmission)]
 pub(crate) struct NewAdmission {
-    /// Users that are admitted a minute. 1,000 by default, and unlimited if `maxShopping` is given.
+    /// Number of users admitted per minute. The default is 1,000, or unlimited if `maxShopping` is given.
     #[schema(minimum = 1, maximum = 1000000)]
     rate_per_minute: Option<u32>,
-    /// Users that can shop at the same time.
+    /// Maximum number of admitted users who can shop at the same time.
     #[schema(minimum = 1, maximum = 1000000)]
     max_shopping: Option<u32>,
     /// Time for which an admitted user can shop. 15 minutes by default.
     #[schema(minimum = 10, maximum = 86400)]
     pass_seconds: Option<u64>,
-    /// Admits nobody for now.
+    /// If true, admission is paused.
     #[serde(default)]
     paused: bool,
 }
@@ -125,7 +125,8 @@ fn parse_hex32(field: &str, text: &str) -> Result<[u8; 32], Problem> {
 }
 
 impl NewQueue {
-    /// Validates the settings and returns the waiting room's rules, with `secret` if the draw uses it.
+    /// Validates the settings and returns the waiting room's rules. Also returns `secret` if the draw uses it, which is
+    /// the case unless the organiser supplied a commitment.
     fn validate(
         self,
         event: &Event,
@@ -174,11 +175,11 @@ pub(crate) struct QueueView {
     #[serde(skip_serializing_if = "Option::is_none")]
     draw: Option<DrawView>,
     admission: QueueAdmissionView,
-    /// All entries so far.
+    /// Total number of entries so far.
     entries: u32,
     waiting: u32,
     shopping: u32,
-    /// All users admitted so far.
+    /// Total number of users admitted so far.
     admitted: u64,
 }
 
@@ -192,16 +193,17 @@ struct DrawView {
     public_source: String,
     /// SHA-256 of the secret, in hexadecimal digits.
     commitment: String,
-    /// Number of entries in the draw: those with a lower number. Present once entries have closed.
+    /// Number of entries in the draw. An entry is in the draw if its number is below this value. Present once entries
+    /// have closed.
     #[serde(skip_serializing_if = "Option::is_none")]
     entries: Option<u32>,
-    /// In hexadecimal digits.
+    /// The draw's public value, in hexadecimal digits.
     #[serde(skip_serializing_if = "Option::is_none")]
     public_value: Option<String>,
-    /// Present once it is revealed, in hexadecimal digits.
+    /// The draw's secret, in hexadecimal digits. Present once it is revealed.
     #[serde(skip_serializing_if = "Option::is_none")]
     secret: Option<String>,
-    /// Present once the order is fixed, in hexadecimal digits.
+    /// Seed of the random order, in hexadecimal digits. Present once the order is fixed.
     #[serde(skip_serializing_if = "Option::is_none")]
     seed: Option<String>,
 }
@@ -373,13 +375,13 @@ pub(crate) async fn set_admission(
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct DrawPublicValue {
-    /// 1 to 256 bytes in hexadecimal digits, as beacons publish it.
+    /// The public value: 1 to 256 bytes in hexadecimal digits, as randomness beacons publish it.
     public_value: String,
 }
 
 /// Set the public value of the draw.
 ///
-/// Once, after entries have closed.
+/// The value can be set only once, after entries have closed.
 #[utoipa::path(put, path = "/events/{eventId}/queue/public-value", tag = "queue",
     security(("bearer" = [])), request_body = DrawPublicValue, params(("eventId" = String, Path)),
     responses((status = 200, description = "The queue as it is now", body = QueueView),
@@ -416,7 +418,7 @@ pub(crate) struct DrawSecret {
 
 /// Reveal the secret of the draw.
 ///
-/// After the public value was set. This fixes the order, and admission begins.
+/// The public value must be set first. Revealing the secret fixes the order, and admission begins.
 #[utoipa::path(post, path = "/events/{eventId}/queue/reveal", tag = "queue",
     security(("bearer" = [])), request_body = DrawSecret,
     params(("eventId" = String, Path),

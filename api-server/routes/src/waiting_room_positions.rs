@@ -37,18 +37,18 @@ endpoints![join, mine, leave, stream, socket];
 #[schema(as = QueuePlace)]
 pub(crate) struct PositionView {
     event_id: String,
-    /// The number of the entry, from 0, in the order of entering. The draw is computed from it.
+    /// The entry's sequence number, counted from 0 in the order of entering. It is an input to the draw.
     entry: u32,
     #[schema(value_type = values::QueuePlaceStatus)]
     status: &'static str,
-    /// From 1, among those who wait.
+    /// Position among the waiting users, counted from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     position: Option<u32>,
-    /// Seconds at the current pace. Missing if that can't be estimated.
+    /// Estimated wait in seconds, at the current admission rate. Missing if it can't be estimated.
     #[serde(skip_serializing_if = "Option::is_none")]
     estimated_wait: Option<u64>,
-    /// Identifies the place where no other token can be sent, as `?token=`. Only in the answer to
-    /// entering; entering again gives a new one for the same place.
+    /// A token that identifies this entry. Send it as `?token=` where an access token can't be sent. It is returned
+    /// only on entering; entering again returns a new token for the same entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     token: Option<String>,
     /// The pass of an admitted user: a JWT that can be checked with `/.well-known/jwks.json`.
@@ -113,8 +113,8 @@ pub async fn enter(
 
 /// Enter the waiting room.
 ///
-/// Users who have a place keep it. While very many enter, the answer can be `proof-needed` with a `challenge` as ALTCHA
-/// defines it: solve it, and send the same request with `proof`.
+/// A user who has already entered keeps their position. Under heavy load the response can be `proof-needed` with an
+/// ALTCHA `challenge`. Solve it, and repeat the request with `proof`.
 #[utoipa::path(post, path = "/events/{eventId}/queue/place", tag = "queue",
     security(("bearer" = [])),
     params(("eventId" = String, Path),
@@ -161,7 +161,7 @@ fn resolve_user(
 
 /// Get my place in the waiting room.
 ///
-/// Its position, the estimated wait, and the pass once the user is admitted.
+/// Returns the caller's position, the estimated wait, and the pass once the user is admitted.
 #[utoipa::path(get, path = "/events/{eventId}/queue/place", tag = "queue", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("token" = Option<String>, Query, description = "The `token` of the place, instead of an access token")),
@@ -255,7 +255,7 @@ pub(crate) async fn stream(
 
 /// Follow my place over a WebSocket.
 ///
-/// The same messages as `GET /events/{eventId}/queue/stream`, each a text frame.
+/// Sends the same messages as `GET /events/{eventId}/queue/stream`, each as a text frame.
 #[utoipa::path(get, path = "/events/{eventId}/queue/socket", tag = "queue",
     security(("bearer" = [])),
     params(("eventId" = String, Path),

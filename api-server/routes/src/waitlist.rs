@@ -46,25 +46,26 @@ const LIMIT_MAX: u32 = 100;
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NewWaitlistEntry {
-    /// Number of places, all at once. Either this or `seatsRequested` is required.
+    /// Number of places wanted. They are offered only all at once. Either this or `seatsRequested` is required.
     #[schema(minimum = 1, maximum = 32)]
     quantity: Option<u32>,
     /// Means the same as `quantity`.
     #[schema(minimum = 1, maximum = 32)]
     seats_requested: Option<u32>,
-    /// If given, it must be the caller.
+    /// Optional. If given, it must be the caller's user id.
     user_id: Option<String>,
-    /// Names of price categories. All unless given.
+    /// Names of the acceptable price categories. If omitted, all are acceptable.
     #[serde(default)]
     categories: Vec<String>,
     #[serde(default)]
     together: PlaceProximity,
-    /// At least one wheelchair place, and companion seats for the others.
+    /// If true, at least one place is a wheelchair place, and the others are companion seats.
     #[serde(default)]
     accessible: bool,
 }
 
-/// preferred: as close together as possible. adjacent: side by side, or in one standing area.
+/// How close together the places must be. `preferred` means as close as possible. `adjacent` requires seats side by
+/// side, or places in one standing area.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 enum PlaceProximity {
@@ -125,22 +126,22 @@ pub(crate) struct WaitlistEntryView {
     entry: u32,
     #[schema(value_type = values::WaitlistStatus)]
     status: &'static str,
-    /// From 1, among all who wait.
+    /// Position among the waiting users, counted from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     position: Option<u32>,
-    /// A sentence for the customer. Present while the entry waits.
+    /// A sentence that tells the customer when they will be notified. Present while the entry is waiting.
     #[serde(skip_serializing_if = "Option::is_none")]
     estimated_notification: Option<&'static str>,
     quantity: u32,
-    /// An empty list means all.
+    /// The acceptable price categories. An empty list means all.
     categories: Vec<String>,
     together: PlaceProximity,
     accessible: bool,
     joined_at: String,
-    /// Present from the first offer on.
+    /// The places offered to the user. Present once an offer has been made.
     #[serde(skip_serializing_if = "Option::is_none")]
     offer: Option<OfferView>,
-    /// Only shown to organisers.
+    /// The waiting user. Only shown to organisers.
     #[serde(skip_serializing_if = "Option::is_none")]
     user_id: Option<String>,
 }
@@ -149,9 +150,9 @@ pub(crate) struct WaitlistEntryView {
 #[serde(rename_all = "camelCase")]
 #[schema(as = WaitlistOffer)]
 struct OfferView {
-    /// A booking, to be paid like any other.
+    /// The booking that holds the offered places. It is paid like any other booking.
     booking_id: String,
-    /// Until when its places are held.
+    /// When the offer expires.
     expires_at: String,
 }
 
@@ -220,9 +221,9 @@ pub async fn enter(
 
 /// Join the waitlist.
 ///
-/// For when too few places are free. Places that come back are held for the first person whom they
-/// suit, who gets an email. A second request for the same returns the existing entry; to ask for
-/// something else, leave first.
+/// Use this when too few places are available. When places become free, they are held for the first waiting user whose
+/// request they match, and that user gets an email. Repeating the same request returns the existing entry. To ask for
+/// different places, leave the waitlist first.
 #[utoipa::path(post, path = "/events/{eventId}/waitlist", tag = "waitlist",
     security(("bearer" = [])), request_body = NewWaitlistEntry,
     params(("eventId" = String, Path),
@@ -254,7 +255,7 @@ pub(crate) async fn join(
 
 /// Get my waitlist entry.
 ///
-/// The latest one, with its offer if there is one.
+/// Returns the caller's latest entry, with its offer if there is one.
 #[utoipa::path(get, path = "/events/{eventId}/waitlist", tag = "waitlist",
     security(("bearer" = [])), params(("eventId" = String, Path)),
     responses((status = 200, description = "The entry", body = WaitlistEntryView),
@@ -295,7 +296,7 @@ pub async fn withdraw(app: &App, caller: &Caller, event: EventId) -> Result<Posi
 
 /// Leave the waitlist, or decline an offer.
 ///
-/// An offer goes to the next person. Repeating it changes nothing.
+/// A declined offer goes to the next user. Repeating the request changes nothing.
 #[utoipa::path(delete, path = "/events/{eventId}/waitlist", tag = "waitlist",
     security(("bearer" = [])), params(("eventId" = String, Path)),
     responses((status = 204, description = "The caller has left"),
@@ -327,7 +328,8 @@ pub async fn accept_offer(
 
 /// Accept an offer from the waitlist.
 ///
-/// Restarts the time that the places are held, once. The offer can also be paid without this.
+/// Restarts the timer of the offer's hold, which is possible only once. An offer can also be paid without accepting it
+/// first.
 #[utoipa::path(post, path = "/events/{eventId}/waitlist/accept", tag = "waitlist",
     security(("bearer" = [])),
     params(("eventId" = String, Path),
@@ -352,7 +354,7 @@ pub(crate) async fn accept(
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schema(as = WaitlistRules)]
 pub(crate) struct NewRules {
-    /// If true, people can join. Existing entries stay.
+    /// True if users can join the waitlist. Closing it does not remove existing entries.
     open: bool,
     /// Duration of new offers.
     #[schema(minimum = 10, maximum = 604800)]
@@ -365,11 +367,11 @@ pub(crate) struct WaitlistView {
     event_id: String,
     open: bool,
     offer_seconds: u64,
-    /// Entries that wait.
+    /// Number of waiting entries.
     waiting: u32,
     /// Offers that are still open.
     offered: u32,
-    /// All entries so far.
+    /// Total number of entries so far.
     entries: u32,
 }
 
@@ -388,8 +390,7 @@ impl WaitlistView {
 
 /// Open or close the waitlist.
 ///
-/// Also sets how long offers last. Every event has a waitlist, which is open and gives offers half
-/// an hour unless changed here.
+/// Also sets how long offers last. Every event has a waitlist. By default it is open, and offers last half an hour.
 #[utoipa::path(put, path = "/events/{eventId}/waitlist", tag = "waitlist",
     security(("bearer" = [])), request_body = NewRules, params(("eventId" = String, Path)),
     responses((status = 200, description = "The waitlist as it is now", body = WaitlistView),
@@ -422,15 +423,15 @@ pub(crate) struct EntriesView {
     waitlist: WaitlistView,
     /// In the order of joining.
     entries: Vec<WaitlistEntryView>,
-    /// Send it as `cursor` for the next page. Missing on the last page.
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
 
 /// List the waitlist of an event.
 ///
-/// In the order of joining. A page may have fewer entries than `limit` although more follow:
-/// `nextCursor` says so.
+/// Entries are listed in the order of joining. A page may have fewer entries than `limit` even if more follow, so
+/// continue until `nextCursor` is missing.
 #[utoipa::path(get, path = "/events/{eventId}/waitlist/entries", tag = "waitlist",
     security(("bearer" = [])),
     params(("eventId" = String, Path),

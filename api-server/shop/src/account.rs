@@ -113,7 +113,7 @@ pub(crate) async fn sign_out(State(app): State<App>, form_data: SubmittedForm) -
     if let Some(caller) = &form_data.visitor.caller
         && let Err(problem) = sessions::end(&app, caller, false).await
     {
-        tracing::warn!(code = problem.code().as_str(), "end a session");
+        tracing::warn!(code = problem.code().as_str(), "failed to end a session");
     }
     let mut response = form_data.visitor.with_csrf_cookie(redirect("/"));
     form_data.visitor.end_session(&mut response);

@@ -53,7 +53,7 @@ pub(crate) async fn return_tickets(
     order.respond(&app, returned).await
 }
 
-/// Applies the promotion code that the form names, or removes the one that the hold has.
+/// Applies the promotion code from the form. An empty code removes the hold's promotion.
 pub(crate) async fn set_promotion(
     State(app): State<App>,
     order: BookingForm,

@@ -45,7 +45,7 @@ async fn render(
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
     let id = find::event_id(id)?;
-    // After a refused form, the visitor needs fresh seat states to understand why.
+    // Read fresh seat states after a form was refused, so that the page shows the visitor why.
     let reads = MaxAge::default_for(visitor.needs_fresh_reads || notice.is_some()).reads(app, id);
     let found = seats::find(&reads, visitor.caller.as_ref()).await?;
     let seats = &found.seats.value;
@@ -54,7 +54,7 @@ async fn render(
     let room = WaitingRoom::find_open(&reads, visitor, event).await?;
     let seller = Seller::of(app, event).await;
     let terms = reads.read(|client| async move { client.terms(id, 0, 0).await }).await;
-    // If the fees can't be read, the page omits them and the sale goes on.
+    // If the fees can't be read, the page omits them and the sale continues.
     let fees = terms.map(|found| found.value.fees).unwrap_or_default();
     let fees = bill::fee_note(&fees, &layout, &event.spec.currency);
     let now_ms = time::now_ms();
@@ -235,7 +235,8 @@ fn seat_form(
                     (access_code_field(&selection.code))
                 }
             }
-            // Without a script there is nothing to hold before a section is chosen.
+            // Hide the submit bar while the page offers no places to select, as on the list of sections without
+            // scripts.
             div.bar hidden[!shows_areas && !seat_picker::shows_seats(layout, section) && selection.seats.is_empty()] {
                 output #chosen { (t!("Choose your seats")) }
                 button.main type="submit" {

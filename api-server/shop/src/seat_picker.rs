@@ -35,7 +35,7 @@ const MAP_SCRIPTS: [&str; 8] = [
 const PITCH_PX: f64 = 26.0;
 const WIDTH_PX_MIN: f64 = 300.0;
 const WIDTH_PX_MAX: f64 = 6_000.0;
-/// Fallback distance between seats, if the plan gives none.
+/// Fallback distance between seats, used if no row has two seats to measure.
 const PITCH_MM: f64 = 500.0;
 
 /// Returns true if the page shows individual seats, and false if it shows the list of sections.
@@ -87,7 +87,7 @@ fn map_container(
     };
     let links = web::Links::current();
     html! {
-        // Preloaded, so that the modules are fetched at once and not one after the other.
+        // Preload the modules, so that the browser fetches them in parallel instead of one after another.
         @for script in MAP_SCRIPTS { link rel="modulepreload" href=(links.to(script)); }
         div #map hidden data-map=(crate::hall::path(event)) data-live={ "/api/v1/events/" (event.id) "/seats/stream" }
             data-states=(crate::hall::encode_states(states)) data-prices=(prices) data-currency=(spec.currency)

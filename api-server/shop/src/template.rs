@@ -17,7 +17,7 @@ const SOON_S: u64 = 12 * 60 * 60;
 /// A countdown shorter than this many seconds shows its end time only if scripts are off.
 const SHORT_S: u64 = 60 * 60;
 
-/// The path that a self-refreshing page loads next, and when.
+/// The path that a self-refreshing page loads next, and the delay before it does.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Refresh<'a> {
     pub(crate) path: &'a str,
@@ -158,8 +158,8 @@ pub(crate) fn nonce_field() -> Markup {
     html! { input type="hidden" name="nonce" value=(format_nonce(rand::random())); }
 }
 
-/// Formats a nonce. It starts with a letter, because one in 18,000 random values is all digits in
-/// hex and would be rejected as a card number.
+/// Formats a nonce in hex, with a leading letter. Without the letter, one nonce in 18,000 would consist only of digits
+/// and could be rejected as a card number.
 fn format_nonce(random: [u8; 8]) -> String {
     format!("n{}", hex::encode(random))
 }
@@ -174,7 +174,7 @@ pub(crate) fn countdown(until_ms: u64, zone: &str, left_s: u64, then: &str) -> M
             (left_s / 60) ":" (format!("{:02}", left_s % 60))
         }
         (t!(" minutes"))
-        // A short countdown needs no end time, unless scripts are off and it doesn't run.
+        // A short countdown shows its end time only if scripts are off, because then it doesn't count down.
         @if left_s < SHORT_S { noscript { (until) } } @else { (until) }
     }
 }

@@ -70,7 +70,7 @@ pub(crate) async fn prompt(
 /// Returns the path to redirect to after a waitlist offer is accepted. The offer's places have the
 /// default ticket type, so the visitor may still have to choose.
 pub(crate) async fn path_after_offer(app: &App, event: EventId, booking: &Booking) -> String {
-    // If the ticket types can't be read, the checkout goes on with the default type.
+    // If the ticket types can't be read, the checkout continues with the default type.
     let terms = app.inventory.terms(event, 0, 0).await;
     let has_choice = terms.is_ok_and(|terms| terms.value.ticket_types.len() > 1);
     let end = if has_choice { "/ticket-types" } else { "" };

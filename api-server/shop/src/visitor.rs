@@ -29,7 +29,7 @@ const CSRF_COOKIE: &str = "rowlock_forms";
 const HOLD_COOKIE: &str = "rowlock_held";
 /// Cookie with the tokens of the bookings that this browser made or opened without an account, newest first.
 const ORDERS_COOKIE: &str = "rowlock_order";
-/// Separates the tokens in that cookie; no token contains it.
+/// Separates the tokens in [`ORDERS_COOKIE`]. No token contains this character.
 const TOKEN_SEPARATOR: char = '~';
 const ORDERS_MAX: usize = 8;
 /// Browsers accept cookies with this prefix only from this exact host over TLS. Without it, a
@@ -99,8 +99,8 @@ async fn guest_caller(app: &App, token: &str, parts: &Parts) -> Result<Option<Ca
     Ok(visit.filter(may).map(|visit| visit.caller))
 }
 
-/// Returns the path to come back to: the `next` parameter if there is one, else this page, or for a
-/// form submission its parent path.
+/// Returns the path to return to after sign-in. It is the `next` parameter if there is one. Otherwise it is the current
+/// page, or the parent path if the request is a form submission.
 fn return_path(parts: &Parts) -> String {
     let next = Query::parse(parts.uri.query().unwrap_or("")).ok();
     let next = next.as_ref().and_then(|query| query.get("next"));

@@ -67,7 +67,7 @@ fn refusal_notice(refusal: &Problem) -> Notice {
     Notice { status: refusal.status(), text: text.to_owned() }
 }
 
-/// A form submitted on one of these pages by a signed-in visitor.
+/// A form that a signed-in visitor submitted on the waiting room or waitlist page.
 #[derive(Debug)]
 pub(crate) struct WaitingForm {
     pub(crate) event: Arc<Event>,

@@ -148,7 +148,7 @@ impl WaitingRoom {
         };
         match place.standing {
             QueueStanding::InDraw | QueueStanding::Waiting => {
-                // Reloads after a quarter of the wait, when a better estimate may be known.
+                // Reload after a quarter of the estimated wait, when a better estimate may be available.
                 let quarter_s = place.wait_ms.map_or(WAITING_S_MAX, |wait_ms| wait_ms / 4 / 1_000);
                 let after_s = quarter_s.clamp(WAITING_S_MIN, WAITING_S_MAX);
                 let body = self.render_position(app, visitor, place);

@@ -1,5 +1,5 @@
-//! The waitlist of an event: visitors who find too few places say what they want, and are offered places that are
-//! returned.
+//! The waitlist of an event: if too few places are available, visitors request what they need, and are offered places
+//! as they become free.
 //!
 //! An offer is a booking like any other, so accepting it leads to the checkout.
 

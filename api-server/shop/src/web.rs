@@ -28,7 +28,8 @@ use sha2::{Digest as _, Sha256};
 
 use self::folder::Folder;
 
-// `FOLDER`: the path of `web/` in a development build. `EMBEDDED`: in a release, all files by their paths below it.
+// The generated file defines `FOLDER`, the path of `web/` in a development build, and `EMBEDDED`, the relative path and
+// contents of every file in a release build.
 include!(concat!(env!("OUT_DIR"), "/web.rs"));
 
 const PAGE: &str = "/index.html";
@@ -139,7 +140,7 @@ pub fn check() -> Result<(), folder::Error> {
 
 fn site() -> Result<Arc<Site>, Problem> {
     SOURCE.site().map_err(|error| {
-        tracing::error!(error = &error as &dyn std::error::Error, "read the web assets");
+        tracing::error!(error = &error as &dyn std::error::Error, "failed to read the web assets");
         Problem::internal()
     })
 }
@@ -204,8 +205,8 @@ async fn serve_asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Res
     if version == site.version {
         return Ok(file_response(&site, &headers, rest, CachePolicy::Forever));
     }
-    // The page may come from a server with another version. It gets this server's files, which the
-    // browser must not cache under that other version.
+    // The requesting page may have come from a server with another version. Serve this server's file, but don't let the
+    // browser cache it permanently under the other version's URL.
     let is_version =
         version.len() == VERSION_CHARS && version.bytes().all(|byte| byte.is_ascii_hexdigit());
     Ok(file_response(&site, &headers, if is_version { rest } else { &path }, CachePolicy::Private))

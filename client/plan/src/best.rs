@@ -1,15 +1,15 @@
-//! The rows that are sold first as "best available", for people who check a plan before they sell by it.
+//! Previews the rows that are sold first as "best available", so that organisers can check a plan before selling.
 //!
-//! The order is that of the inventory: pieces of rows without an aisle, the one whose seats are nearest to the focus
-//! first; single seats come after them, and seats with a restricted view last. Places for wheelchair users are given
-//! only to those who ask.
+//! The ranking matches the inventory's. Rows are split into segments at aisles, and the segment nearest to the focus
+//! comes first. Single seats rank after longer segments, and seats with a restricted view rank last. Wheelchair places
+//! are omitted, because they are sold only on request.
 
 use rowlock_proto::seat_map::{Row, Seat, SeatMap, Shape, flag};
 
-/// A gap this many fourths of the row's usual one wide is an aisle.
+/// A gap is an aisle if it is wider than this many quarters of the row's median gap between seats.
 const AISLE_FOURTHS: u64 = 7;
 
-/// Neighbours in one row.
+/// A segment of adjacent seats in one row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BestRow {
     pub section: String,
@@ -18,7 +18,7 @@ pub struct BestRow {
     pub last_seat: String,
 }
 
-/// The best rows, the first of them first.
+/// Returns at most `most` of the map's best row segments, best first.
 pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
     let focus = map.focus_mm.unwrap_or_else(|| front_middle(map));
     let mut found = Vec::new();
@@ -28,7 +28,7 @@ pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
                 let sum: u64 = piece.iter().map(|seat| distance(seat, focus)).sum();
                 let Some(mean) = sum.checked_div(piece.len() as u64) else { continue };
                 if is_for_all(piece) {
-                    // Hardly anybody buys a single seat.
+                    // Single seats rank after longer segments, because few buyers want one.
                     let rank = (is_restricted(piece), piece.len() == 1, mean);
                     found.push((rank, section, row, piece));
                 }
@@ -46,7 +46,7 @@ pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
     best.collect()
 }
 
-/// All seats of a piece are of one kind.
+/// Returns true if the segment has no wheelchair or companion seats.
 fn is_for_all(piece: &[Seat]) -> bool {
     piece.iter().all(|seat| kind(seat) != Kind::Accessible)
 }
@@ -88,7 +88,7 @@ fn distance(seat: &Seat, (x, y): (i32, i32)) -> u64 {
     square(seat.x_mm, x).saturating_add(square(seat.y_mm, y)).isqrt()
 }
 
-/// The focus of a map that has none: the middle of the front edge.
+/// Returns the middle of the map's front edge, which is the default for a map without a focus.
 fn front_middle(map: &SeatMap) -> (i32, i32) {
     let xs = || map.seats().map(|(.., seat)| seat.x_mm);
     let (left, right) = (xs().min().unwrap_or(0), xs().max().unwrap_or(0));

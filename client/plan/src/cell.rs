@@ -1,21 +1,21 @@
-//! One cell of a list: its text as people see it, and traces of the spreadsheet it went through.
+//! Cleans and parses the text of a CSV cell, and detects values that a spreadsheet has corrupted.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use icu_normalizer::ComposingNormalizerBorrowed;
 
-/// Months as spreadsheets shorten them, by their first three letters.
+/// The first three letters of month names in several languages, as spreadsheets abbreviate them.
 const MONTHS: &str = "jan|feb|fév|fev|mar|mär|apr|avr|abr|mai|may|mag|maj|jun|jui|giu|jul|lug|aug|aoû|ago|sep|set|\
     oct|okt|ott|out|nov|dec|dez|déc|dic";
-/// Texts that programs write where there is no value.
+/// Placeholders that programs write for a missing value.
 const NOTHING: &str = "n/a|nan|null|none|undefined|inf|infinity|-inf|#n/a|#n/d|#nv|#n/v";
 
-/// The text as people see it: one form for each accented letter, one space where there are spaces of any kind, nothing
-/// invisible. Line breaks stay: in a label they mean that a quote is missing.
+/// Normalises a cell's text to NFC, collapses whitespace and removes invisible characters. Line breaks are preserved,
+/// because a line break in a label reveals a missing quote.
 pub(super) fn clean(text: &str) -> Cow<'_, str> {
     let text = text.trim();
-    // `="007"` is how people keep spreadsheets from changing a text.
+    // Unwrap `="007"`, a notation that stops spreadsheets from converting text to a number.
     let text = text.strip_prefix("=\"").and_then(|it| it.strip_suffix('"')).unwrap_or(text);
     let is_plain = text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
     if is_plain && !text.contains("  ") {
@@ -26,7 +26,7 @@ pub(super) fn clean(text: &str) -> Cow<'_, str> {
         match letter {
             '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}' | '\u{feff}' => {}
             '\n' | '\r' => clean.push(letter),
-            // The wide forms of ASCII, as Japanese keyboards write them.
+            // Convert full-width characters, which Japanese keyboards produce, to ASCII.
             '！'..='～' => clean.extend(char::from_u32(u32::from(letter) - 0xfee0)),
             letter if letter.is_whitespace() => {
                 if !clean.is_empty() && !clean.ends_with(' ') {
@@ -40,7 +40,7 @@ pub(super) fn clean(text: &str) -> Cow<'_, str> {
     Cow::Owned(clean)
 }
 
-/// The reason why a label can't be what somebody wrote, if there is one.
+/// Returns the reason if a label looks corrupted by a spreadsheet or an export, and `None` if it looks intact.
 pub(super) fn spoiled(text: &str) -> Option<&'static str> {
     let small = text.to_lowercase();
     let is_error = text.starts_with('#')
@@ -55,7 +55,7 @@ pub(super) fn spoiled(text: &str) -> Option<&'static str> {
     None
 }
 
-/// `1e+05`, `1,2e+05`.
+/// Returns true for a number in scientific notation, such as `1e+05` or `1,2e+05`.
 fn is_scientific(small: &str) -> bool {
     let Some((number, power)) = small.split_once("e+").or_else(|| small.split_once("e-")) else {
         return false;
@@ -72,7 +72,8 @@ fn is_number(text: &str) -> bool {
     is_digits(whole) && is_digits(fraction)
 }
 
-/// True for `12-Jan`, `Jan 12` and `2027-01-12`, which spreadsheets make of `1-12`.
+/// Returns true for dates such as `12-Jan`, `Jan 12` and `2027-01-12`. Spreadsheets turn a seat range such as `1-12`
+/// into these.
 pub(super) fn is_date(text: &str) -> bool {
     let parts: Vec<_> = text.split(['-', '.', ' ', '/']).filter(|part| !part.is_empty()).collect();
     let [first, second] = match parts.as_slice() {
@@ -90,26 +91,28 @@ pub(super) fn is_date(text: &str) -> bool {
     (is_day(first) && is_month(second)) || (is_month(first) && is_day(second))
 }
 
-/// The whole number of `12.0` or `12,0`, as programs write a column of numbers with a gap in it.
+/// Returns `12` for `12.0` or `12,0`, and `None` for other text. Some programs write integers this way if their column
+/// has an empty cell.
 pub(super) fn without_zeros(text: &str) -> Option<&str> {
     let (whole, fraction) = text.split_once(['.', ','])?;
     let is_whole = is_digits(whole) && !fraction.is_empty() && fraction.bytes().all(|b| b == b'0');
     is_whole.then_some(whole)
 }
 
-/// True for `1.5`: its column has numbers that are not whole.
+/// Returns true for a number with a non-zero fraction, such as `1.5`.
 pub(super) fn has_fraction(text: &str) -> bool {
     is_number(text) && text.contains(['.', ',']) && without_zeros(text).is_none()
 }
 
-/// First and last number of `1-12`, if it rises.
+/// Parses an ascending range such as `1-12` into its first and last number.
 pub(super) fn run(text: &str) -> Option<(u64, u64)> {
     let (first, last) = text.split_once(['-', '–', '—'])?;
     let (first, last) = (first.trim().parse().ok()?, last.trim().parse().ok()?);
     (first < last).then_some((first, last))
 }
 
-/// The sign in a number if it can only stand before decimals: that of `1.5`, and not that of `1.500`.
+/// Returns a number's separator if it can only be a decimal separator. For example, it is one in `1.5`, but may
+/// separate thousands in `1.500`.
 pub(super) fn decimal_sign(text: &str) -> Option<char> {
     let sign = text.chars().find(|letter| matches!(letter, '.' | ','))?;
     let (whole, fraction) = text.split_once(sign)?;
@@ -118,7 +121,8 @@ pub(super) fn decimal_sign(text: &str) -> Option<char> {
     (is_digits(whole) && is_digits(fraction) && !may_be_thousands).then_some(sign)
 }
 
-/// A length. `signs` are those that stand before decimals in other cells of the list.
+/// Parses a length in millimetres. `signs` are the decimal separators found in other cells of the list. They resolve
+/// ambiguous numbers such as `1.500`.
 pub(super) fn decimal(text: &str, signs: &BTreeSet<char>) -> Result<f64, &'static str> {
     let mut found = text.chars().filter(|letter| matches!(letter, '.' | ','));
     if let Some(sign) = found.next()

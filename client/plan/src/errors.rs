@@ -1,16 +1,16 @@
-//! Reasons why a plan was refused: all of them at once, so that they can be fixed in one go.
+//! The errors of a refused plan. They are collected and reported together, so that all can be fixed at once.
 
 use std::fmt;
 
-/// Problems that are kept; the rest are counted.
+/// Maximum number of problems that are stored. Further problems are only counted.
 pub(super) const PROBLEMS_MAX: usize = 100;
-/// Problems that [`PlanErrors`] shows as text.
+/// Maximum number of problems that [`PlanErrors`] displays.
 pub(super) const PROBLEMS_SHOWN_MAX: usize = 8;
 
-/// One thing that is wrong.
+/// One error in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Place of the problem: `zones[2].rows[0].seats[14]`, `line 17`, or empty for the plan as a whole.
+    /// Location of the problem, such as `zones[2].rows[0].seats[14]` or `line 17`. Empty if it concerns the whole plan.
     pub place: String,
     pub what: String,
 }
@@ -25,7 +25,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Everything that is wrong with a plan. Never empty when it is returned.
+/// All errors found in a plan. A returned value always has at least one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlanErrors {
     problems: Vec<Problem>,
@@ -33,7 +33,7 @@ pub struct PlanErrors {
 }
 
 impl PlanErrors {
-    /// A single problem.
+    /// Creates a list with a single problem.
     pub fn one(place: impl Into<String>, what: impl Into<String>) -> Self {
         let mut errors = Self::default();
         errors.push(place, what);
@@ -45,7 +45,7 @@ impl PlanErrors {
             self.problems.push(Problem { place: place.into(), what: what.into() });
         }
     }
-    /// Adds the problems of another.
+    /// Appends the problems of `other`.
     pub(super) fn add(&mut self, other: Self) {
         self.total += other.total;
         self.problems.extend(other.problems);
@@ -58,11 +58,11 @@ impl PlanErrors {
     pub(super) fn is_empty(&self) -> bool {
         self.total == 0
     }
-    /// The first problems, at most a hundred.
+    /// Returns the first problems, at most a hundred.
     pub fn problems(&self) -> &[Problem] {
         &self.problems
     }
-    /// Returns the number of problems, including those that were not kept.
+    /// Returns the total number of problems, including those beyond the hundred that are stored.
     pub fn total(&self) -> usize {
         self.total
     }

@@ -1,4 +1,5 @@
-//! The focus of a plan that doesn't name what people look at: the best seats are those nearest to it.
+//! Infers the focus of a plan that names no stage, court or screen. The best seats are those nearest to the focus,
+//! which the diagram marks with ×.
 //!
 //! ```text
 //!  seats around an empty middle      rows that face one way          rows before a screen
@@ -11,10 +12,11 @@
 
 use rowlock_proto::seat_map::{Row, Seat, SeatMap, Section};
 
-/// The middle is empty if no seat is nearer to it than this part of the hall's shorter side.
+/// The hall's centre counts as empty if the nearest seat is farther from it than the hall's shorter side divided by
+/// this number.
 const EMPTY_PART: i64 = 8;
 
-/// A box around seats.
+/// The bounding box of some seats.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
     left: i32,
@@ -24,7 +26,7 @@ struct Bounds {
 }
 
 impl Bounds {
-    /// `None` if there are no seats.
+    /// Returns the bounding box of `seats`, or `None` if there are none.
     fn of<'a>(mut seats: impl Iterator<Item = &'a Seat>) -> Option<Self> {
         let Seat { x_mm: x, y_mm: y, .. } = *seats.next()?;
         let first = Self { left: x, right: x, top: y, bottom: y };
@@ -45,7 +47,8 @@ impl Bounds {
     }
 }
 
-/// Sets the focus that the seats' positions suggest, and says so in a note. Without seats there is none.
+/// Sets the map's focus as inferred from the seat positions, and returns a note that explains the choice. Returns
+/// `None` if the map has no seats.
 pub(super) fn set(map: &mut SeatMap) -> Option<String> {
     let (focus, best) = of_seats(map)?;
     map.focus_mm = Some(focus);
@@ -55,7 +58,7 @@ pub(super) fn set(map: &mut SeatMap) -> Option<String> {
     ))
 }
 
-/// The focus, and its name for people.
+/// Infers the focus from the seat positions, and returns it with a description for the note.
 fn of_seats(map: &SeatMap) -> Option<((i32, i32), String)> {
     let hall = Bounds::of(map.seats().map(|(_, _, _, seat)| seat))?;
     let middle = hall.middle();
@@ -64,7 +67,8 @@ fn of_seats(map: &SeatMap) -> Option<((i32, i32), String)> {
     if is_empty && are_around(&map.sections, middle) {
         return Some((middle, "the middle, which the seats surround".to_owned()));
     }
-    // The middle of all levels of a theatre would be the last row of its stalls.
+    // Use the middle of the largest section. In a theatre with balconies, the middle of all seats would be the last row
+    // of the stalls.
     let seats = |section: &Section| section.rows.iter().map(|row| row.seats.len()).sum::<usize>();
     let largest = map.sections.iter().rev().max_by_key(|section| seats(section))?;
     let level = Bounds::of(largest.rows.iter().flat_map(|row| &row.seats))?.middle();
@@ -72,18 +76,19 @@ fn of_seats(map: &SeatMap) -> Option<((i32, i32), String)> {
     Some((focus, format!("the middle row of '{}'", largest.name)))
 }
 
-/// The square of a seat's distance.
+/// Returns the squared distance from a seat to a point.
 fn gap(seat: &Seat, (x, y): (i32, i32)) -> i64 {
     let square = |a: i32, b: i32| (i64::from(a) - i64::from(b)).pow(2);
     square(seat.x_mm, x) + square(seat.y_mm, y)
 }
 
-/// True if rows rise away from the middle on all sides. The gap between the stalls and the balcony is empty too, but
-/// the stalls have their first row at the far end.
+/// Returns true if the sections surround `middle`, that is, if each has its first row nearer to `middle` than its last
+/// row. An empty centre is not enough: the gap between stalls and balcony is empty too, but the stalls' first row is at
+/// the far end from it.
 fn are_around(sections: &[Section], middle: (i32, i32)) -> bool {
     let mut gaps = sections.iter().filter_map(|section| {
         let rows = || section.rows.iter().filter(|row| !row.seats.is_empty());
-        // Drawings may have the last row first; its label tells.
+        // Order the rows by label, because a drawing may list the last row first.
         let rank = |row: &&Row| rank(&row.label);
         let nearest = |row: &Row| row.seats.iter().map(|seat| gap(seat, middle)).min();
         let first = nearest(rows().min_by_key(rank)?)?;
@@ -97,7 +102,8 @@ fn are_around(sections: &[Section], middle: (i32, i32)) -> bool {
     }) && any
 }
 
-/// Orders rows as people count them: by number, in the digits of any script, else by letter, with AA after Z.
+/// Returns a sort key for a row label. Numbers, in the digits of several scripts, sort by value. Other labels sort by
+/// length and then alphabetically, so that AA comes after Z.
 fn rank(label: &str) -> (usize, usize, String) {
     const ZEROS: [char; 7] = ['0', '٠', '۰', '०', '০', '๐', '０'];
     let digit = |letter: char| {
@@ -113,14 +119,15 @@ fn rank(label: &str) -> (usize, usize, String) {
     }
 }
 
-/// True for a hall that is drawn with its stage on the left or right.
+/// Returns true if the section's longest row runs vertically, as in a hall drawn with its stage on the left or right.
 fn has_upright_rows(section: &Section) -> bool {
     let longest = section.rows.iter().max_by_key(|row| row.seats.len());
     let bounds = longest.and_then(|row| Bounds::of(row.seats.iter()));
     bounds.is_some_and(|it| it.bottom.abs_diff(it.top) > it.right.abs_diff(it.left))
 }
 
-/// The focus of seats before a screen: two thirds of the way back. The first row is too near to see all of it.
+/// Returns the focus for a cinema with its screen at (`x`, `y`). The focus is two thirds of the way back, because the
+/// front rows are too close to see the whole screen.
 pub(super) fn before_screen(map: &SeatMap, (x, y): (i32, i32)) -> Option<(i32, i32)> {
     let hall = Bounds::of(map.seats().map(|(_, _, _, seat)| seat))?;
     let middle = hall.middle();
@@ -128,8 +135,8 @@ pub(super) fn before_screen(map: &SeatMap, (x, y): (i32, i32)) -> Option<(i32, i
         let third = (most - least) / 3;
         if screen < least.midpoint(most) { most - third } else { least + third }
     };
-    // Finds the wall that the screen hangs on. The screen's text may begin at a corner of the hall, and the first row
-    // may curve around it.
+    // Find the wall that the screen is on, by how far its label lies outside the seats on each axis. The label may
+    // start at a corner of the hall, and the first row may curve around it.
     let beyond = |screen: i32, least: i32, most: i32| (least - screen).max(screen - most);
     let is_beside = beyond(x, hall.left, hall.right) > beyond(y, hall.top, hall.bottom);
     Some(if is_beside {

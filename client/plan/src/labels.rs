@@ -1,4 +1,4 @@
-//! Checks that names and labels are there, short enough, and unique.
+//! Checks that names and labels are short enough, printable and unique.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,10 +7,10 @@ use rowlock_proto::seat_map::{SeatMap, TEXT_MAX};
 
 use super::PlanErrors;
 
-/// Repeated values that a message names.
+/// Maximum number of duplicate values that an error message lists.
 const REPEATS_SHOWN_MAX: usize = 5;
 
-/// Complains about text that can't be a label; empty text is up to the caller.
+/// Reports an error if `text` is too long or has control characters. The caller must check for empty text.
 pub(super) fn check_text(text: &str, what: &str, place: &str, errors: &mut PlanErrors) {
     if text.len() > TEXT_MAX {
         errors.push(
@@ -23,13 +23,13 @@ pub(super) fn check_text(text: &str, what: &str, place: &str, errors: &mut PlanE
     }
 }
 
-/// Complains if a value occurs more than once, and names the values that do.
+/// Reports an error that lists the duplicates among `values`, if there are any.
 pub(super) fn check_distinct<T: Ord + fmt::Display>(
     values: impl Iterator<Item = T>,
     of_what: &str,
     errors: &mut PlanErrors,
 ) {
-    // The order of first appearance is the order of the message.
+    // Maps each value to its first index and its count. The message lists duplicates in the order of their first index.
     let mut counts = BTreeMap::<T, (usize, usize)>::new();
     let mut total = 0_usize;
     for value in values {
@@ -74,7 +74,7 @@ impl fmt::Display for SeatLabel<'_> {
     }
 }
 
-/// Complains if two seats of the map have the same section, row and number.
+/// Reports an error if two seats of the map have the same section, row and number.
 pub(super) fn check_seat_labels(map: &SeatMap, errors: &mut PlanErrors) {
     let labels = map.seats().map(|(_, section, row, seat)| SeatLabel {
         section: &section.name,

@@ -1,7 +1,7 @@
-//! Layout of seats when the plan gives no positions: zones of grid positions become millimetres.
+//! Computes seat positions for plans that give none, by converting each zone's grid positions to millimetres.
 //!
-//! All of it in integers, so that a plan comes out equal everywhere, and so does its hash. No two
-//! seats of a layout stand closer than [`SEAT_PITCH_MM`]; zones keep [`AISLE_MM`] between them.
+//! All arithmetic is in integers, so that a plan gives the same map, and the same hash, on every machine. No two seats
+//! are closer than [`SEAT_PITCH_MM`], and zones are at least [`AISLE_MM`] apart.
 //!
 //! ```text
 //!  Field: a ring around a playing field          Grid: shelves in front of a stage
@@ -14,17 +14,17 @@
 
 use super::COORDINATE_MM_MAX;
 
-/// Between two seats of a row.
+/// Distance between two adjacent seats of a row.
 pub const SEAT_PITCH_MM: i32 = 500;
-/// Between two rows.
+/// Distance between two adjacent rows.
 pub const ROW_PITCH_MM: i32 = 850;
-/// Between two zones, at least.
+/// Minimum distance between two zones.
 pub const AISLE_MM: i32 = 1_200;
-/// Widest that a layout may be: the margin around it has to fit too.
+/// Maximum width and depth of a layout. It is below the coordinate limit, to leave room for the margin.
 const REACH_MM_MAX: i64 = COORDINATE_MM_MAX as i64 - 100_000;
-/// The smallest field.
+/// Minimum radius of the field inside a ring of zones.
 const FIELD_RADIUS_MM_MIN: i64 = 15_000;
-/// From this many zones on, [`Arrangement::Auto`] takes a ring.
+/// Minimum number of zones for which [`Arrangement::Auto`] chooses a ring.
 const RING_ZONES_MIN: usize = 12;
 
 /// Arrangement of zones.
@@ -51,7 +51,7 @@ impl std::str::FromStr for Arrangement {
     }
 }
 
-/// A zone's extent: how many places of a grid its seats need.
+/// The size of a zone's seat grid, in columns and rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Zone {
     pub columns: u32,
@@ -63,15 +63,16 @@ pub struct Zone {
 pub struct Placement {
     /// Position of the seat in column 0 of row 0.
     origin: Vector,
-    /// From a seat to the next in its row, in 2^-20 mm.
+    /// Offset from a seat to the next one in its row, in units of 2^-20 mm.
     column_step: Vector,
-    /// From a row to the next one back, in 2^-20 mm.
+    /// Offset from a row to the row behind it, in units of 2^-20 mm.
     row_step: Vector,
 }
 
-/// A step's fraction bits. Over ten kilometres of seats the error stays far below a millimetre.
+/// Number of fractional bits in the fixed-point steps of a [`Placement`]. With this many, the rounding error over ten
+/// kilometres of seats stays far below a millimetre.
 const STEP_BITS: u32 = 20;
-/// A unit vector's fraction bits.
+/// Number of fractional bits in a fixed-point unit vector.
 const UNIT_BITS: u32 = 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,14 +82,14 @@ struct Vector {
 }
 
 impl Placement {
-    /// The seat's position. May be negative: the map is framed afterwards.
+    /// Returns a seat's position in millimetres. It may be negative, because the map is shifted into its bounds later.
     pub fn seat(&self, column: u32, row: u32) -> (i32, i32) {
         let (x, y) = self.position(column, row);
         let mm = |mm| i32::try_from(mm).expect("a placement is inside the bound of coordinates");
         (mm(x), mm(y))
     }
 
-    /// Like [`Self::seat`], before it is known whether all zones fit.
+    /// Like [`Self::seat`], but returns `i64`, so it is safe to call before the zones are known to fit on a map.
     fn position(&self, column: u32, row: u32) -> (i64, i64) {
         let (column, row) = (i64::from(column), i64::from(row));
         let place = |origin: i64, column_step: i64, row_step: i64| {
@@ -102,9 +103,9 @@ impl Placement {
     }
 }
 
-/// A placement for each zone, in order; `None` if they would reach past the bound of coordinates.
+/// Returns a placement for each zone, in order, or `None` if the zones don't fit within the coordinate limit.
 pub fn place(zones: &[Zone], arrangement: Arrangement) -> Option<Vec<Placement>> {
-    // Zones that fit into no arrangement are refused first: the numbers below stay small.
+    // First refuse zones that are too large for any arrangement, so that the arithmetic below can't overflow.
     let area = zones.iter().map(|&zone| width_mm(zone).saturating_mul(depth_mm(zone)));
     let longest = zones.iter().map(|&zone| width_mm(zone).max(depth_mm(zone))).max();
     if longest > Some(REACH_MM_MAX)
@@ -135,7 +136,7 @@ fn is_within_reach(zones: &[Zone], placements: &[Placement]) -> bool {
     })
 }
 
-/// A zone's width with its share of the aisles.
+/// Returns a zone's width, including one aisle.
 fn width_mm(zone: Zone) -> i64 {
     i64::from(zone.columns) * i64::from(SEAT_PITCH_MM) + i64::from(AISLE_MM)
 }
@@ -147,7 +148,7 @@ fn depth_mm(zone: Zone) -> i64 {
 fn place_in_grid(zones: &[Zone]) -> Vec<Placement> {
     let area: i64 = zones.iter().map(|&zone| width_mm(zone) * depth_mm(zone)).sum();
     let widest = zones.iter().map(|&zone| width_mm(zone)).max().unwrap_or(0);
-    // Half as wide again as deep: the shape of a hall in front of its stage.
+    // Make the layout 1.5 times as wide as it is deep, like a typical hall in front of a stage.
     let shelf_mm = (area * 3 / 2).isqrt().max(widest);
     let (mut x, mut y, mut deepest) = (0, 0, 0);
     let mut placements = Vec::with_capacity(zones.len());
@@ -166,12 +167,13 @@ fn place_in_grid(zones: &[Zone]) -> Vec<Placement> {
     placements
 }
 
-/// Each zone is a rectangle whose front edge touches a circle in its middle. Seen from the centre it
-/// fills the angle of its front edge and no more, so zones don't overlap if their angles don't.
-/// `None` if the circle would be too large.
+/// Places the zones around a circle, or returns `None` if the circle would be too large.
+///
+/// Each zone is a rectangle whose front edge touches the circle at the edge's midpoint. Seen from the centre, a zone
+/// covers only the angle of its front edge, so zones can't overlap unless those angles do.
 fn place_in_ring(zones: &[Zone]) -> Option<Vec<Placement>> {
     let radius = ring_radius(zones)?;
-    // The middle of the first zone is straight down on the page.
+    // The first zone is centred directly below the centre of the field.
     let mut direction = Vector { x: 0, y: 1 << UNIT_BITS };
     let mut placements = Vec::with_capacity(zones.len());
     for (index, &zone) in zones.iter().enumerate() {
@@ -179,7 +181,7 @@ fn place_in_ring(zones: &[Zone]) -> Option<Vec<Placement>> {
         if index > 0 {
             direction = turn(direction, half, radius);
         }
-        // Left to right, as seen from behind the zone towards the field.
+        // `along` is the direction of the zone's rows: left to right for a spectator who faces the field.
         let along = Vector { x: direction.y, y: -direction.x };
         let step = |unit: i64, mm: i32| (unit * i64::from(mm)) >> (UNIT_BITS - STEP_BITS);
         let first = (i64::from(zone.columns) - 1) * i64::from(SEAT_PITCH_MM) / 2;
@@ -200,9 +202,11 @@ fn place_in_ring(zones: &[Zone]) -> Option<Vec<Placement>> {
     Some(placements)
 }
 
-/// The smallest radius whose circle has room for every zone.
+/// Returns the smallest radius at which all zones fit around the circle, or `None` if no allowed radius is large
+/// enough.
 fn ring_radius(zones: &[Zone]) -> Option<i64> {
-    // An angle is less than its tangent: at this radius all zones take less than two radians.
+    // Upper bound for the binary search. If the radius is the sum of the widths, the zones cover less than two radians,
+    // because an angle is smaller than its tangent.
     let widths: i64 = zones.iter().map(|&zone| width_mm(zone)).sum();
     let mut enough = widths.clamp(FIELD_RADIUS_MM_MIN, REACH_MM_MAX);
     if !fits(zones, enough) {
@@ -222,7 +226,7 @@ fn fits(zones: &[Zone], radius: i64) -> bool {
     for &zone in zones {
         for _ in 0..2 {
             let next = turn(direction, width_mm(zone) / 2, radius);
-            // A turn is less than a quarter, so it enters the next quarter or none.
+            // Each rotation is less than 90 degrees, so it crosses at most one quadrant boundary.
             quarters += i32::from(quarter(next) != quarter(direction));
             direction = next;
         }
@@ -233,8 +237,8 @@ fn fits(zones: &[Zone], radius: i64) -> bool {
     true
 }
 
-/// Returns the quarter of a direction, clockwise from straight down. Each quarter includes its beginning and not its
-/// end.
+/// Returns the quadrant of a direction, counted clockwise from straight down. Each quadrant includes its starting
+/// boundary and excludes its ending one.
 fn quarter(direction: Vector) -> u8 {
     match (direction.x.signum(), direction.y.signum()) {
         (0 | -1, 1) => 0,
@@ -244,7 +248,7 @@ fn quarter(direction: Vector) -> u8 {
     }
 }
 
-/// `direction` turned clockwise on the page by the angle whose tangent is `along / radius`.
+/// Returns `direction` rotated clockwise on the page by the angle whose tangent is `along / radius`.
 fn turn(direction: Vector, along: i64, radius: i64) -> Vector {
     let (x, y) = (i128::from(direction.x), i128::from(direction.y));
     let (along, radius) = (i128::from(along), i128::from(radius));

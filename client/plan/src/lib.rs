@@ -1,11 +1,11 @@
-//! Seating plans from files: text in, a checked [`SeatMap`] out.
+//! Parses seating plans from text into a validated [`SeatMap`].
 //!
-//! Owns the formats ([`pretix`] JSON with its [`companion`], [`csv`] seat lists) and the [`layout`] of zones that come
-//! without coordinates. It does no I/O beyond the reader it is given, and keeps nothing.
+//! Owns the formats ([`pretix`] JSON with its [`companion`], [`csv`] seat lists) and the [`layout`] of zones that have
+//! no coordinates. It does no I/O beyond the reader it is given, and holds no state.
 //!
 //! Invariants:
-//! - A plan is taken whole or refused whole, with every problem named ([`PlanErrors`]); what is left
-//!   out of a plan that is taken is told in [`Plan::notes`].
+//! - A plan is either accepted or refused as a whole. A refusal lists every problem ([`PlanErrors`]). Anything that is
+//!   ignored in an accepted plan is reported in [`Plan::notes`].
 //! - The same text gives the same map on every machine: positions become integer millimetres once,
 //!   in `to_mm`, and all geometry after that is in integers.
 
@@ -29,18 +29,18 @@ pub use errors::{PlanErrors, Problem};
 
 use rowlock_proto::seat_map::SeatMap;
 
-/// A plan that was taken.
+/// A successfully parsed plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// The plan's own name; empty if it has none.
     pub name: String,
     pub map: SeatMap,
-    /// Parts of the plan that the map can't hold, one sentence each.
+    /// Notes on parts of the plan that the map can't represent, one sentence each.
     pub notes: Vec<String>,
 }
 
-/// Complains if `json` is longer than `bytes_max`. Callers may have stopped reading there, so the true length is
-/// not known.
+/// Returns an error if `json` is longer than `bytes_max`. The message omits the actual length, because the caller may
+/// have stopped reading at the limit.
 fn check_length(json: &str, bytes_max: usize, what: &str) -> Result<(), PlanErrors> {
     if json.len() <= bytes_max {
         return Ok(());
@@ -52,12 +52,12 @@ fn check_length(json: &str, bytes_max: usize, what: &str) -> Result<(), PlanErro
     ))
 }
 
-/// Farthest a seat may stand from the plan's origin: ten kilometres.
+/// Maximum distance of a seat from the plan's origin along each axis: ten kilometres.
 pub const COORDINATE_MM_MAX: i32 = 10_000_000;
 
-/// Millimetres as a whole number, half away from zero. `None` if it is not a number or too far out.
+/// Rounds to whole millimetres, with halves away from zero. Returns `None` for NaN, or beyond the coordinate limit.
 ///
-/// The only place where a position of a plan is rounded: positions are added first.
+/// This is the only place where a plan's positions are rounded. Relative positions are summed before rounding.
 fn to_mm(mm: f64) -> Option<i32> {
     let rounded = mm.round();
     #[expect(clippy::cast_possible_truncation, reason = "the bound is checked beside it")]
@@ -71,10 +71,10 @@ struct StatedSize {
     height_mm: u32,
 }
 
-/// Sets the map's size. A stated size holds, as far as all seats and areas are inside; without one, everything moves
-/// to have `margin_mm` around it.
+/// Sets the map's size, and shifts its contents to lie inside. A `stated` size is used, and is enlarged if seats or
+/// areas would lie outside it. Without one, the contents get a margin of `margin_mm` on all sides.
 fn frame(map: &mut SeatMap, stated: Option<StatedSize>, margin_mm: i32) {
-    // Left and right, and top and bottom, of everything that is sold.
+    // The horizontal and vertical extent of all seats and standing areas.
     let mut across = Extent::default();
     let mut down = Extent::default();
     for (_, _, _, seat) in map.seats() {
@@ -99,7 +99,7 @@ fn frame(map: &mut SeatMap, stated: Option<StatedSize>, margin_mm: i32) {
     map.focus_mm = map.focus_mm.map(|(x, y)| (x + right, y + lower));
 }
 
-/// Smallest and largest coordinate of something in one direction.
+/// The smallest and largest coordinate seen so far along one axis.
 #[derive(Clone, Copy, Debug, Default)]
 struct Extent(Option<(i32, i32)>);
 
@@ -110,7 +110,7 @@ impl Extent {
         self.0 = Some((least.min(from), most.max(to)));
     }
 
-    /// Returns the shift, and the length that then holds everything.
+    /// Returns the offset to add to all coordinates on this axis, and the map's length along the axis after that shift.
     fn fit(self, stated: Option<u32>, margin_mm: i32) -> (i32, u32) {
         let (least, most) = self.0.unwrap_or_default();
         let (shift, margin) = match stated {

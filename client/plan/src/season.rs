@@ -1,6 +1,6 @@
-//! A season of events as a table: a line an event, with its day, its hour and who plays.
+//! Parses a season's schedule from a CSV table, with one event per line: its date, its time, and its name or teams.
 //!
-//! Hours are those of the clock in the hall, so they become times only when its zone is known.
+//! Times are in the venue's local time. The caller converts them to timestamps with the venue's time zone.
 
 use jiff::civil::{Date, Time};
 
@@ -24,10 +24,11 @@ const PRICE: &[&str] = &[
     "가격",
 ];
 
-/// Words that may stand in or behind an hour, without the signs between their letters: `19h30`, `19.30 Uhr`.
+/// Letters that may appear within or after a time, as in `19h30` or `19.30 Uhr`. Each entry lists all letters of the
+/// cell, without digits or punctuation.
 const CLOCK: &str = "h|hm|hmin|hod|hs|hr|hrs|hours|u|ur|uhr|uur|heures|horas|óra|ч|год|น|開演";
 
-/// Events of a season, while the time zone of their hall is not known yet.
+/// The events of a season, with local dates and times that have no time zone yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Season {
     pub events: Vec<Result<Listed, BadLine>>,
@@ -35,35 +36,35 @@ pub struct Season {
     pub columns: Vec<String>,
 }
 
-/// An event as its line says it.
+/// An event as parsed from one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     pub line: u64,
     pub name: String,
-    /// Empty if there is no such column.
+    /// Name of the venue. Empty if the table has no venue column.
     pub hall: String,
     pub day: Date,
     pub time: Time,
-    /// Cells with prices, by the category that stands above them; empty: for all others.
+    /// The prices, as pairs of category name and cell text. An empty category name marks the default price.
     pub prices: Vec<(String, String)>,
 }
 
-/// A line that could not be read as an event, and why; 0: the line is unknown.
+/// A line that could not be parsed as an event, and the reason. `line` is 0 if the line number is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadLine {
     pub line: u64,
     pub reason: String,
 }
 
-/// The columns' places in a line.
+/// The index of the column for each meaning.
 #[derive(Debug)]
 struct Columns {
     date: usize,
-    /// `None`: the time is in the same cell as the date.
+    /// Index of the time column, or `None` if the time is in the same cell as the date.
     time: Option<usize>,
     name: Name,
     hall: Option<usize>,
-    /// Columns with prices, and the category that the price is for; empty: all.
+    /// The price columns, as pairs of column index and category name. An empty name marks the default price.
     prices: Vec<(usize, String)>,
 }
 
@@ -140,7 +141,7 @@ fn event(line: &Line, columns: &Columns, order: SlashOrder) -> Result<Listed, St
     let day = day(&date, order)?;
     let time = match columns.time {
         Some(column) => line.cell(column).into_owned(),
-        // `2027-03-27 19:30`
+        // Take the time from the date cell, as in `2027-03-27 19:30`.
         None => date.find(':').map_or_else(String::new, |colon| {
             let before = date[..colon].rfind(['T', ' ']).map_or(0, |space| space + 1);
             date[before..].to_owned()
@@ -161,7 +162,7 @@ fn event(line: &Line, columns: &Columns, order: SlashOrder) -> Result<Listed, St
     Ok(Listed { line: line.number, name, hall, day, time, prices: prices.collect() })
 }
 
-/// Order of day and month in `3/4`: a day in April or in March.
+/// The order of day and month in dates such as `3/4`, which can mean 3 April or 4 March.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SlashOrder {
     Unknown,
@@ -186,9 +187,9 @@ impl SlashOrder {
     }
 }
 
-/// The three numbers of a date, and the sign between them.
+/// Splits a date into its separator and its three numbers.
 fn parts(text: &str) -> Option<(char, [i16; 3])> {
-    // Weekdays before it say nothing new: `Sat, 27.03.2027`.
+    // Skip a leading weekday, as in `Sat, 27.03.2027`.
     let text = text.trim_start_matches(|letter: char| !letter.is_ascii_digit());
     let text = text.split(['T', ' ']).next()?.trim_end_matches(['.', ',']);
     let sign = text.chars().find(|letter| matches!(letter, '-' | '/' | '.'))?;
@@ -215,7 +216,8 @@ fn day(text: &str, order: SlashOrder) -> Result<Date, String> {
     Date::new(year, small(month)?, small(day)?).map_err(|_| wrong())
 }
 
-/// `19:30`, `19.30 Uhr`, `19h30`, `7:30 pm`. Refuses hours of another clock than the hall's, such as `18:30Z`.
+/// Parses a time such as `19:30`, `19.30 Uhr`, `19h30` or `7:30 pm`. Returns `None` if it has a time zone, as in
+/// `18:30Z`, because it must be in the venue's local time.
 fn hour(text: &str) -> Option<Time> {
     let lower = text.to_lowercase();
     let letters: String = lower.chars().filter(|letter| letter.is_alphabetic()).collect();

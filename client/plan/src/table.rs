@@ -1,7 +1,7 @@
-//! Lists as tables: a line of headers, and lines of cells below it.
+//! Reads CSV text as a table: a header line, followed by lines of cells.
 //!
-//! People's lists begin with a title or an empty line, are separated by commas, semicolons or tabs, and end in lines
-//! of bare commas. The headers are the first line that the reader of the list understands.
+//! Real files may start with a title or an empty line, use commas, semicolons or tabs as delimiters, and end with lines
+//! of bare commas. The header line is therefore the first line that the caller's parser accepts as one.
 
 use std::borrow::Cow;
 
@@ -10,12 +10,12 @@ use csv::{Reader, ReaderBuilder, StringRecord};
 use super::PlanErrors;
 use super::cell::clean;
 
-/// Lines that are searched for the headers.
+/// Maximum number of lines that are searched for the header line.
 const HEADERS_WITHIN: usize = 30;
-/// Possible delimiters; the first of equals is taken.
+/// The delimiters to try. If several fit equally well, the first one wins.
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
-/// A list whose headers are known.
+/// CSV text whose delimiter and header line have been found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table<'a> {
     text: &'a str,
@@ -27,21 +27,21 @@ pub struct Table<'a> {
 /// A line below the headers that is not blank.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// Counted from 1, as editors do.
+    /// The line number, counted from 1.
     pub number: u64,
     cells: StringRecord,
 }
 
 impl Line {
-    /// The text of a cell as people see it; empty if the line ends before it.
+    /// Returns the normalised text of a cell, or an empty string if the line has too few cells.
     pub fn cell(&self, column: usize) -> Cow<'_, str> {
         clean(self.cells.get(column).unwrap_or_default())
     }
 }
 
 impl<'a> Table<'a> {
-    /// Returns the table in `text`, and the result of `understand` for its headers. If it accepts no line, the error
-    /// is about the line that looks most like headers: the first of the longest.
+    /// Finds the header line in `text` by calling `understand` on each candidate, and returns the table with that
+    /// call's result. If no line is accepted, returns the error for the first line that has the most non-empty cells.
     pub fn find<T>(
         text: &'a str,
         understand: impl Fn(&StringRecord) -> Result<T, PlanErrors>,
@@ -81,11 +81,12 @@ impl<'a> Table<'a> {
         &self.headers
     }
 
-    /// The lines below the headers. `Err` names a line with filled cells beyond the last header.
+    /// Returns the lines below the header line. A line with more non-empty cells than there are headers yields an
+    /// error.
     pub fn lines(&self) -> impl Iterator<Item = Result<Line, PlanErrors>> {
         let below = Lines::of(self.text, self.delimiter)
             .skip_while(|line| line.number <= self.headers_line)
-            // Lists that were printed to pages have the headers on each.
+            // Skip repeated header lines, which paginated exports have on every page.
             .filter(|line| {
                 !line.cells.iter().map(header).eq(self.headers.iter().map(Cow::Borrowed))
             });
@@ -103,7 +104,7 @@ impl<'a> Table<'a> {
     }
 }
 
-/// A header's text on one line.
+/// Normalises a header's text, and joins its lines into one.
 fn header(text: &str) -> Cow<'_, str> {
     match clean(text) {
         text if text.contains(['\n', '\r']) => {
@@ -113,19 +114,20 @@ fn header(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// The word that a header is known by: `Seat-No.` is `seatno`.
+/// Returns the form in which headers are compared: lower case, without spaces or punctuation. `Seat-No.` becomes
+/// `seatno`.
 pub fn plain(text: &str) -> String {
     let kept =
         |letter: &char| letter.is_alphanumeric() || matches!(letter, '✓' | '✔' | '☑' | '✗' | '☐');
     text.chars().filter(kept).flat_map(char::to_lowercase).collect()
 }
 
-/// True if `words`, separated by bars, include this one.
+/// Returns true if `word` is in `words`, which is a list separated by `|`.
 pub fn is_among(words: &str, word: &str) -> bool {
     words.split('|').any(|known| known == word)
 }
 
-/// All lines that have any text.
+/// An iterator over the lines of CSV text that are not blank.
 struct Lines<'a> {
     text: &'a str,
     reader: Reader<&'a [u8]>,
@@ -147,12 +149,12 @@ impl Iterator for Lines<'_> {
 
     fn next(&mut self) -> Option<Line> {
         let mut cells = StringRecord::new();
-        // Text in memory that is UTF-8, with lines of any length, has no errors.
+        // Reading can't fail: the text is valid UTF-8 in memory, and lines may have any number of cells.
         while self.reader.read_record(&mut cells).unwrap_or(false) {
             if cells.iter().all(|cell| clean(cell).is_empty()) {
                 continue;
             }
-            // The reader gives the position before any empty lines, which are skipped here.
+            // The reader's position is before any empty lines that it skipped, so add those to get the line number.
             let at = cells.position().map_or((0, 0), |at| (at.byte(), at.line()));
             let before =
                 usize::try_from(at.0).ok().and_then(|byte| self.text.as_bytes().get(byte..));

@@ -9,12 +9,12 @@ use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1250, WINDOWS_1251, WINDOWS
 
 use super::PlanErrors;
 
-/// Bytes that are looked at for the zeros of UTF-16.
+/// Number of leading bytes that are examined to detect UTF-16.
 const SAMPLE_BYTES: usize = 4_096;
-/// Bytes that an error message shows on either side of an invalid one.
+/// Maximum number of bytes that an error message shows on each side of an invalid byte.
 const SHOWN_BYTES: usize = 24;
 
-/// An encoding by its name on the web, such as `windows-1252`.
+/// A text encoding, parsed from its WHATWG label, such as `windows-1252`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Encoding(&'static encoding_rs::Encoding);
 
@@ -50,11 +50,12 @@ pub fn decode(bytes: &[u8], encoding: Option<Encoding>) -> Result<String, PlanEr
     }
 }
 
-/// Detects UTF-16 by the zeros in every other byte, which Latin letters and the commas of any list have.
+/// Detects UTF-16 without a byte order mark. In UTF-16, every other byte of Latin letters and commas is zero.
 fn utf16_without_mark(bytes: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     let sample = &bytes[..bytes.len().min(SAMPLE_BYTES)];
     let zeros = |first: usize| sample.iter().skip(first).step_by(2).filter(|&&b| b == 0).count();
-    // A tenth of these bytes is enough, since names may be Chinese. A single zero is damage.
+    // Require zeros in only a tenth of the high bytes, because names may be in Chinese. A stray zero indicates
+    // corruption, not UTF-16.
     let are_many = |zeros: usize| zeros * 20 >= sample.len();
     match (zeros(0), zeros(1)) {
         (0, high) if high > 0 && are_many(high) => Some(UTF_16LE),
@@ -63,7 +64,8 @@ fn utf16_without_mark(bytes: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     }
 }
 
-/// Returns an error that names the line, and shows its text in the encodings that spreadsheets save.
+/// Returns the error for invalid UTF-8. It names the line, and shows how the cell reads in each encoding that
+/// spreadsheets commonly use.
 fn not_utf8(bytes: &[u8]) -> PlanErrors {
     let wrong = std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len);
     let (before, after) = bytes.split_at(wrong);

@@ -1,12 +1,12 @@
-//! Words that seat lists use as column headers and for kinds of places, in the languages of halls.
+//! Words that seat lists use as column headers and for kinds of places, in many languages.
 //!
-//! All are written as [`plain`](super::table::plain) writes them, and looked up by
+//! All words are in the normalised form that [`plain`](super::table::plain) returns, and are looked up with
 //! [`is_among`](super::table::is_among).
 
 /// Column headers with the same meaning.
 pub(super) struct Headers {
-    /// The words that were known first. They win over the others, so that lists that could be read before keep their
-    /// meaning.
+    /// The headers that earlier versions recognised. They take precedence over `others`, so that lists that those
+    /// versions accepted keep their meaning.
     pub(super) first: &'static str,
     pub(super) others: &'static str,
 }

@@ -1,4 +1,4 @@
-//! Pages, and the PDF file that they become. Each font is embedded with only those glyphs that are used.
+//! Builds the pages of a PDF file. Each font is embedded as a subset with only the glyphs that the pages use.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ struct UsedGlyphs {
 
 impl Default for UsedGlyphs {
     fn default() -> Self {
-        // Number 0 is the glyph for missing characters.
+        // Glyph id 0 is `.notdef`, which stands for missing characters.
         Self { glyphs: GlyphRemapper::new(), widths: vec![0.0], texts: vec![String::new()] }
     }
 }
@@ -84,7 +84,7 @@ impl Document {
         Self { width, height, setter, used, done: Vec::new(), page: Page::new() }
     }
 
-    /// Begins the next page.
+    /// Finishes the current page and starts a new one.
     pub fn new_page(&mut self) {
         self.done.push(std::mem::replace(&mut self.page, Page::new()));
     }
@@ -115,7 +115,7 @@ impl Document {
         self.page.content.end_marked_content();
     }
 
-    /// Draws lines and colours without meaning, which screen readers skip.
+    /// Draws purely decorative graphics, which screen readers skip.
     pub fn decoration(&mut self, draw: impl FnOnce(&mut Content)) {
         self.page.content.begin_marked_content(Name(b"Artifact"));
         draw(&mut self.page.content);
@@ -143,8 +143,8 @@ impl Document {
         });
         let glyphs: Vec<(&Glyph, u16)> = glyphs.collect();
         let content = &mut self.page.content;
-        // Right-to-left lines get no `ActualText`: PDF readers reorder such words themselves, and would reverse text
-        // that is in order already.
+        // Lines with right-to-left text get no `ActualText`. PDF readers reorder such text themselves, so they would
+        // reverse an `ActualText` that is already in logical order.
         let needs_text = !is_exact && !line.has_rtl;
         if needs_text {
             let mut span = content.begin_marked_content_with_properties(Name(b"Span"));
@@ -260,7 +260,7 @@ fn font_name(no: FaceNo) -> String {
 fn draw_glyphs(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
     let mut shown = content.show_positioned();
     let mut items = shown.items();
-    // `at` is the position of the next glyph if only the font's own widths counted.
+    // `at` is where the PDF reader would put the next glyph, by the font's own widths. `due` is where shaping puts it.
     let (mut text, mut at, mut due) = (Vec::new(), 0.0_f32, 0.0_f32);
     for (glyph, id) in glyphs {
         let start = due + glyph.dx;
@@ -292,7 +292,7 @@ fn embed_font(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> R
     // For fonts with cubic outlines, PDF embeds only the `CFF` table.
     let outlines = cut.table_data(Tag::new(b"CFF "));
     let kind = if outlines.is_some() { CidFontType::Type0 } else { CidFontType::Type2 };
-    // Six capitals mark the font as a subset.
+    // PDF marks a font as a subset by a prefix of six capital letters in its name.
     let character = |shift: usize| char::from(b'A' + u8::try_from(no / shift % 26).unwrap_or(0));
     let name = format!("ROWL{}{}+{}", character(26), character(1), face.name);
     let name = Name(name.as_bytes());

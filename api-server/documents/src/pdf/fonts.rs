@@ -1,4 +1,4 @@
-//! The fonts that come with the server. `scripts/fonts` makes them.
+//! The fonts that are bundled with the server. `scripts/fonts` generates them.
 
 use std::sync::{LazyLock, OnceLock};
 
@@ -8,7 +8,8 @@ use read_fonts::tables::hmtx::Hmtx;
 use read_fonts::types::GlyphId;
 use read_fonts::{FontRef, TableProvider as _};
 
-/// PostScript name, the font, and its bold version. Without a bold version, an outline makes letters bold.
+/// A font family as its PostScript name, its regular font and its bold font. If there is no bold font, bold text is
+/// simulated by stroking the outlines.
 type File = (&'static str, &'static [u8], Option<&'static [u8]>);
 
 macro_rules! font {
@@ -85,7 +86,7 @@ pub(super) type FaceNo = usize;
 
 struct Faces {
     all: Vec<Face>,
-    /// The regular and the bold font of each file, which may be the same.
+    /// Indexes of the regular and the bold font of each family. They are equal if the family has no bold font.
     families: Vec<(FaceNo, FaceNo)>,
 }
 

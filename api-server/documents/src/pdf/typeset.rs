@@ -1,8 +1,8 @@
-//! Typesets text: which glyphs, in which order, on which lines.
+//! Typesets text: shapes it into glyphs, orders them, and breaks them into lines.
 //!
 //! Text is broken into lines first. Within a line, words of right-to-left scripts are ordered by Unicode's
-//! bidirectional algorithm. A line ends at a space, or between two characters of scripts without spaces; a word that
-//! is wider than a line is broken.
+//! bidirectional algorithm. A line ends at a space, or between two characters of scripts without spaces; a word that is
+//! wider than a line is broken.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -18,8 +18,8 @@ use super::fonts::{self, FaceNo, is_hidden};
 pub(super) struct Glyph {
     pub(super) face: FaceNo,
     pub(super) id: u16,
-    /// Bytes of the line's text that this glyph stands for. Of several glyphs for the same text, all but one have an
-    /// empty range.
+    /// Byte range of the line's text that this glyph represents. If several glyphs represent the same text, only the
+    /// first has the range, and the others have an empty one.
     pub(super) text_range: Range<usize>,
     pub(super) advance: f32,
     pub(super) dx: f32,
@@ -38,7 +38,7 @@ pub struct Line {
     pub(super) has_rtl: bool,
 }
 
-/// Text of one font and direction.
+/// A run of text that has a single font and direction.
 struct Run {
     range: Range<usize>,
     face: FaceNo,
@@ -53,7 +53,8 @@ pub(super) struct Typesetter {
 }
 
 impl Typesetter {
-    /// Breaks text into lines of at most `measure` font sizes. Text that needs more than `lines_max` lines is cut.
+    /// Breaks text into lines no wider than `measure`, which is a multiple of the font size. Text that needs more than
+    /// `lines_max` lines is truncated.
     pub(super) fn typeset(
         &mut self,
         text: &str,
@@ -210,8 +211,9 @@ fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
     lines
 }
 
-/// Returns true if a line may break between the two characters: between words, or within scripts without spaces, but
-/// there not before closing or after opening punctuation.
+/// Returns true if a line may break between the two characters. A line may break after a space, or next to a character
+/// of a script without spaces. In the second case it may not break after opening punctuation or before closing
+/// punctuation.
 fn may_break(before: char, after: char) -> bool {
     const OPENS: &str = "([{（［｛「『【〈《〔“‘";
     const CLOSES: &str = ")]}）］｝」』】〉》〕”’、。，．・：；！？％ーぁぃぅぇぉっゃゅょァィゥェォッャュョ々…,.:;!?%";

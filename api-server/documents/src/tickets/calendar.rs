@@ -9,14 +9,14 @@ const LINE_BYTES_MAX: usize = 75;
 /// Assumed duration of an event without a known end. Calendars would show an entry without an end as zero-length.
 const DEFAULT_DURATION_MS: u64 = 2 * 60 * 60 * 1_000;
 
-/// One visit to one event.
+/// A calendar entry for attending one event.
 #[derive(Debug)]
 pub struct Entry<'a> {
     /// Globally unique, and the same in every download.
     pub uid: String,
-    /// Grows whenever the event changes.
+    /// Revision of the event, written as SEQUENCE. It increases whenever the event changes.
     pub revision: u64,
-    /// Time at which the event was read.
+    /// Time at which the event was read from the cluster, written as DTSTAMP.
     pub created_ms: u64,
     pub starts_ms: u64,
     /// Duration of the event; 0 if it is unknown.
@@ -24,7 +24,7 @@ pub struct Entry<'a> {
     pub event: &'a str,
     pub venue: &'a str,
     pub city: &'a str,
-    /// Notes for the visitor, one a line.
+    /// Notes for the visitor. Each becomes one line of the description.
     pub notes: Vec<String>,
     pub cancelled: bool,
 }
@@ -38,7 +38,7 @@ pub fn ics(visit: &Entry<'_>) -> String {
     line("BEGIN", "VEVENT");
     line("UID", &escape_value(&visit.uid));
     line("DTSTAMP", &format_utc(visit.created_ms));
-    // RFC 5545 integers have 31 bits and a sign.
+    // SEQUENCE is a signed 32-bit integer in RFC 5545, so only the low 31 bits are used.
     line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
     line("DTSTART", &format_utc(visit.starts_ms));
     let duration_ms = if visit.duration_ms == 0 { DEFAULT_DURATION_MS } else { visit.duration_ms };

@@ -1,4 +1,4 @@
-//! A QR code as squares, before anything is drawn.
+//! A QR code as a grid of dark and light squares (modules), independent of the output format.
 
 use qrcode::{Color, EcLevel, QrCode};
 
@@ -7,7 +7,7 @@ pub(crate) const QUIET: usize = 4;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Grid {
-    /// Squares on a side, without the quiet zone.
+    /// Number of squares along one side, without the quiet zone.
     pub(crate) side: usize,
     dark: Vec<bool>,
 }

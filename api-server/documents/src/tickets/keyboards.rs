@@ -9,7 +9,7 @@ static US: Layout = Layout([
     r#"~!@#$%^&*()_+QWERTYUIOP{}|ASDFGHJKL:"ZXCVBNM<>?"#,
 ]);
 
-/// Layouts that differ from [`US`] in the characters of codes.
+/// Keyboard layouts that differ from [`US`] in keys that ticket codes use.
 static OTHERS: [Layout; 13] = [
     // Germany, Austria.
     Layout([
@@ -78,8 +78,8 @@ static OTHERS: [Layout; 13] = [
     ]),
 ];
 
-/// The caps lock modes. Each says whether it shifts a key: no key (caps lock is off), letter keys only, or all keys
-/// (Windows in France and Germany).
+/// The caps lock modes, each as a function that returns true if the mode shifts a key. A mode shifts no key (caps lock
+/// is off), only letter keys, or all keys (as on Windows in France and Germany).
 static CAPS_LOCK: [fn([char; 2]) -> bool; 3] =
     [|_| false, |letters| letters.iter().all(|letter| letter.is_alphabetic()), |_| true];
 

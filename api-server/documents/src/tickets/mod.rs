@@ -52,7 +52,7 @@ type Kid = [u8; 8];
 pub struct Signer {
     key: SigningKey,
     kid: Kid,
-    /// Public keys by id. The first belongs to `key`.
+    /// Public keys with their key ids. The first one is the public half of `key`.
     public: Vec<(Kid, VerifyingKey)>,
 }
 
@@ -67,7 +67,7 @@ impl Signer {
         Self::with_older(key, &[])
     }
 
-    /// Signs with `key`; codes that one of `older` has signed are valid too.
+    /// Returns a signer that signs with `key`, and also accepts codes that were signed with one of the `older` keys.
     pub fn with_older(key: SigningKey, older: &[SigningKey]) -> Self {
         let all = std::iter::once(&key).chain(older);
         let public = all.map(|it| (signing_keys::id(it), it.verifying_key())).collect();
@@ -93,8 +93,8 @@ impl Signer {
         format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature.to_bytes()))
     }
 
-    /// Reads a code that one of our keys has signed. Scanners that work as keyboards add a line break, and may change
-    /// letters (see `keyboards`): the signature shows which candidate is right.
+    /// Verifies a code against our keys, and returns its contents. Scanners that emulate a keyboard add a line break
+    /// and may change characters (see `keyboards`), so each possible original is tried until one has a valid signature.
     pub fn read(&self, code: &str) -> Option<Payload> {
         let code = code.trim();
         let mut candidates = keyboards::candidates(code);
@@ -112,7 +112,7 @@ impl Signer {
         match png(&self.code(contents)) {
             Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
             Err(error) => {
-                tracing::error!(%error, "draw a ticket's code");
+                tracing::error!(%error, "failed to render a ticket's QR code");
                 String::new()
             }
         }
@@ -148,7 +148,7 @@ pub fn svg(code: &str) -> Result<String, RenderError> {
     Ok(picture::svg(&Grid::of(code)?))
 }
 
-/// Returns true if a text begins like a ticket's code, whatever its signature, and in upper or lower case.
+/// Returns true if `text` starts with the prefix of a ticket code, ignoring case. The signature is not checked.
 pub fn looks_like_code(text: &str) -> bool {
     let head: String = text.trim().chars().take(PREFIX.len() + 1).collect();
     let is_head = |text: String| {

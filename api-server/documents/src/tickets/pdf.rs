@@ -111,7 +111,8 @@ impl Page<'_> {
         let squares = f32::from(u16::try_from(grid.side + 2 * QUIET).unwrap_or(u16::MAX));
         let square = side / squares;
         let (left, top) = (self.left, self.y);
-        // The quiet zone is in the page's left margin, so that the code lines up with the text.
+        // Converts a number of squares to points. No room is left for the quiet zone, because the page's left margin
+        // serves as one. The code therefore lines up with the text.
         let at = |number: usize| f32::from(u16::try_from(number).unwrap_or(u16::MAX)) * square;
         self.document.picture(t!("The ticket's QR code"), |content| {
             content.set_fill_gray(0.0);

@@ -1,4 +1,4 @@
-//! A QR code as a picture: PNG of one bit a pixel, or SVG.
+//! Renders a QR code as a 1-bit PNG or as SVG.
 
 use super::grid::{Grid, QUIET};
 
@@ -28,7 +28,7 @@ pub(super) fn png(grid: &Grid) -> Result<Vec<u8>, png::EncodingError> {
     Ok(bytes)
 }
 
-/// Draws the code with one unit for each square; it scales to any size.
+/// Renders the code as SVG, with one user unit per square, so that it scales to any size.
 pub(super) fn svg(grid: &Grid) -> String {
     let side = grid.side + 2 * QUIET;
     let mut path = String::new();

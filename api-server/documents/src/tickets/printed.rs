@@ -11,17 +11,17 @@ pub struct PrintedTicket {
     pub venue: String,
     pub city: String,
     pub section: String,
-    /// Empty for a place in an area, as is `seat`.
+    /// Label of the row. Both `row` and `seat` are empty for a place in a standing area.
     pub row: String,
     pub seat: String,
-    /// Such as `Child`. Empty: the event had no ticket types.
+    /// Name of the ticket type, such as `Child`. Empty if the event has no ticket types.
     pub ticket_type: String,
     /// The booking reference: `BKG-…`.
     pub reference: String,
     pub ticket: String,
     /// Contents of the QR code.
     pub code: String,
-    /// Paid in test mode.
+    /// True if the ticket was paid in test mode.
     pub test: bool,
 }
 

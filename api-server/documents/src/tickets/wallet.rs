@@ -27,7 +27,7 @@ const API_URL: &str = "https://walletobjects.googleapis.com/walletobjects/v1";
 const SCOPE: &str = "https://www.googleapis.com/auth/wallet_object.issuer";
 const ISSUER_DIGITS_MAX: usize = 32;
 const CALL_TIME_MAX: Duration = Duration::from_secs(7);
-/// Lifetime to request for an access token, and how long before its expiry the token is replaced.
+/// Requested lifetime of an access token. The token is renewed `TOKEN_SPARE_S` seconds before it expires.
 const TOKEN_S: u64 = 3_600;
 const TOKEN_SPARE_S: u64 = 60;
 /// Largest number of events whose classes are cached.
@@ -49,7 +49,7 @@ pub enum Error {
     Refused { method: Method, what: &'static str, status: StatusCode },
 }
 
-/// The fields of Google's key file that are needed.
+/// The fields that we use from the key file of a Google service account.
 #[derive(Deserialize)]
 struct ServiceAccount {
     client_email: String,
@@ -69,7 +69,7 @@ struct Token {
     expires_in: u64,
 }
 
-/// Makes passes, and signs links to them.
+/// Creates Google Wallet passes, and signs the links that save them.
 pub struct Wallet {
     key: EncodingKey,
     key_id: String,
@@ -80,7 +80,7 @@ pub struct Wallet {
     http: Outbound,
     token_url: String,
     api_url: String,
-    /// Google's access token, and until when it can be used.
+    /// Google's cached access token, and the time at which it must be renewed.
     token: Mutex<Option<(Secret, Instant)>>,
     classes: Mutex<HashMap<String, Value>>,
 }
@@ -91,11 +91,11 @@ impl std::fmt::Debug for Wallet {
     }
 }
 
-/// Event and version of a ticket, besides its printed texts.
+/// The data for a wallet pass: a ticket's printed texts, its event and its version.
 #[derive(Debug)]
 pub struct PassDetails<'a> {
     pub event: String,
-    /// RFC 3339 in the venue's time zone: wallets show it unchanged.
+    /// Start of the event, as RFC 3339 in the venue's time zone. Wallets show this local time unchanged.
     pub starts: String,
     pub version: u32,
     pub printed: &'a PrintedTicket,
@@ -110,7 +110,7 @@ impl Wallet {
         Self::new(&std::fs::read_to_string(file)?, issuer, origin, API_URL)
     }
 
-    /// Like [`Self::open`], but with the text of the key file, and with another address of Google's API.
+    /// Like [`Self::open`], but takes the contents of the key file and the base URL of Google's API.
     #[doc(hidden)]
     pub fn new(account: &str, issuer: &str, origin: &str, api_url: &str) -> Result<Self, Error> {
         let digits = issuer.bytes().all(|byte| byte.is_ascii_digit());
@@ -144,7 +144,7 @@ impl Wallet {
         let object = self.object_json(details);
         self.put_class(&class, now_s).await?;
         let made = self.call(Method::POST, "eventTicketObject", "", &object, now_s).await?;
-        // With 409 Conflict the object exists already: it was created for an earlier link.
+        // 409 Conflict is not an error: it means that the object was created for an earlier link.
         check_status(&Method::POST, "eventTicketObject", made, &[StatusCode::CONFLICT])?;
         let token = self.sign_jwt(&json!({
             "iss": self.account,

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 const SCHEMAS: &str = "/components/schemas";
-/// Suffix of the Rust types that present a core type. It is stripped from schema names.
+/// Suffix of the Rust types that are API views of core types. It is stripped from schema names.
 const SUFFIX: &str = "View";
 /// Timestamp fields whose names don't end in `At` or `Date`.
 const TIME_FIELDS: [&str; 6] = ["at", "date", "from", "until", "revealBy", "lateSince"];

@@ -1,6 +1,7 @@
-//! The files of `web/` on disk, for development builds: an edit shows without a rebuild or a restart.
+//! Reads the files of `web/` from disk in development builds, so that an edit takes effect without a rebuild or
+//! restart.
 //!
-//! Requests are looked up in the listing and never become a path, so none can leave the folder.
+//! A request's path is only looked up in the folder's listing and is never opened, so it can't escape the folder.
 
 use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
@@ -25,7 +26,8 @@ struct Fingerprint {
     name: String,
     inode: u64,
     size_bytes: u64,
-    /// The inode's change time: tools that copy files may preserve the modification time.
+    /// The inode's change time (ctime). The modification time is not used, because tools that copy files may preserve
+    /// it.
     changed_at: (i64, i64),
 }
 

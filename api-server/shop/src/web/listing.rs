@@ -23,7 +23,7 @@ fn collect_files(
         let name = entry.file_name();
         let Some(name) = name.to_str().filter(|name| !name.starts_with('.')) else { continue };
         let metadata = match entry.metadata() {
-            // The file may be gone since the listing, because editors save through temporary files.
+            // The file may have been deleted since the listing, because editors save through temporary files.
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             metadata => metadata?,
         };

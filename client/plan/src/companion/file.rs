@@ -1,10 +1,10 @@
-//! The JSON of a companion, as in the file. Unknown keys are refused.
+//! The JSON structure of a companion file. Unknown keys are refused.
 
 use super::super::pretix::UNIT_MM;
 use super::super::to_mm;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Part of the file that is read first, whatever else there is.
+/// The file's version, which is parsed first and ignores all other keys.
 #[derive(Deserialize)]
 pub(super) struct Head {
     pub(super) version: Option<u64>,
@@ -14,7 +14,7 @@ pub(super) struct Head {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct File {
     pub(super) version: u64,
-    /// Missing: as the plan says. `null`: there is no focus, whatever the plan says.
+    /// The focus point. If the key is missing, the plan determines the focus. If it is `null`, the map has no focus.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub(super) focus: Option<Option<Spot>>,
     #[serde(default)]
@@ -49,7 +49,7 @@ pub(super) struct Spot {
     pub(super) y: f64,
 }
 
-/// A rectangle by its upper left corner.
+/// A standing area: a rectangle whose upper left corner is at `x` and `y`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Area {
@@ -77,7 +77,7 @@ pub(super) struct RowName {
     pub(super) row: String,
 }
 
-/// Millimetres, written in units of the plan: a whole number where it is one.
+/// A length in millimetres that is serialised in plan units, as an integer if it has no fraction.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Units(pub(crate) i32);
 

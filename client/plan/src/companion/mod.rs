@@ -1,12 +1,11 @@
-//! Companion file of a pretix plan, for what the plan can't say: areas with a capacity, seats for wheelchair users and
-//! those who come along, restricted view, tables, what everybody looks at.
+//! The companion file of a pretix plan. It adds what the pretix format can't express: standing areas with a capacity,
+//! wheelchair and companion seats, restricted views, tables, and the focus point that the audience faces.
 //!
-//! A companion names seats by section, row and number, and positions in the units of its plan. It is
-//! strict, since a misspelt key would otherwise sell a wheelchair place as any other: keys that are
-//! not known are refused, and so is everything that the plan does not have. The format is described
-//! in `docs/PLAN_COMPANION.md`.
+//! A companion identifies seats by section, row and number, and gives positions in the units of its plan. Parsing is
+//! strict, because a misspelt key could otherwise put a wheelchair place on general sale. Unknown keys are refused, and
+//! so are references to anything that is not in the plan. `docs/PLAN_COMPANION.md` describes the format.
 //!
-//! Invariant: what `of_map` writes and a plan of the same map make that map again.
+//! Invariant: parsing a map's exported plan together with the output of `of_map` gives the same map.
 
 mod file;
 
@@ -20,16 +19,16 @@ use file::{File, RowName, SeatNames, Spot};
 use super::pretix::{self, UNIT_MM};
 use super::{PlanErrors, check_length, labels, to_mm};
 
-/// The version that is read and written.
+/// Version of the companion format that this crate reads and writes.
 pub const VERSION: u64 = 1;
-/// Bytes of one companion.
+/// Maximum size of a companion file, in bytes.
 pub const JSON_BYTES_MAX: usize = 16 << 20;
-/// Areas of one companion.
+/// Maximum number of standing areas in a companion.
 pub const AREAS_MAX: usize = 1_000;
-/// Places of one area.
+/// Maximum capacity of a standing area.
 pub const CAPACITY_MAX: u32 = 1_000_000;
 
-/// A parsed companion, not yet compared with its plan.
+/// A parsed companion file that has not yet been checked against its plan.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Companion(File);
 
@@ -51,22 +50,23 @@ impl Companion {
         }
     }
 
-    /// Returns true if it has areas: then a plan need not have seats.
+    /// Returns true if the companion defines standing areas. The plan may then have no seats.
     pub(super) fn has_areas(&self) -> bool {
         !self.0.areas.is_empty()
     }
 
-    /// Returns true if it says what everybody looks at, or that nothing is.
+    /// Returns true if the companion sets the focus, or states that there is none.
     pub(super) fn says_focus(&self) -> bool {
         self.0.focus.is_some()
     }
 
-    /// Returns the plan's size if it is not in whole units, which are all that a plan can state.
+    /// Returns the map's exact size, if the companion has one. It is needed because a plan can state its size only in
+    /// whole units.
     pub(super) fn size(&self) -> Option<pretix::Size> {
         self.0.size.map(|it| pretix::Size { width: Some(it.width), height: Some(it.height) })
     }
 
-    /// Applies the companion to the plan's map, which is not framed yet.
+    /// Applies the companion to the plan's map. Call this before the map is shifted to fit its bounds.
     pub(super) fn apply(
         &self,
         map: &mut SeatMap,
@@ -166,14 +166,14 @@ impl At {
     }
 }
 
-/// Seats by number, of the rows that share a label.
+/// The rows of a section that share one label, and their seats by seat number.
 #[derive(Default)]
 struct RowFound {
     rows: Vec<usize>,
     seats: BTreeMap<String, At>,
 }
 
-/// The seats of a plan by section, row and number.
+/// An index of a plan's seats by section name, row label and seat number.
 struct Finder(BTreeMap<String, (usize, BTreeMap<String, RowFound>)>);
 
 impl Finder {
@@ -243,7 +243,7 @@ impl Finder {
         all
     }
 
-    /// Section and row of each table.
+    /// Returns the section index and row index of each row that `names` declares to be a table.
     fn tables(&self, names: &[RowName], errors: &mut PlanErrors) -> BTreeSet<(usize, usize)> {
         let mut all = BTreeSet::new();
         for (index, name) in names.iter().enumerate() {
@@ -261,7 +261,7 @@ impl Finder {
     }
 }
 
-/// The companion of a map: everything that a plan of it does not say.
+/// Returns the companion JSON for a map. It has everything that the map's pretix plan can't express.
 pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
     let category = |index: u8| {
         map.categories.get(usize::from(index)).map(|it| it.name.clone()).unwrap_or_default()
@@ -278,7 +278,7 @@ pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
         }
         names
     };
-    // A label may stand on several rows; naming it once means all of them.
+    // Several rows may share a label. List each label once, because it then applies to all of those rows.
     let mut named = BTreeSet::new();
     let tables = rows(map).filter(|(_, row)| row.shape == Shape::Table);
     let tables = tables.filter(|(section, row)| named.insert((*section, row.label.as_str())));
@@ -314,12 +314,12 @@ pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
     serde_json::to_string_pretty(&file)
 }
 
-/// True if the map's size is not in whole units of a plan, which are all that the format takes.
+/// Returns true if the map's size is not a whole number of plan units, so that the pretix format can't express it.
 pub(super) fn has_part_units(map: &SeatMap) -> bool {
     [map.width_mm, map.height_mm].iter().any(|mm| mm % pretix::UNIT_WHOLE_MM != 0)
 }
 
-/// Every row with its section's name.
+/// Returns every row with its section's name.
 fn rows(map: &SeatMap) -> impl Iterator<Item = (&str, &rowlock_proto::seat_map::Row)> {
     map.sections.iter().flat_map(|it| it.rows.iter().map(|row| (it.name.as_str(), row)))
 }

@@ -1,4 +1,4 @@
-//! One line of a list: the seats, the gap or the standing places that it stands for.
+//! Parses one line of a CSV seat list into seats, a gap or standing places.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +11,9 @@ use crate::table::{Line, Table, is_among, plain};
 use crate::words;
 use crate::{PlanErrors, cell, labels, to_mm};
 
-/// Largest place in a zone's grid.
+/// Largest row or column number in a zone's grid.
 const GRID_MAX: u32 = 10_000;
-/// The category of a list that has none.
+/// Name of the default category, for a list that specifies no categories.
 const ONLY_CATEGORY: &str = "Standard";
 
 #[derive(Debug)]
@@ -45,23 +45,26 @@ pub(super) enum Place {
     Grid { column: Option<u32>, row: Option<u32> },
 }
 
-/// Reads lines by what their columns mean.
+/// Parses the lines of a list according to the meaning of each column.
 #[derive(Debug)]
 pub(super) struct Reading<'a> {
     columns: &'a Columns,
     mapping: &'a ColumnMapping,
-    /// Columns with numbers that are not whole: there `2.0` is a label like `2.1`.
+    /// Columns that contain fractional numbers. In these columns `2.0` is a label like `2.1`, and is not shortened to
+    /// `2`.
     fractions: BTreeSet<usize>,
-    /// `1-12` is the label of seat 12 in row 1: other seats of the row begin with the same number.
+    /// True if a cell such as `1-12` is one seat's label (row 1, seat 12) and not a range. This is inferred if several
+    /// cells of one row start with the same number.
     runs_are_labels: bool,
-    /// Signs that stand before decimals in some position: with a point among them, `1.234` has decimals too.
+    /// The decimal separators that appear unambiguously in coordinates. If the point is among them, `1.234` is read as
+    /// a decimal number too.
     decimal_signs: BTreeSet<char>,
-    /// Kinds that were taken for seats.
+    /// Unrecognised values of the kind column. Their places were treated as ordinary seats.
     unknown_kinds: BTreeSet<String>,
 }
 
 impl<'a> Reading<'a> {
-    /// Looks through all lines for facts that no single line tells.
+    /// Scans all lines first, to infer conventions of the list that a single line doesn't reveal.
     pub(super) fn new(table: &Table<'_>, columns: &'a Columns, mapping: &'a ColumnMapping) -> Self {
         let mut fractions = BTreeSet::new();
         let mut firsts = BTreeSet::new();
@@ -97,7 +100,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Returns `None` if the line stands for nothing, or has a problem, which is added to `errors`.
+    /// Parses a line. If it is invalid, adds its problems to `errors` and returns `None`.
     pub(super) fn entry(&mut self, line: &Line, errors: &mut PlanErrors) -> Option<Entry> {
         let before = errors.total();
         let place = format!("line {}", line.number);
@@ -170,7 +173,7 @@ impl<'a> Reading<'a> {
         )
     }
 
-    /// True for a line with a capacity and without a row and a seat.
+    /// Returns true if the line describes a standing area: it has a capacity, but no row or seat.
     fn is_area(&self, line: &Line) -> bool {
         let is_empty = |column: usize| line.cell(column).is_empty();
         self.columns.capacity.is_some_and(|column| !is_empty(column))
@@ -178,7 +181,7 @@ impl<'a> Reading<'a> {
             && is_empty(self.columns.seat)
     }
 
-    /// Standing places of the line: one, unless it says how many.
+    /// Returns the line's number of standing places, which defaults to 1.
     fn capacity(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u32 {
         let text = self.columns.capacity.map(|column| line.cell(column)).unwrap_or_default();
         if text.is_empty() {
@@ -221,7 +224,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// The labels of the line's seats.
+    /// Returns the labels of the line's seats.
     fn seats(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Vec<String> {
         let first = self.label(line, self.columns.seat, "seat", place, errors);
         if cell::is_date(&first) {
@@ -247,7 +250,7 @@ impl<'a> Reading<'a> {
         })
     }
 
-    /// The seats of a cell that may hold a run.
+    /// Returns the seat labels in a cell, and expands ranges such as `1-12` if the column may have them.
     fn listed(&self, text: String, place: &str, errors: &mut PlanErrors) -> Vec<String> {
         match (self.columns.seat_cells, cell::run(&text)) {
             (SeatCells::Unknown, Some((first, last))) if !self.runs_are_labels => {
@@ -260,7 +263,8 @@ impl<'a> Reading<'a> {
                 Vec::new()
             }
             (SeatCells::Unknown | SeatCells::Labels, _) => vec![text],
-            // Refused as a label already: a cell of megabytes would be billions of seats.
+            // An overlong cell has already been reported as an invalid label. Don't expand it, because megabytes of
+            // ranges would yield billions of seats.
             (SeatCells::Runs, _) if text.len() > TEXT_MAX => Vec::new(),
             (SeatCells::Runs, _) => {
                 let mut seats = Vec::new();
@@ -329,7 +333,7 @@ impl Kind {
     }
 }
 
-/// The labels of a rising run.
+/// Expands an ascending range into seat labels. Returns `None` if the range is descending or too long.
 fn numbers((first, last): (u64, u64)) -> Option<Vec<String>> {
     let fits = first < last && last - first < RUN_SEATS_MAX;
     fits.then(|| (first..=last).map(|number| number.to_string()).collect())
@@ -361,13 +365,13 @@ fn grid(line: &Line, column: usize, place: &str, errors: &mut PlanErrors) -> u32
     })
 }
 
-/// Names that were met, and the lines they were met in first.
+/// The names seen so far, keyed by their normalised form, each with the line on which it first appeared.
 #[derive(Debug, Default)]
 pub(super) struct Spellings(BTreeMap<String, (String, u64)>);
 
 impl Spellings {
-    /// Complains about a new name that differs from an earlier one only in capitals or a full stop: it would be another
-    /// section or category that looks the same.
+    /// Reports an error if `name` differs from an earlier name only in case or trailing punctuation. It would otherwise
+    /// create a second section or category that looks the same.
     pub(super) fn check(&mut self, what: &str, name: &str, line: u64, errors: &mut PlanErrors) {
         let key = name.trim_end_matches(['.', ':', ',']).trim_end().to_lowercase();
         let (earlier, at) = self.0.entry(key).or_insert_with(|| (name.to_owned(), line));

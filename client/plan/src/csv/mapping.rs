@@ -8,25 +8,26 @@ use crate::table::{is_among, plain};
 use crate::words::{self, Headers};
 use crate::{PlanErrors, layout::Arrangement};
 
-/// Column headers of a list, by meaning. `None` is guessed from the headers.
+/// Maps each meaning to the header of its column. For a field that is `None`, the column is guessed from the headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ColumnMapping {
     pub section: Option<String>,
     pub row: Option<String>,
     pub seat: Option<String>,
-    /// A line stands for the seats from `seat` to this one, both whole numbers.
+    /// Column with the last seat of a range. Its line covers all seats from `seat` to this one, and both must be
+    /// integers.
     pub last_seat: Option<String>,
-    /// Instead of `seat`: runs such as `1-12, 14`.
+    /// Column with seat ranges such as `1-12, 14`. It is an alternative to `seat`.
     pub seats: Option<String>,
-    /// Place in the zone's grid, front to back.
+    /// Column with the seat's row in the zone's grid, counted from front to back.
     pub grid_row: Option<String>,
-    /// Place in the zone's grid, along the row.
+    /// Column with the seat's position along its row in the zone's grid.
     pub grid_column: Option<String>,
     pub x_mm: Option<String>,
     pub y_mm: Option<String>,
-    /// The kind of place: a seat, a place for a wheelchair, a pillar, a standing area.
+    /// Column with the kind of place, such as a seat, a wheelchair place, a pillar or a standing area.
     pub kind: Option<String>,
-    /// People that fit into a standing area.
+    /// Column with the capacity of a standing area.
     pub capacity: Option<String>,
     pub wheelchair: Option<String>,
     pub companion: Option<String>,
@@ -39,15 +40,15 @@ pub struct ColumnMapping {
 /// Source of a seat's price category.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum CategoryRule {
-    /// A column whose header says so, else one category for all.
+    /// Uses the column with a recognised category header. If there is none, all seats get one category.
     #[default]
     Guess,
     Column(String),
-    /// One category a section.
+    /// Each section has its own category.
     Section,
-    /// The first so many characters of the section's name.
+    /// The category is the first N characters of the section's name.
     SectionPrefix(usize),
-    /// One for all.
+    /// All seats have the same category.
     Single,
 }
 
@@ -69,7 +70,7 @@ impl FromStr for CategoryRule {
 
 impl FromStr for ColumnMapping {
     type Err = String;
-    /// `section=zone,row=rowNumber,seat=colNumber`.
+    /// Parses a mapping such as `section=zone,row=rowNumber,seat=colNumber`.
     fn from_str(text: &str) -> Result<Self, String> {
         let mut mapping = Self::default();
         for rule in text.split(',') {
@@ -117,7 +118,7 @@ impl ColumnMapping {
     }
 }
 
-/// The columns' places in a line.
+/// The index of the column for each meaning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Columns {
     pub(super) section: usize,
@@ -132,14 +133,14 @@ pub(super) struct Columns {
     pub(super) category: Option<usize>,
     pub(super) kind: Option<usize>,
     pub(super) capacity: Option<usize>,
-    /// Columns that mark a seat, with their flag.
+    /// The yes/no columns, each with the seat flag that it sets.
     pub(super) marks: Vec<(usize, u8)>,
 }
 
 /// The meaning of a cell such as `1-12`, which may be one seat's label or a run of seats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SeatCells {
-    /// The column was guessed: such a cell is refused.
+    /// The column was guessed, so such a cell is ambiguous and is refused.
     Unknown,
     Labels,
     Runs,
@@ -219,7 +220,7 @@ impl Columns {
         })
     }
 
-    /// Every column that is read, with its meaning.
+    /// Returns the meaning and index of every column that is used.
     pub(super) fn meanings(&self) -> Vec<(&'static str, usize)> {
         let (x, y) = self.position.unzip();
         let seat = if self.seat_cells == SeatCells::Runs { "seats" } else { "seat" };
@@ -243,7 +244,7 @@ impl Columns {
         all.into_iter().filter_map(|(meaning, column)| Some((meaning, column?))).collect()
     }
 
-    /// Notes the columns that carried nothing into the map.
+    /// Returns a note that lists the ignored columns, if there are any.
     pub(super) fn notes(&self, headers: &csv::StringRecord) -> Vec<String> {
         let used: Vec<_> = self.meanings().into_iter().map(|(_, column)| column).collect();
         let unused: Vec<_> = headers
@@ -267,7 +268,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// The only column that `header` names, or else the only one with a known header.
+    /// Returns the index of the column named `header`. If `header` is `None`, looks for a column with one of the
+    /// `known` headers. Several matches are an error.
     fn find(&mut self, meaning: &str, header: Option<&str>, known: &Headers) -> Option<usize> {
         if let Some(header) = header {
             return self.named(meaning, header);
@@ -281,7 +283,7 @@ impl Search<'_> {
         self.only(meaning, &matches)
     }
 
-    /// The only column that `header` names.
+    /// Returns the index of the column named `header`, and reports an error unless there is exactly one.
     fn named(&mut self, meaning: &str, header: &str) -> Option<usize> {
         let matches = self.matches(|found| found == header);
         if matches.is_empty() {

@@ -1,11 +1,11 @@
-//! Seat lists as CSV: a line a seat, or a line a run of seats.
+//! Parses CSV seat lists, in which each line describes one seat or a range of seats.
 //!
-//! A [`ColumnMapping`] gives the meaning of each column; what it leaves open is guessed from headers that are known,
-//! and never guessed between two. Seats come with coordinates, with places in a grid of their zone, or with neither:
-//! then they stand in the order of the file, and [`layout`](super::layout) makes the positions.
+//! A [`ColumnMapping`] gives the meaning of each column. Columns that it omits are guessed from well-known headers, and
+//! an ambiguous guess is an error. Seats can have coordinates, positions in their zone's grid, or neither. In the last
+//! case they are placed in the order of the file, and [`layout`](super::layout) computes their positions.
 //!
-//! A cell that may mean two things, or that a spreadsheet has spoiled, is refused with its line: nobody compares a hall
-//! of ten thousand seats with its list.
+//! A cell that is ambiguous, or that a spreadsheet has corrupted, is refused with its line number. A wrong guess would
+//! go unnoticed, because nobody compares ten thousand seats with their list.
 
 mod line;
 mod mapping;
@@ -22,17 +22,17 @@ use line::Reading;
 use mapping::Columns;
 pub use mapping::{CategoryRule, ColumnMapping};
 
-/// Bytes of one list.
+/// Maximum size of a seat list, in bytes.
 pub const CSV_BYTES_MAX: u64 = 64 << 20;
-/// Seats that one line may stand for.
+/// Maximum number of seats in one range.
 pub const RUN_SEATS_MAX: u64 = 1_000;
 
-/// The seat map of a list.
+/// Parses a seat list and returns its seat map.
 pub fn parse(reader: impl Read, mapping: &ColumnMapping) -> Result<SeatMap, PlanErrors> {
     parse_plan(reader, mapping).map(|plan| plan.map)
 }
 
-/// The map, and what was left out.
+/// Parses a seat list and returns its seat map, with notes on what was ignored.
 pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, PlanErrors> {
     let text = read(reader)?;
     let (table, columns) = Table::find(&text, |headers| Columns::choose(headers, mapping))?;
@@ -67,15 +67,15 @@ pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, Pl
     Ok(Plan { name: String::new(), map, notes })
 }
 
-/// A column that is read.
+/// A column that the parser uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownColumn {
-    /// As in a [`ColumnMapping`]: `section`, `last-seat`.
+    /// The column's meaning, as named in a [`ColumnMapping`], such as `section` or `last-seat`.
     pub meaning: &'static str,
     pub header: String,
 }
 
-/// The columns of a list that have a meaning.
+/// Returns the columns of a list that the parser uses, each with its meaning.
 pub fn known_columns(
     reader: impl Read,
     mapping: &ColumnMapping,

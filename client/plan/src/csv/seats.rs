@@ -1,4 +1,4 @@
-//! The lines of a list, gathered by section and row and then placed.
+//! Groups the parsed lines of a list by section and row, and then computes the seats' positions.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ struct ListSection {
 struct ListRow {
     label: String,
     seats: Vec<ListSeat>,
-    /// Seats and gaps so far.
+    /// Number of seats and gaps in the row so far.
     places: u32,
 }
 
@@ -54,7 +54,7 @@ impl SeatList {
         self.seats > SEATS_MAX
     }
 
-    /// Adds the entry of the line with this number.
+    /// Adds an entry to the list. `line` is its line number, for error messages.
     pub(super) fn take(&mut self, entry: Entry, line: u64, errors: &mut PlanErrors) {
         match entry {
             // A gap before the first seat, or between rows, is ignored.
@@ -72,7 +72,7 @@ impl SeatList {
                 self.seats += labels.len();
                 let row = self.row(&section, &row, line, errors);
                 for (offset, label) in (0_u32..).zip(labels) {
-                    // The seats of a run stand side by side.
+                    // The seats of a range get consecutive grid columns.
                     let place = match place {
                         Place::Grid { column, row: grid_row } => Place::Grid {
                             column: Some(column.map_or(row.places, |column| column + offset)),
@@ -171,7 +171,7 @@ impl SeatList {
     }
 }
 
-/// The places of a section's seats in its grid, row by row; the least of each is zero.
+/// The grid position of each seat of a section, row by row. Positions are shifted so that columns and rows start at 0.
 struct Grid {
     extent: layout::Zone,
     places: Vec<Vec<(u32, u32)>>,
@@ -179,8 +179,7 @@ struct Grid {
 
 impl Grid {
     fn of(section: &ListSection, errors: &mut PlanErrors) -> Self {
-        // Without a grid a seat's place is its number in the row, and a row's its number in the
-        // section.
+        // If the list gives no grid position, use the seat's index in its row and the row's index in its section.
         let place = |row_index: u32, seat_index: u32, place: Place| match place {
             Place::Mm { .. } => (seat_index, row_index),
             Place::Grid { column, row } => (column.unwrap_or(seat_index), row.unwrap_or(row_index)),
@@ -223,7 +222,7 @@ impl Grid {
         Self { extent, places }
     }
 
-    /// The rows front to back, each along the grid.
+    /// Returns the rows sorted from front to back, with the seats of each sorted by grid column and given coordinates.
     fn rows(self, rows: Vec<ListRow>, placement: &layout::Placement) -> Vec<Row> {
         let mut placed: Vec<_> = rows
             .into_iter()

@@ -1,4 +1,4 @@
-//! Standing areas of a list, which says how many people they hold and not where they are.
+//! Standing areas in a CSV list. The list gives only their capacities, so their positions are computed here.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::PlanErrors;
 use crate::companion::{AREAS_MAX, CAPACITY_MAX};
 use crate::layout::{self, AISLE_MM, Arrangement, ROW_PITCH_MM, SEAT_PITCH_MM, Zone};
 
-/// The shortest side of an area, in places: its name has to fit.
+/// Minimum side length of an area, in grid cells, so that its name fits inside.
 const SIDE_MIN: u32 = 4;
 
 /// The areas in the order of the list.
@@ -30,7 +30,7 @@ impl Standing {
         self.areas.is_empty()
     }
 
-    /// Adds places to the area of this name.
+    /// Adds `capacity` places to the area called `name`, and creates the area if it is new.
     pub(super) fn take(
         &mut self,
         name: String,

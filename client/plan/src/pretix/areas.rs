@@ -1,4 +1,4 @@
-//! Areas of a plan: drawings, of which some say how many people may stand there.
+//! Converts a plan's areas to standing areas. In the pretix format an area is just a drawing, but some have a capacity.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,11 @@ use super::{UNIT_MM, file};
 use crate::companion::CAPACITY_MAX;
 use crate::to_mm;
 
-/// The side of an area that has no outline, in units of the plan.
+/// Default side length of an area that has no outline, in plan units.
 const SIDE: f64 = 200.0;
 
-/// Returns the standing area that a drawing stands for, if it says for how many people. `Err` says why it can't be
-/// sold.
+/// Converts a drawing to a standing area. Returns `None` if it has no capacity, and `Some(Err(reason))` if it has one
+/// but can't be sold.
 pub(super) fn standing(
     zone: (&str, (f64, f64)),
     area: &file::Area,
@@ -43,7 +43,7 @@ pub(super) fn standing(
     })
 }
 
-/// Upper left corner and size of the rectangle around an area.
+/// Returns the upper left corner and the size of an area's bounding box, in millimetres.
 fn outline_mm(zone_at: (f64, f64), area: &file::Area) -> Option<((i32, i32), (u32, u32))> {
     let at = area.position.0.unwrap_or_default().or_zero();
     let ((left, top), (width, height)) = outline(area);
@@ -53,7 +53,7 @@ fn outline_mm(zone_at: (f64, f64), area: &file::Area) -> Option<((i32, i32), (u3
     Some((corner, (side(width)?, side(height)?)))
 }
 
-/// Returns the corner and size of that rectangle, relative to the area's own position.
+/// Returns the upper left corner and the size of an area's bounding box, in plan units relative to the area's position.
 fn outline(area: &file::Area) -> ((f64, f64), (f64, f64)) {
     let size =
         area.rectangle.0.unwrap_or(file::Size { width: area.width.0, height: area.height.0 });

@@ -1,4 +1,5 @@
-//! Names of rows and seats in words, where these say more than the numbers.
+//! Applies a plan's `row_label` and `seat_label` patterns, such as `Box %s`, where they add something to the plain
+//! numbers.
 
 use rowlock_proto::seat_map::SeatMap;
 
@@ -6,7 +7,7 @@ use crate::table::{is_among, plain};
 use crate::words::{self, Headers};
 use crate::{PlanErrors, labels};
 
-/// A row whose words say more than its numbers.
+/// The descriptive labels of a row and its seats, which are to replace their numbers.
 #[derive(Debug)]
 pub(super) struct Described {
     pub(super) section: usize,
@@ -15,13 +16,13 @@ pub(super) struct Described {
     pub(super) seats: Vec<String>,
 }
 
-/// `pattern` with the number in it, and without the word that every page puts before it: `Box 1`, and the `1` of
-/// `Row 1`.
+/// Returns a row's label: `pattern` with `number` substituted for `%s`. Words that mean "row" are removed, because
+/// every page prints that word itself. So `Box %s` gives `Box 1`, but `Row %s` gives `1`.
 pub(super) fn row(pattern: Option<&str>, number: &str) -> String {
     describe(pattern, number, &words::ROW)
 }
 
-/// The same for a seat.
+/// Returns a seat's label, like [`row`]. Words that mean "seat" are removed.
 pub(super) fn seat(pattern: Option<&str>, number: &str) -> String {
     describe(pattern, number, &words::SEAT)
 }
@@ -36,7 +37,8 @@ fn describe(pattern: Option<&str>, number: &str, known: &Headers) -> String {
     if rest.is_empty() { number.to_owned() } else { rest.join(" ") }
 }
 
-/// Names rows and seats by their words. False if the names would no longer be unique: then they keep their numbers.
+/// Replaces the numbers of `rows` and their seats with the descriptive labels. Returns false and leaves the map
+/// unchanged if the labels would be invalid or not unique.
 pub(super) fn rename(map: &mut SeatMap, rows: &[Described]) -> bool {
     let mut renamed = map.clone();
     let mut errors = PlanErrors::default();

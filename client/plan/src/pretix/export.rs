@@ -1,7 +1,8 @@
-//! Writes a map as a plan that gives the same map when it is read.
+//! Exports a seat map as a pretix plan that parses back to the same map.
 //!
-//! The companion takes what the format can't say. A map that neither can express, such as one with a row without
-//! seats, is refused: the result is read back and compared before it is given away.
+//! A companion file carries whatever the pretix format can't express. The export is parsed again and compared with the
+//! original before it is returned. A map that doesn't survive this round trip, such as one with an empty row, is
+//! refused.
 
 use rowlock_proto::seat_map::{SeatMap, Shape, flag};
 use serde::Serialize;
@@ -11,15 +12,15 @@ use super::super::companion::{Companion, Units, has_part_units, of_map};
 use super::super::{PlanErrors, to_mm};
 use super::{UNIT_WHOLE_MM, focus, parse_with};
 
-/// Bytes of a seat's digest that make its guid.
+/// Number of bytes of a seat's hash that form its GUID.
 const GUID_BYTES: usize = 12;
 
-/// A map in two files.
+/// An exported seat map: a plan file and a companion file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Export {
     /// The plan in pretix's format.
     pub plan: String,
-    /// The companion file, for what the plan can't say.
+    /// The companion file, with everything that the plan can't express.
     pub companion: String,
     /// Parts of the map that are only in the companion, one phrase each.
     pub dropped: Vec<String>,
@@ -33,7 +34,7 @@ struct PlanOut<'a> {
     zones: Vec<ZoneOut<'a>>,
 }
 
-/// In whole units, as the format has it. The companion keeps the rest.
+/// A size in whole plan units, as the format requires. The companion stores the exact size.
 #[derive(Serialize)]
 struct Size {
     width: u32,
@@ -77,7 +78,7 @@ struct SeatOut<'a> {
     category: &'a str,
 }
 
-/// A drawing; what it stands for is in the companion.
+/// The drawing of an area. The area's capacity and category are in the companion.
 #[derive(Serialize)]
 struct AreaOut<'a> {
     shape: &'static str,
@@ -111,7 +112,7 @@ impl Position {
     }
 }
 
-/// The plan and the companion of a map.
+/// Exports a seat map as a pretix plan and its companion file.
 pub fn export(name: &str, map: &SeatMap) -> Result<Export, PlanErrors> {
     let wrong = |error: serde_json::Error| PlanErrors::one("", error.to_string());
     let plan = serde_json::to_string(&plan_of(name, map)?).map_err(wrong)?;
@@ -186,7 +187,7 @@ fn areas(map: &SeatMap) -> Result<Vec<AreaOut<'_>>, PlanErrors> {
         };
         let (width, height) = (side(area.width_mm)?, side(area.height_mm)?);
         let colour = map.categories.get(usize::from(area.category)).map_or(0, |it| it.colour);
-        // An area that is named like a stage would become one when the plan is read.
+        // Omit a name such as "Stage", because the parser would take the area for the stage.
         let text = if focus::sight(&area.name).is_some() { "" } else { area.name.as_str() };
         let middle = Position::at(width.0 / 2, height.0 / 2);
         drawn.push(AreaOut {
@@ -217,7 +218,7 @@ fn hex(colour: u32) -> String {
     format!("#{colour:06x}")
 }
 
-/// The same seat has the same guid in every export.
+/// Derives a seat's GUID from its labels, so that it is the same in every export.
 fn guid(section: &str, row: &str, seat: &str) -> String {
     let mut digest = Sha256::new();
     for part in [section, row, seat] {
@@ -259,7 +260,7 @@ fn counted(count: usize, what: &str) -> (usize, String) {
     (count, format!("{count} {what}"))
 }
 
-/// Describes where two maps first differ, for one who wants to know why a map can't be written.
+/// Returns an error message that explains why `again`, the result of the round trip, differs from `map`.
 fn difference(map: &SeatMap, again: &SeatMap) -> String {
     let empty = map.sections.iter().any(|it| it.rows.is_empty())
         || map.sections.iter().flat_map(|it| &it.rows).any(|row| row.seats.is_empty());

@@ -1,4 +1,4 @@
-//! The JSON of a plan, as in the file. Every key is optional here, so that [`super`] can report a missing key together
+//! The JSON structure of a pretix plan. Every key is optional here, so that [`super`] can report a missing key together
 //! with its seat.
 
 use std::fmt;
@@ -41,10 +41,10 @@ pub(super) struct Zone {
 #[derive(Debug, serde::Deserialize)]
 pub(super) struct Row {
     pub(super) row_number: Option<Label>,
-    /// The row in words, such as `Box %s`.
+    /// Pattern for the row's label, such as `Box %s`.
     #[serde(default)]
     pub(super) row_label: Loose<Label>,
-    /// Its seats in words, such as `place %s`.
+    /// Pattern for the labels of the row's seats, such as `place %s`.
     #[serde(default)]
     pub(super) seat_label: Loose<Label>,
     pub(super) position: Option<Position>,
@@ -56,7 +56,8 @@ pub(super) struct Row {
 pub(super) struct Seat {
     pub(super) seat_guid: Option<Label>,
     pub(super) seat_number: Option<Label>,
-    /// Not in the format's schema, like the marks below; other editors write them.
+    /// Pattern for this seat's label. This key and the three flags below are not in the pretix schema, but other
+    /// editors write them.
     #[serde(default)]
     pub(super) seat_label: Loose<Label>,
     pub(super) wheelchair: Option<Mark>,
@@ -66,7 +67,7 @@ pub(super) struct Seat {
     pub(super) category: Option<String>,
 }
 
-/// A drawing. All of it is loose: nothing of a drawing is a reason to refuse a plan.
+/// A drawn shape. Its fields are parsed leniently, because a malformed drawing must not cause a plan to be refused.
 #[derive(Debug, serde::Deserialize)]
 pub(super) struct Area {
     pub(super) text: Option<AreaText>,
@@ -84,7 +85,7 @@ pub(super) struct Area {
     pub(super) ellipse: Loose<Ellipse>,
     #[serde(default)]
     pub(super) polygon: Loose<Polygon>,
-    /// People that may stand there. Not in the format's schema, like a seat's marks.
+    /// Capacity and category of a standing area. This key is an extension that is not in the pretix schema.
     #[serde(default)]
     pub(super) standing: Loose<Standing>,
     #[serde(default)]
@@ -114,7 +115,7 @@ pub(super) struct Standing {
     pub(super) category: Option<String>,
 }
 
-/// A seat's mark, and whether it could be read.
+/// The value of a seat flag such as `wheelchair`. It is `Unclear` if the JSON value is not a boolean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(from = "LooseShape<bool>")]
 pub(super) enum Mark {
@@ -133,7 +134,7 @@ impl From<LooseShape<bool>> for Mark {
     }
 }
 
-/// A value, or `None` if the file has something else in its place.
+/// A leniently parsed value. It is `None` if the JSON value has the wrong type.
 #[derive(Clone, Debug, serde::Deserialize)]
 #[serde(from = "LooseShape<T>")]
 #[serde(bound = "T: Deserialize<'de>")]
@@ -161,7 +162,7 @@ impl<T> From<LooseShape<T>> for Loose<T> {
     }
 }
 
-/// The newer format has an object here, the older one a string.
+/// The text of an area. The newer format stores it as an object, and the older one as a string.
 #[derive(Debug, serde::Deserialize)]
 #[serde(from = "AreaTextShape")]
 pub(super) struct AreaText {

@@ -1,9 +1,9 @@
-//! Finds what everybody looks at in a plan's drawing: the area that is called a stage, a court or a screen.
+//! Finds the focus point in a plan's drawing: the area that is labelled as a stage, a court or a screen.
 
 use super::file;
 
-/// Names of areas that everybody looks at, in lower case, in the languages of halls. Words that name places for people
-/// elsewhere are left out: Parkett (stalls), pista and cancha (places to stand).
+/// Lower-case words for "stage" in many languages; the next two lists are for "court" and "screen". The lists omit
+/// words that can also name audience areas, such as Parkett (stalls), pista and cancha (standing areas).
 const STAGES: &str = "stage|main stage|the stage|bühne|hauptbühne|scène|escenario|escenari|palco|palcoscenico|podium|toneel|\
     scen|scene|näyttämö|estrada|scena|jeviště|javisko|színpad|scenă|сцена|σκηνή|sahne|pozornica|oder|skatuve|lava|במה|\
     المسرح|舞台|舞臺|ステージ|무대|เวที|sân khấu|panggung";
@@ -17,7 +17,8 @@ const SCREENS: &str = "screen|the screen|movie screen|cinema screen|leinwand|éc
     filmduk|lærred|lerret|valkokangas|ekran|plátno|vászon|экран|екран|οθόνη|perde|מסך|شاشة|银幕|銀幕|\
     スクリーン|스크린|layar";
 
-/// Things that people look at, most telling first: a concert in an arena has a stage on its court.
+/// What the audience faces, in order of precedence. A stage outranks a court, because an arena concert has its stage on
+/// the court.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sight {
     Stage,
@@ -25,7 +26,7 @@ pub(super) enum Sight {
     Screen,
 }
 
-/// Returns the sight that a text names, in one language or in several: `Bühne / Stage`.
+/// Returns the [`Sight`] that a label names. The label may be in several languages, such as `Bühne / Stage`.
 pub(super) fn sight(text: &str) -> Option<Sight> {
     let text = text.to_lowercase();
     let names =
@@ -53,7 +54,7 @@ pub(super) fn text_at(zone_at: (f64, f64), area: &file::Area) -> (f64, f64) {
     };
     let own = area.text.as_ref().and_then(|text| text.position).map(file::Position::or_zero);
     let drawn = area.rectangle.0.and_then(half);
-    // The older form has the size in the area itself.
+    // The older format stores the width and height directly in the area.
     let older = half(file::Size { width: area.width.0, height: area.height.0 });
     let offset = own.or(drawn).or(older).unwrap_or_default();
     (zone_at.0 + at.0 + offset.0, zone_at.1 + at.1 + offset.1)

@@ -1,13 +1,15 @@
-//! Plans in pretix's seating-plan JSON.
+//! Parses pretix's seating-plan JSON.
 //!
-//! Takes both generations of the format: whole and fractional positions, and every key that one of them leaves out. A
-//! seat's section is its zone's name (else the zone's id), its row the `row_number`, its number the `seat_number`,
-//! unless `row_label` and `seat_label` say more. A position is relative to the row's, which is relative to the zone's.
+//! Both generations of the format are accepted: positions may be whole or fractional, and keys that either generation
+//! omits are optional. A seat's section is its zone's name, or else the zone's id. Its row is the `row_number` and its
+//! label is the `seat_number`, unless `row_label` and `seat_label` give more descriptive names. A seat's position is
+//! relative to its row, and a row's position is relative to its zone.
 //!
-//! Checks what the format's own schema can't say: that guids and labels are unique, that categories exist, that there
-//! is a seat. Zones that share a name become one section, if their labels don't collide. Areas are drawings: those
-//! without a capacity are left out, with a note; only one that is called a stage or the like says what everybody looks
-//! at (else [`seats_focus`] picks it). What else the format can't say comes from a [`Companion`].
+//! The parser also checks what the format's schema can't: that GUIDs and labels are unique, that categories exist, and
+//! that the plan is not empty. Zones that share a name become one section, if their labels don't collide. Areas without
+//! a capacity are only drawings, and are dropped with a note. An area labelled as a stage, court or screen sets the
+//! focus; otherwise [`seats_focus`] infers the focus. Anything else that the format can't express comes from a
+//! [`Companion`].
 
 mod areas;
 pub(super) mod colour;
@@ -33,33 +35,33 @@ use super::{
 use describe::Described;
 use focus::Sight;
 
-/// Bytes of one plan.
+/// Maximum size of a plan, in bytes.
 pub const JSON_BYTES_MAX: usize = 32 << 20;
 
-/// Millimetres of one unit of the plan. The format has no scale: it counts pixels of a drawing. Ten
-/// millimetres keep a tenth of a pixel, which is more than any drawing means, and make whole plans
-/// come out between a chamber hall and a stadium in size.
+/// Millimetres per plan unit. The format has no scale: its units are the pixels of a drawing. At ten millimetres per
+/// unit, positions keep a precision of a tenth of a pixel, which is more than any drawing needs, and typical plans come
+/// out between a chamber hall and a stadium in size.
 pub(super) const UNIT_MM: f64 = 10.0;
-/// The same as a whole number.
+/// [`UNIT_MM`] as an integer.
 pub(super) const UNIT_WHOLE_MM: u32 = 10;
 
 /// Space around the seats of a plan that states no size.
 const MARGIN_MM: i32 = 250;
 
-/// The seat map of a plan.
+/// Parses a plan and returns its seat map.
 pub fn parse(json: &str) -> Result<SeatMap, PlanErrors> {
     parse_plan(json).map(|plan| plan.map)
 }
 
-/// The plan: its seat map, its name, and what was left out.
+/// Parses a plan and returns its seat map, its name, and notes on what was ignored.
 pub fn parse_plan(json: &str) -> Result<Plan, PlanErrors> {
     parse_with(json, None)
 }
 
-/// The plan with what its companion adds.
+/// Like [`parse_plan`], but also applies the plan's companion file, if there is one.
 pub fn parse_with(json: &str, companion: Option<&Companion>) -> Result<Plan, PlanErrors> {
     check_length(json, JSON_BYTES_MAX, "plan")?;
-    // The parser itself bounds the depth, and says line and column.
+    // `serde_json` limits the nesting depth itself, and its errors include the line and column.
     let wrong =
         |error: serde_json::Error| PlanErrors::one("", format!("not a seating plan: {error}"));
     let mut input = serde_json::Deserializer::from_str(json.trim_start_matches('\u{feff}'));
@@ -77,7 +79,7 @@ pub fn parse_with(json: &str, companion: Option<&Companion>) -> Result<Plan, Pla
     reading.plan(file, companion)
 }
 
-/// Keys of drawings and editors: a seat map has no use for them.
+/// Keys that matter only to drawings and editors. They are ignored without a note.
 const UNREAD: &[&str] = &[
     "uuid",
     "radius",
@@ -91,10 +93,10 @@ const UNREAD: &[&str] = &[
     "rotation",
     "shape",
 ];
-/// Keys that a note names.
+/// Maximum number of ignored keys that a note lists.
 const KEYS_SHOWN_MAX: usize = 10;
 
-/// Names a key of a seat, a row and so on that may mean something to people.
+/// Describes an ignored key for a note, such as `'price' of seats`. Returns `None` if the key is not worth reporting.
 fn unread_key(path: &Path<'_>) -> Option<String> {
     let Path::Map { parent, key } = path else { return None };
     if UNREAD.contains(&key.as_str()) {
@@ -120,11 +122,11 @@ struct Reading {
     guids: Vec<String>,
     areas: usize,
     area_texts: Vec<String>,
-    /// Standing areas, unless a companion names them all.
+    /// The plan's standing areas. `None` if the companion defines the areas instead.
     standing: Option<Vec<Area>>,
     described: Vec<Described>,
     unclear_marks: usize,
-    /// Areas called a stage or the like, with their positions in units of the plan.
+    /// Areas labelled as a stage, court or screen, with their labels and their positions in plan units.
     focuses: Vec<(Sight, String, (f64, f64))>,
     empty_rows: usize,
 }
@@ -163,7 +165,7 @@ impl Reading {
         if let Some(companion) = companion {
             companion.apply(&mut self.map, &self.categories, &mut self.errors);
         }
-        // Renamed only now, since companions name rows and seats by their numbers.
+        // Apply the descriptive labels only after the companion, because it refers to rows and seats by their numbers.
         if self.errors.is_empty()
             && !self.described.is_empty()
             && !describe::rename(&mut self.map, &self.described)
@@ -189,7 +191,8 @@ impl Reading {
             .map(|(width_mm, height_mm)| StatedSize { width_mm, height_mm });
         if self.errors.is_empty() {
             frame(&mut self.map, stated, MARGIN_MM);
-            // The only errors left are the encoding's own bounds, which no plan of ours should meet.
+            // Encoding can fail only if the map exceeds the encoding's limits, which the checks above should have ruled
+            // out.
             if let Err(error) = self.map.encode() {
                 self.errors.push("", error.to_string());
             }
@@ -239,7 +242,7 @@ impl Reading {
             match areas::standing((zone_name.trim(), at), area, &self.categories) {
                 Some(Ok(mut area)) if self.standing.is_some() => {
                     let others = self.standing.get_or_insert_default();
-                    // Areas need unique names.
+                    // Area names must be unique, so a repeated name gets a suffix such as ` (2)`.
                     let alike = |other: &&Area| {
                         let (name, rest) =
                             other.name.split_at_checked(area.name.len()).unwrap_or_default();
@@ -317,7 +320,7 @@ impl Reading {
         Row { label, shape: Shape::Line, seats }
     }
 
-    /// Returns `None` if the seat has a problem, which is added to the errors.
+    /// Converts a seat and records its problems in `errors`. Returns `None` if it has no valid position or category.
     fn seat(
         &mut self,
         place: &dyn Fn() -> String,
@@ -328,7 +331,7 @@ impl Reading {
         if label.is_empty() {
             self.errors.push(place(), "seat_number is missing");
         } else if label.len() > 8 {
-            // Longer than almost every label: only then is it worth building the text of `place`.
+            // Check only unusually long labels, to avoid formatting the error location for every seat.
             labels::check_text(&label, "seat_number", &place(), &mut self.errors);
         }
         match seat.seat_guid.map(|guid| guid.0).filter(|guid| !guid.is_empty()) {
@@ -379,8 +382,8 @@ impl Reading {
         Some(Seat { label, x_mm, y_mm, category: category?, flags })
     }
 
-    /// Sets the focus of the map. If exactly one area is named as a stage or the like, it is that area; otherwise the
-    /// seats' positions decide.
+    /// Sets the map's focus. If exactly one area is labelled as the highest-ranking [`Sight`] in the plan, that area
+    /// determines the focus. Otherwise the focus is inferred from the seat positions.
     fn focus(&mut self) {
         let first = self.focuses.iter().map(|(sight, ..)| *sight).min();
         let named = std::mem::take(&mut self.focuses);
@@ -425,7 +428,7 @@ impl Reading {
     }
 }
 
-/// The labels of a row and its seats in words, if these differ from the numbers.
+/// Returns the descriptive labels of a row and its seats, or `None` if all are equal to the numbers.
 fn describe(row: &file::Row) -> Option<(String, Vec<String>)> {
     let text = |label: &file::Loose<file::Label>| label.0.as_ref().map(|label| label.0.clone());
     let number = row.row_number.as_ref().map_or("", |label| label.0.as_str());

@@ -5,9 +5,10 @@ const SIDE: u32 = 29;
 const GREEN: [u8; 3] = [31, 95, 74];
 const WHITE: [u8; 3] = [255; 3];
 
-/// Returns true if a spot, in half pixels from the left and the top, is on the ticket.
+/// Returns true if the position (`x`, `y`) is on the ticket shape. It is measured in half pixels from the top left
+/// corner.
 fn is_ticket(x: u32, y: u32, scale: u32) -> bool {
-    // A point has two half pixels at scale 1.
+    // Converts Apple's points to half pixels. At scale 1, a point is one pixel.
     let at = |points: u32| 2 * points * scale;
     let inside = (at(5)..at(24)).contains(&x) && (at(9)..at(20)).contains(&y);
     // The ticket has a notch at both ends, and a dotted line to tear along.

@@ -31,7 +31,7 @@ use super::wallet::PassDetails;
 pub const MEDIA_TYPE: &str = "application/vnd.apple.pkpass";
 const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
 const CERTIFICATE_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-/// Attributes in the subject of a certificate for passes: the type of pass, and the organiser's team.
+/// Object ids of two attributes in a pass certificate's subject: the pass type (UID) and the organiser's team (OU).
 const USER_ID: ObjectIdentifier = ObjectIdentifier::new_unwrap("0.9.2342.19200300.100.1.1");
 const UNIT: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.11");
 /// Colours of the shop's pages.

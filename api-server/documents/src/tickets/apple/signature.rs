@@ -1,6 +1,7 @@
 //! Detached signatures: CMS signed data (RFC 5652) without the content, as in PKCS#7.
 //!
-//! The signature covers attributes: the type of the content, its hash, and the time, which Apple requires.
+//! The signature covers three attributes: the content type, the content's hash, and the signing time, which Apple
+//! requires.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ const SIGNING_TIME: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113
 const SHA_256: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.16.840.1.101.3.4.2.1");
 const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
 
-/// Identity that signs: a key, its certificate, and the chain from it to a root.
+/// A signing identity: the private key, its certificate, and the certificate chain up to a root.
 pub(super) struct Signatory {
     key: SigningKey<Sha256>,
     own: Certificate,
