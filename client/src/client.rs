@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::connection::{Connection, endpoint};
 use crate::error::Error;
-use crate::known::Known;
+use crate::freshness::Freshness;
 use crate::route::{Outcome, Route, Step};
 use crate::shard_map::ShardMap;
 use crate::shared_feed::SharedFeeds;
@@ -73,7 +73,7 @@ struct Inner {
     /// One caller fetches the map; callers that come meanwhile use the result.
     fetching: tokio::sync::Mutex<()>,
     feeds: SharedFeeds,
-    known: Known,
+    freshness: Freshness,
 }
 
 /// A connected client. Cloning is cheap; all clones share their streams.
@@ -131,7 +131,7 @@ impl Client {
             map: RwLock::new(Arc::new(map)),
             fetching: tokio::sync::Mutex::new(()),
             feeds: SharedFeeds::default(),
-            known: Known::new(),
+            freshness: Freshness::new(),
         };
         Ok(Self { inner: Arc::new(inner), call_timeout: config.call_timeout, age_max: None })
     }
@@ -154,15 +154,15 @@ impl Client {
     /// Returns the time since this client, or a clone of it, last changed something in `slot`; `None`: never. An
     /// answer from [`Self::from_replicas`] that is no older includes that change.
     pub fn since_write(&self, slot: Slot) -> Option<Duration> {
-        self.inner.known.since_write(slot)
+        self.inner.freshness.since_write(slot)
     }
 
     pub(crate) const fn age_max(&self) -> Option<Duration> {
         self.age_max
     }
 
-    pub(crate) fn known(&self) -> &Known {
-        &self.inner.known
+    pub(crate) fn freshness(&self) -> &Freshness {
+        &self.inner.freshness
     }
 
     /// The map as it is cached here.
@@ -248,7 +248,7 @@ impl Client {
             let mut called = followed.as_ref().map(|it| it.begin(&body));
             let answer = self.repeat(slot, &body, called.as_mut()).await;
             if matches!(*body, v1::call::Body::Command(_)) {
-                self.inner.known.write(slot);
+                self.inner.freshness.record_write(slot);
             }
             if let (Some(followed), Some(called)) = (followed, called) {
                 followed.end(called, answer.as_ref().err());

@@ -258,16 +258,16 @@ impl Client {
             |query: &v1::Query| self.call(slot, Box::new(v1::call::Body::Query(query.clone())));
         let (mut answer, mut at) = ask(&query).await?;
         if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
-            if self.known().is_behind(slot, at.revision) {
+            if self.freshness().is_behind(slot, at.revision) {
                 // This replica is behind the one that answered before, so ask for the current state. If no node can
                 // give it, the old answer is the best available.
                 let current = v1::Query { age_max_ms: Some(0), ..query.clone() };
                 if let Ok(newer) = ask(&current).await {
                     ((answer, at), query) = (newer, current);
-                    self.known().show_current(slot, at.revision);
+                    self.freshness().record_current_read(slot, at.revision);
                 }
             }
-            self.known().show(slot, at.revision);
+            self.freshness().record_read(slot, at.revision);
         }
         // The answer to a query for the current state was confirmed by a round among the replicas: nothing is missing.
         at.age_ms = at.age_ms.filter(|_| stale && query.age_max_ms != Some(0));

@@ -54,7 +54,7 @@ enum SeatProximity {
 
 impl BestAvailable {
     /// Returns one ticket type name per seat. If the request names no types, each name is the empty string.
-    pub(crate) fn types(&self) -> Result<Vec<String>, Problem> {
+    pub(crate) fn ticket_type_names(&self) -> Result<Vec<String>, Problem> {
         ticket_types_per_place(
             "bestAvailable.ticketTypes",
             self.ticket_types.as_deref(),

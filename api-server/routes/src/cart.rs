@@ -29,7 +29,7 @@ pub(crate) async fn parse_cart(
     let seats = u32::try_from(cart.seats.len()).unwrap_or(u32::MAX);
     let mut types = ticket_types_per_place("ticketTypes", ticket_types, seats)?;
     if let Some(best) = best {
-        let part_types = best.types();
+        let part_types = best.ticket_type_names();
         cart.best = Some(best.validate(app, event).await?);
         types.extend(part_types?);
     }

@@ -60,7 +60,7 @@ impl NewChannel {
         if counts.contains(&0) {
             return Err(Problem::field("quotas", "must each be 1 or more"));
         }
-        let categories = managed.categories("quotas", &names)?;
+        let categories = managed.category_indexes("quotas", &names)?;
         let mut quotas: Vec<(u32, u32)> = categories.into_iter().zip(counts).collect();
         quotas.sort_unstable();
         let places_max = parse_limit("maxPlaces", self.max_places)?;

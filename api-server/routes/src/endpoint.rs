@@ -23,7 +23,7 @@ macro_rules! endpoints {
                 pastey::paste!(vec![$((
                     <[<__path_ $handler>] as utoipa::Path>::path(),
                     api_app::http::handler::on(
-                        crate::endpoint::filter(&<[<__path_ $handler>] as utoipa::Path>::methods()),
+                        crate::endpoint::method_filter(&<[<__path_ $handler>] as utoipa::Path>::methods()),
                         $handler,
                     ),
                 )),+])
@@ -39,7 +39,7 @@ macro_rules! endpoints {
 }
 pub(crate) use endpoints;
 
-pub(crate) fn filter(methods: &[HttpMethod]) -> MethodFilter {
+pub(crate) fn method_filter(methods: &[HttpMethod]) -> MethodFilter {
     let filters = methods.iter().map(|method| match method {
         HttpMethod::Get => MethodFilter::GET,
         HttpMethod::Post => MethodFilter::POST,

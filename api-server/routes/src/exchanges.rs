@@ -45,7 +45,7 @@ fn reduces_places(booking: &Booking, order: &ExchangeOrder) -> bool {
 }
 
 /// Returns true if the caller manages the event and, for an API key, has the refund scope.
-async fn may_refund(app: &App, caller: &Caller, event: EventId) -> Result<bool, Problem> {
+async fn can_refund(app: &App, caller: &Caller, event: EventId) -> Result<bool, Problem> {
     let is_in_scope = caller.scopes.as_ref().is_none_or(|may| may.contains(&Scope::RefundsWrite));
     Ok(is_in_scope && access::is_allowed_for_event(app, caller, Permission::Manage, event).await?)
 }
@@ -144,7 +144,7 @@ pub(crate) async fn exchange(
     let order = ExchangeOrder { give, give_seats, take, paid };
     // A seller who may not refund is treated as a customer, so the event's refund policy applies.
     let is_staff =
-        is_staff && (!reduces_places(&booking, &order) || may_refund(&app, &caller, event).await?);
+        is_staff && (!reduces_places(&booking, &order) || can_refund(&app, &caller, event).await?);
     if !is_staff && booking.user != caller.user {
         return Err(Permission::Manage.not_allowed());
     }

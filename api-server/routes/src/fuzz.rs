@@ -83,5 +83,5 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
 
 /// Decodes `bytes` as every type of request body, and returns the number of types that accept them.
 pub fn body_kinds(bytes: &[u8]) -> usize {
-    DECODERS.iter().filter(|is_of| is_of(bytes)).count()
+    DECODERS.iter().filter(|decodes| decodes(bytes)).count()
 }

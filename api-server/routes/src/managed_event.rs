@@ -26,7 +26,11 @@ impl ManagedEvent {
     }
 
     /// Converts category names to indexes.
-    pub(crate) fn categories(&self, field: &str, names: &[String]) -> Result<Vec<u32>, Problem> {
+    pub(crate) fn category_indexes(
+        &self,
+        field: &str,
+        names: &[String],
+    ) -> Result<Vec<u32>, Problem> {
         let known = self.layout.map.categories.iter().map(|category| category.name.as_str());
         indexes_of_names(field, names, known)
     }

@@ -157,9 +157,9 @@ async fn send_to_booking(
     booking: &Booking,
 ) -> Result<bool, Problem> {
     let hash = message.hash();
-    let place = FIRST_SLOT | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
+    let slot = FIRST_SLOT | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
     let documents = app.inventory.papers(booking.id).await?.value;
-    if documents.iter().any(|document| document.place == place) {
+    if documents.iter().any(|document| document.place == slot) {
         return Ok(false);
     }
     let recipients = recipients(app, booking).await?;
@@ -183,7 +183,7 @@ async fn send_to_booking(
         }
     }
     let content = json!({"message": message.subject.trim(), "issuedMs": time::now_ms()});
-    let document = Paper { place, content: content.to_string().into_bytes() };
+    let document = Paper { place: slot, content: content.to_string().into_bytes() };
     app.inventory.keep_paper(booking.id, document).await?;
     Ok(true)
 }

@@ -66,7 +66,7 @@ const NON_HTTP_CODES: [ErrorCode; 7] = [
 ];
 
 /// Lists all error codes in the problem schema, so that clients can handle each.
-fn list_codes(document: &mut Value) {
+fn add_error_codes(document: &mut Value) {
     let code = document.pointer_mut("/components/schemas/ProblemDocument/properties/code");
     let Some(code) = code else { return };
     let http_codes = ErrorCode::ALL.iter().filter(|code| !NON_HTTP_CODES.contains(code));
@@ -113,7 +113,7 @@ pub fn openapi() -> &'static Value {
         schemas::complete(&mut document);
         let examples = serde_json::from_str(EXAMPLES).unwrap_or_default();
         complete_operations(&mut document, &examples);
-        list_codes(&mut document);
+        add_error_codes(&mut document);
         document
     })
 }

@@ -77,7 +77,7 @@ impl NewPromotion {
         )?;
         Ok(Promotion {
             discount,
-            categories: managed.categories("categories", &self.categories)?,
+            categories: managed.category_indexes("categories", &self.categories)?,
             uses_max: parse_limit("maxUses", self.max_uses)?,
             uses_per_user_max: parse_limit("maxUsesPerUser", self.max_uses_per_user)?,
             places_min: self.min_places.unwrap_or(0),

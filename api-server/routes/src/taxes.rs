@@ -23,7 +23,7 @@ endpoints![set];
 /// Maximum tax rates per event; the core has the same limit.
 const TAXES_MAX: usize = 16;
 
-const fn included() -> bool {
+const fn included_by_default() -> bool {
     true
 }
 
@@ -38,7 +38,7 @@ struct NewTax {
     #[schema(value_type = f64, minimum = 0, maximum = 100)]
     percent: Decimal,
     /// True if prices and fees include the tax, and false if it is added to them.
-    #[serde(default = "included")]
+    #[serde(default = "included_by_default")]
     #[schema(default = true)]
     included: bool,
     /// Names of the price categories that the tax applies to.
@@ -160,7 +160,7 @@ pub(crate) async fn set(
             let detail = "has a name that no fee of the event has: set the fees first";
             return Err(Problem::field(&named("fees"), detail));
         }
-        let categories = managed.categories(&named("categories"), &new.categories)?;
+        let categories = managed.category_indexes(&named("categories"), &new.categories)?;
         let (name, fees, included) = (new.name.clone(), new.fees.clone(), new.included);
         Ok(Tax { name, rate, included, categories, fees })
     };

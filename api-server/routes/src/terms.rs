@@ -147,7 +147,8 @@ pub(crate) async fn set_fees(
         let currency = &managed.event.spec.currency;
         let (per_place, per_booking) = (new.per_place.as_ref(), new.per_booking.as_ref());
         let sum = parse_sum(field, per_place, per_booking, new.percent.as_ref(), currency)?;
-        let categories = managed.categories(&format!("{field}.categories"), &new.categories)?;
+        let categories =
+            managed.category_indexes(&format!("{field}.categories"), &new.categories)?;
         Ok(Fee { name: new.name.clone(), sum, categories })
     };
     let fees = parse_list("fees", &body.value.fees, FEES_MAX, fee)?;

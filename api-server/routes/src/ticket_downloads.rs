@@ -31,7 +31,7 @@ use crate::endpoint::endpoints;
 use crate::tickets::{TicketView, code_payload, is_void, require_valid_ticket, ticket_view};
 use crate::values;
 
-endpoints![ticket, booking];
+endpoints![download_ticket, download_booking];
 
 /// Download a ticket.
 #[utoipa::path(get, path = "/tickets/{ticketId}/download", tag = "tickets",
@@ -47,7 +47,7 @@ endpoints![ticket, booking];
         (status = 404, description = "ticket-not-found"),
         (status = 409, description = "ticket-void"),
         (status = 422, description = "invalid: unknown format or paper size")))]
-pub(crate) async fn ticket(
+pub(crate) async fn download_ticket(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
@@ -63,7 +63,7 @@ pub(crate) async fn ticket(
     let found = app.inventory.event(booking.event).await?;
     let number = u32::from(ticket.item());
     if format == "ics"
-        && held_ticket_of_cancelled_event(&booking, &found.value, caller.user, Some(number))
+        && was_holder_at_cancelled_event(&booking, &found.value, caller.user, Some(number))
     {
         return Ok(calendar_response(&found, &id, vec![t!("Booking {0}", booking.id.reference())]));
     }
@@ -151,7 +151,7 @@ fn wallet_details<'a>(
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-state-conflict: it has no tickets, or not yet"),
         (status = 422, description = "invalid: unknown format or paper size")))]
-pub(crate) async fn booking(
+pub(crate) async fn download_booking(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
@@ -259,8 +259,7 @@ pub async fn booking_file(
     let booking = find::booking(app, id).await?.value;
     let found = app.inventory.event(booking.event).await?;
     let reference = booking.id.reference().to_string();
-    if format == "ics" && held_ticket_of_cancelled_event(&booking, &found.value, caller.user, None)
-    {
+    if format == "ics" && was_holder_at_cancelled_event(&booking, &found.value, caller.user, None) {
         return Ok(calendar_response(&found, &reference, vec![t!("Booking {0}", reference)]));
     }
     let held: Vec<_> = places_held_by(&booking, caller.user).collect();
@@ -298,7 +297,7 @@ pub async fn booking_file(
 /// Returns true if the event was cancelled and `user` held a ticket of the booking (the ticket for
 /// `place`, if that is given). The ticket is void, but the user's calendar entry still needs to
 /// show the cancellation.
-fn held_ticket_of_cancelled_event(
+fn was_holder_at_cancelled_event(
     booking: &Booking,
     event: &Event,
     user: UserId,

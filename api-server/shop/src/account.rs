@@ -117,8 +117,8 @@ pub(crate) async fn sign_out(State(app): State<App>, form_data: SubmittedForm) -
     }
     let mut response = form_data.visitor.with_csrf_cookie(redirect("/"));
     form_data.visitor.end_session(&mut response);
-    form_data.visitor.forget_hold(&mut response);
+    form_data.visitor.clear_hold_cookie(&mut response);
     // Also forget guest bookings, or the next person at this computer would see their tickets.
-    form_data.visitor.forget_order(&mut response);
+    form_data.visitor.clear_order_tokens(&mut response);
     response
 }

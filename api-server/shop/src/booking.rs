@@ -30,7 +30,7 @@ pub(crate) async fn return_tickets(
     order: BookingForm,
 ) -> Result<Response, Problem> {
     let BookingForm { booking, caller, form_data } = &order;
-    let named = form_data.all("place");
+    let named = form_data.get_all("place");
     let places = named.iter().map(|place| place.parse().ok()).collect::<Option<Vec<u32>>>();
     // Refuse an empty list, which the cluster would take to mean all places.
     let returned = match places.filter(|places| !places.is_empty()) {
@@ -70,7 +70,7 @@ pub(crate) async fn release(
 ) -> Result<Response, Problem> {
     bookings::release_hold(&app, booking.id, caller.user).await?;
     let mut response = redirect(&format!("/events/{}", booking.event));
-    form_data.visitor.forget_hold(&mut response);
+    form_data.visitor.clear_hold_cookie(&mut response);
     Ok(response)
 }
 

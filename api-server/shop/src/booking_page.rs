@@ -33,8 +33,8 @@ pub(crate) async fn render(
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
     let seller = Seller::of(app, &event).await;
-    let head = order_summary::head(&event, seller.as_ref());
-    let bill = order_summary::bill(booking, &layout, &fees);
+    let head = order_summary::render_heading(&event, seller.as_ref());
+    let bill = order_summary::render_bill(booking, &layout, &fees);
     // A free booking needs no card, and providers reject a payment of 0.
     let cards = (booking.total != 0)
         .then(|| app.provider.card_form(booking.total, &booking.currency))

@@ -327,7 +327,7 @@ pub(crate) async fn hold(
                 let now = app.inventory.booking(held.value.id).await;
                 let now = now.map_err(|error| Problem::from(error).after_side_effect())?.value;
                 let email = orders::buyer_email(&now).unwrap_or_default();
-                visitor.remember_order(&mut response, &orders::token(&app, now.id, email));
+                visitor.store_order_token(&mut response, &orders::token(&app, now.id, email));
             }
             Ok(response)
         }

@@ -34,7 +34,7 @@ pub(crate) async fn set_buyer(
     let token = email.map(|email| orders::token(&app, booking.id, email));
     let mut response = order.respond(&app, updated).await?;
     if let Some(token) = token {
-        form_data.visitor.remember_order(&mut response, &token);
+        form_data.visitor.store_order_token(&mut response, &token);
     }
     Ok(response)
 }
@@ -54,7 +54,7 @@ pub(crate) async fn open(
         return Ok(template::page(&visitor, StatusCode::NOT_FOUND, t!("Your booking"), &content));
     };
     let mut response = redirect(&format!("/bookings/{booking}"));
-    visitor.remember_order(&mut response, &token);
+    visitor.store_order_token(&mut response, &token);
     Ok(response)
 }
 

@@ -11,7 +11,7 @@ use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, Event};
 
 /// Renders the event's name, date, venue and seller.
-pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
+pub(crate) fn render_heading(event: &Event, seller: Option<&Seller>) -> Markup {
     let spec = &event.spec;
     html! {
         div.stack.tight {
@@ -25,7 +25,7 @@ pub(crate) fn head(event: &Event, seller: Option<&Seller>) -> Markup {
 }
 
 /// Renders a line for each place, fee and discount, and the total.
-pub(crate) fn bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
+pub(crate) fn render_bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Markup {
     let amount = |minor: i128| money::display(minor, &booking.currency);
     html! {
         table.bill {

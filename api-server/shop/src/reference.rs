@@ -49,14 +49,14 @@ fn render_prose(text: &str) -> Markup {
     }
 }
 
-fn code(text: &str) -> Markup {
+fn code_block(text: &str) -> Markup {
     html! { pre style=(CODE_STYLE) { code { (text) } } }
 }
 
 /// Renders a body's example as pretty-printed JSON.
 fn render_example(title: &str, body: &Value) -> Markup {
     let text = body.get("example").map(|it| serde_json::to_string_pretty(it).unwrap_or_default());
-    html! { @if let Some(text) = text { p { (title) } (code(&text)) } }
+    html! { @if let Some(text) = text { p { (title) } (code_block(&text)) } }
 }
 
 /// Returns the text of `guide` between the markers `from` and `to`.
@@ -164,10 +164,10 @@ impl<'a> Page<'a> {
                     a href="https://www.standardwebhooks.com" { "Standard Webhooks" }
                     " describes, so its libraries can check them. The same in Python:"
                 }
-                (code(text_between(WEBHOOKS, "```python", "```")))
+                (code_block(text_between(WEBHOOKS, "```python", "```")))
                 details {
                     summary { "The whole guide to webhooks" }
-                    (code(WEBHOOKS))
+                    (code_block(WEBHOOKS))
                 }
             }
         }

@@ -65,7 +65,7 @@ impl Selection {
     ) -> (Self, Result<(), Problem>) {
         let section = Some(form_data.get("section")).filter(|section| !section.is_empty());
         let seat = |id: &String| id.parse::<SeatId>().ok()?.index_in(event);
-        let ids = form_data.all("seat");
+        let ids = form_data.get_all("seat");
         // The script submits seats of other sections by index.
         let others = form_data.get("seats").split('.').filter_map(|seat| seat.parse().ok());
         let mut seats: Vec<u32> = ids.iter().filter_map(seat).collect();
@@ -75,7 +75,7 @@ impl Selection {
             section: section.map(str::to_owned),
             seats,
             areas: Vec::new(),
-            types: form_data.all("type"),
+            types: form_data.get_all("type"),
             code: form_data.get("code").to_owned(),
         };
         let mut checked = Ok(());

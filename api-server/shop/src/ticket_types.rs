@@ -103,7 +103,7 @@ async fn page_for_hold(
     let layout = find::layout_of(app, booking.event).await?;
     let notice = refused.map(Notice::from);
     let card = html! {
-        (order_summary::head(&event, None))
+        (order_summary::render_heading(&event, None))
         (render_conditions(&terms))
         form.stack method="post" action={ (path) "/ticket-types" } {
             (template::form_token_field(visitor))
@@ -127,7 +127,7 @@ async fn page_for_hold(
 /// Changes the ticket types by exchanging each place for the same place with the new type.
 pub(crate) async fn set(State(app): State<App>, order: BookingForm) -> Result<Response, Problem> {
     let BookingForm { booking, caller, form_data } = &order;
-    let types = form_data.all("type");
+    let types = form_data.get_all("type");
     if places(booking).map(|place| place.ticket_type).eq(types.iter()) {
         return Ok(redirect(&order.path()));
     }

@@ -220,11 +220,11 @@ impl Visitor {
             let held = format!("{}.{}", booking.id, booking.event);
             self.cookies.set(response, HOLD_COOKIE, &held, Some(left_s));
         } else if self.held.is_some_and(|(held, _)| held == booking.id) {
-            self.forget_hold(response);
+            self.clear_hold_cookie(response);
         }
     }
 
-    pub(crate) fn forget_hold(&self, response: &mut Response) {
+    pub(crate) fn clear_hold_cookie(&self, response: &mut Response) {
         self.cookies.set(response, HOLD_COOKIE, "", Some(0));
     }
 
@@ -246,7 +246,7 @@ impl Visitor {
     }
 
     /// Stores a guest booking's token in the browser's cookie, which also keeps the most recent other tokens.
-    pub(crate) fn remember_order(&self, response: &mut Response, token: &str) {
+    pub(crate) fn store_order_token(&self, response: &mut Response, token: &str) {
         let booking = orders::booking_of_token(token);
         let others = self.tokens.iter().filter(|it| orders::booking_of_token(it) != booking);
         let mut tokens = token.to_owned();
@@ -257,7 +257,7 @@ impl Visitor {
         self.cookies.set(response, ORDERS_COOKIE, &tokens, Some(ACCESS_SECONDS));
     }
 
-    pub(crate) fn forget_order(&self, response: &mut Response) {
+    pub(crate) fn clear_order_tokens(&self, response: &mut Response) {
         self.cookies.set(response, ORDERS_COOKIE, "", Some(0));
     }
 
@@ -301,14 +301,14 @@ impl SubmittedForm {
 
     /// Returns the password untrimmed, since spaces may be part of it.
     pub(crate) fn password(&self) -> String {
-        self.all("password").into_iter().next().unwrap_or_default()
+        self.get_all("password").into_iter().next().unwrap_or_default()
     }
 
     pub(crate) fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
         self.fields.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    pub(crate) fn all(&self, name: &str) -> Vec<String> {
+    pub(crate) fn get_all(&self, name: &str) -> Vec<String> {
         let fields = self.fields.iter().filter(|(key, _)| key == name);
         fields.map(|(_, value)| value.clone()).collect()
     }

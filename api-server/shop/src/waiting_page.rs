@@ -95,7 +95,7 @@ impl FromRequest<App> for WaitingForm {
 }
 
 /// Converts the result of a lookup: a refusal by the cluster means "not found" and becomes `None`.
-pub(crate) fn if_found<T>(
+pub(crate) fn none_if_not_found<T>(
     found: Result<Answered<T>, Error>,
 ) -> Result<Option<Answered<T>>, Problem> {
     match found {

@@ -25,7 +25,7 @@ use rowlock_proto::ErrorCode;
 use crate::redirects::redirect;
 use crate::template;
 use crate::visitor::Visitor;
-use crate::waiting_page::{self, PageContent, WaitingForm, if_found, leave_form};
+use crate::waiting_page::{self, PageContent, WaitingForm, leave_form, none_if_not_found};
 
 /// Bounds of the reload interval without scripts. The interval shrinks as the visitor's turn
 /// approaches.
@@ -60,9 +60,9 @@ impl WaitingRoom {
     ) -> Result<Option<Self>, Problem> {
         let (id, inventory) = (event.id, &reads.app.inventory);
         let found = reads.read(|client| async move { client.queue(id).await }).await;
-        let Some(found) = if_found(found)? else { return Ok(None) };
+        let Some(found) = none_if_not_found(found)? else { return Ok(None) };
         let place = match &visitor.caller {
-            Some(caller) => if_found(inventory.queue_place(id, caller.user, false).await)?,
+            Some(caller) => none_if_not_found(inventory.queue_place(id, caller.user, false).await)?,
             None => None,
         };
         let now_ms = found.at.log_time_ms.max(time::now_ms());
@@ -90,7 +90,7 @@ impl WaitingRoom {
         self.admission_end_ms().is_some()
     }
 
-    const fn left_s(&self, until_ms: u64) -> u64 {
+    const fn seconds_until(&self, until_ms: u64) -> u64 {
         until_ms.saturating_sub(self.now_ms).div_ceil(1_000)
     }
 
@@ -117,7 +117,7 @@ impl WaitingRoom {
         html! {
             p.clock {
                 (t!("It is your turn. You can choose seats for "))
-                (template::countdown(until_ms, &self.zone, self.left_s(until_ms), then)) "."
+                (template::countdown(until_ms, &self.zone, self.seconds_until(until_ms), then)) "."
             }
         }
     }
@@ -138,7 +138,7 @@ impl WaitingRoom {
             return PageContent { title: t!("The waiting room is closed"), body, after_s: None };
         }
         let Some(place) = &self.place else {
-            let opens_s = self.left_s(self.queue.rules.draw_opens_ms);
+            let opens_s = self.seconds_until(self.queue.rules.draw_opens_ms);
             let after_s = (!self.is_open()).then_some((opens_s + 1).min(RELOAD_S_MAX));
             return PageContent {
                 title: t!("Waiting room"),
@@ -159,7 +159,7 @@ impl WaitingRoom {
                 }
             }
             QueueStanding::Admitted => {
-                let left_s = self.left_s(place.admitted_until_ms);
+                let left_s = self.seconds_until(place.admitted_until_ms);
                 let after_s = Some((left_s + GRACE_S).min(RELOAD_S_MAX));
                 PageContent {
                     title: t!("It is your turn"),

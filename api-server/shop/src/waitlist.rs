@@ -21,7 +21,7 @@ use rowlock_client::{Answered, key};
 
 use crate::redirects::redirect;
 use crate::visitor::Visitor;
-use crate::waiting_page::{self, PageContent, WaitingForm, if_found, leave_form};
+use crate::waiting_page::{self, PageContent, WaitingForm, leave_form, none_if_not_found};
 use crate::{template, ticket_types};
 
 /// Seconds between reloads. The interval is long, because reloads disturb the reader and offers are emailed anyway.
@@ -69,7 +69,7 @@ pub(crate) async fn show(
 async fn load_content(app: &App, visitor: &Visitor, event: &Event) -> Result<PageContent, Problem> {
     let layout = find::layout_of(app, event.id).await?;
     let found = match &visitor.caller {
-        Some(caller) => if_found(app.inventory.waiter(event.id, caller.user).await)?,
+        Some(caller) => none_if_not_found(app.inventory.waiter(event.id, caller.user).await)?,
         None => None,
     };
     Ok(match &found {
@@ -229,7 +229,8 @@ pub(crate) async fn join(
     let is_set = |name: &str| !form_data.get(name).is_empty();
     let quantity = form_data.get("quantity").parse().ok();
     let (together, accessible) = (is_set("together"), is_set("accessible"));
-    let wish = NewWaitlistEntry::of_form(quantity, form_data.all("category"), together, accessible);
+    let wish =
+        NewWaitlistEntry::of_form(quantity, form_data.get_all("category"), together, accessible);
     let refusal = match wish.validate(&layout) {
         Ok(wish) => waitlist::enter(&app, caller, event, wish, key::request_key()).await.err(),
         Err(problem) => Some(problem),

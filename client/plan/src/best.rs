@@ -20,14 +20,14 @@ pub struct BestRow {
 
 /// Returns at most `most` of the map's best row segments, best first.
 pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
-    let focus = map.focus_mm.unwrap_or_else(|| front_middle(map));
+    let focus = map.focus_mm.unwrap_or_else(|| front_edge_middle(map));
     let mut found = Vec::new();
     for section in &map.sections {
         for row in &section.rows {
-            for piece in pieces(row) {
-                let sum: u64 = piece.iter().map(|seat| distance(seat, focus)).sum();
+            for piece in row_segments(row) {
+                let sum: u64 = piece.iter().map(|seat| distance_mm(seat, focus)).sum();
                 let Some(mean) = sum.checked_div(piece.len() as u64) else { continue };
-                if is_for_all(piece) {
+                if has_no_accessible_seats(piece) {
                     // Single seats rank after longer segments, because few buyers want one.
                     let rank = (is_restricted(piece), piece.len() == 1, mean);
                     found.push((rank, section, row, piece));
@@ -47,12 +47,12 @@ pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
 }
 
 /// Returns true if the segment has no wheelchair or companion seats.
-fn is_for_all(piece: &[Seat]) -> bool {
-    piece.iter().all(|seat| kind(seat) != Kind::Accessible)
+fn has_no_accessible_seats(piece: &[Seat]) -> bool {
+    piece.iter().all(|seat| seat_kind(seat) != Kind::Accessible)
 }
 
 fn is_restricted(piece: &[Seat]) -> bool {
-    piece.iter().any(|seat| kind(seat) == Kind::Restricted)
+    piece.iter().any(|seat| seat_kind(seat) == Kind::Restricted)
 }
 
 #[derive(PartialEq, Eq)]
@@ -62,7 +62,7 @@ enum Kind {
     Accessible,
 }
 
-fn kind(seat: &Seat) -> Kind {
+fn seat_kind(seat: &Seat) -> Kind {
     if seat.flags & (flag::WHEELCHAIR | flag::COMPANION) != 0 {
         Kind::Accessible
     } else if seat.flags & flag::RESTRICTED_VIEW != 0 {
@@ -72,24 +72,24 @@ fn kind(seat: &Seat) -> Kind {
     }
 }
 
-fn pieces(row: &Row) -> impl Iterator<Item = &[Seat]> {
-    let gap = |a: &Seat, b: &Seat| distance(a, (b.x_mm, b.y_mm));
+fn row_segments(row: &Row) -> impl Iterator<Item = &[Seat]> {
+    let gap = |a: &Seat, b: &Seat| distance_mm(a, (b.x_mm, b.y_mm));
     let mut gaps: Vec<u64> = row.seats.windows(2).map(|pair| gap(&pair[0], &pair[1])).collect();
     gaps.sort_unstable();
     let usual = gaps.get(gaps.len() / 2).copied().unwrap_or(0);
     row.seats.chunk_by(move |a, b| {
         let aisle = row.shape == Shape::Line && gap(a, b) * 4 > usual * AISLE_FOURTHS;
-        a.category == b.category && kind(a) == kind(b) && !aisle
+        a.category == b.category && seat_kind(a) == seat_kind(b) && !aisle
     })
 }
 
-fn distance(seat: &Seat, (x, y): (i32, i32)) -> u64 {
+fn distance_mm(seat: &Seat, (x, y): (i32, i32)) -> u64 {
     let square = |a: i32, b: i32| u64::from(a.abs_diff(b)).pow(2);
     square(seat.x_mm, x).saturating_add(square(seat.y_mm, y)).isqrt()
 }
 
 /// Returns the middle of the map's front edge, which is the default for a map without a focus.
-fn front_middle(map: &SeatMap) -> (i32, i32) {
+fn front_edge_middle(map: &SeatMap) -> (i32, i32) {
     let xs = || map.seats().map(|(.., seat)| seat.x_mm);
     let (left, right) = (xs().min().unwrap_or(0), xs().max().unwrap_or(0));
     (left.midpoint(right), map.seats().map(|(.., seat)| seat.y_mm).min().unwrap_or(0))

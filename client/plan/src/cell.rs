@@ -41,7 +41,7 @@ pub(super) fn clean(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns the reason if a label looks corrupted by a spreadsheet or an export, and `None` if it looks intact.
-pub(super) fn spoiled(text: &str) -> Option<&'static str> {
+pub(super) fn corruption_reason(text: &str) -> Option<&'static str> {
     let small = text.to_lowercase();
     let is_error = text.starts_with('#')
         && text.len() > 1
@@ -93,7 +93,7 @@ pub(super) fn is_date(text: &str) -> bool {
 
 /// Returns `12` for `12.0` or `12,0`, and `None` for other text. Some programs write integers this way if their column
 /// has an empty cell.
-pub(super) fn without_zeros(text: &str) -> Option<&str> {
+pub(super) fn strip_zero_fraction(text: &str) -> Option<&str> {
     let (whole, fraction) = text.split_once(['.', ','])?;
     let is_whole = is_digits(whole) && !fraction.is_empty() && fraction.bytes().all(|b| b == b'0');
     is_whole.then_some(whole)
@@ -101,11 +101,11 @@ pub(super) fn without_zeros(text: &str) -> Option<&str> {
 
 /// Returns true for a number with a non-zero fraction, such as `1.5`.
 pub(super) fn has_fraction(text: &str) -> bool {
-    is_number(text) && text.contains(['.', ',']) && without_zeros(text).is_none()
+    is_number(text) && text.contains(['.', ',']) && strip_zero_fraction(text).is_none()
 }
 
 /// Parses an ascending range such as `1-12` into its first and last number.
-pub(super) fn run(text: &str) -> Option<(u64, u64)> {
+pub(super) fn parse_range(text: &str) -> Option<(u64, u64)> {
     let (first, last) = text.split_once(['-', '–', '—'])?;
     let (first, last) = (first.trim().parse().ok()?, last.trim().parse().ok()?);
     (first < last).then_some((first, last))
@@ -113,7 +113,7 @@ pub(super) fn run(text: &str) -> Option<(u64, u64)> {
 
 /// Returns a number's separator if it can only be a decimal separator. For example, it is one in `1.5`, but may
 /// separate thousands in `1.500`.
-pub(super) fn decimal_sign(text: &str) -> Option<char> {
+pub(super) fn decimal_separator(text: &str) -> Option<char> {
     let sign = text.chars().find(|letter| matches!(letter, '.' | ','))?;
     let (whole, fraction) = text.split_once(sign)?;
     let whole = whole.trim_start_matches('-');
@@ -123,10 +123,10 @@ pub(super) fn decimal_sign(text: &str) -> Option<char> {
 
 /// Parses a length in millimetres. `signs` are the decimal separators found in other cells of the list. They resolve
 /// ambiguous numbers such as `1.500`.
-pub(super) fn decimal(text: &str, signs: &BTreeSet<char>) -> Result<f64, &'static str> {
+pub(super) fn parse_decimal(text: &str, signs: &BTreeSet<char>) -> Result<f64, &'static str> {
     let mut found = text.chars().filter(|letter| matches!(letter, '.' | ','));
     if let Some(sign) = found.next()
-        && (found.next().is_some() || (!signs.contains(&sign) && decimal_sign(text).is_none()))
+        && (found.next().is_some() || (!signs.contains(&sign) && decimal_separator(text).is_none()))
     {
         return Err("may have thousands or decimals behind its sign: write a whole number");
     }
@@ -149,10 +149,10 @@ mod tests {
     #[test]
     fn what_spreadsheets_spoil_is_known() {
         for bad in ["#DIV/0!", "#WERT!", "#NAME?", "#N/A", "####", "NaN", "1E+01", "1,2E+05"] {
-            assert!(spoiled(bad).is_some(), "{bad}");
+            assert!(corruption_reason(bad).is_some(), "{bad}");
         }
         for good in ["#1", "#", "1E1", "E+1", "NA", "12", "A!"] {
-            assert_eq!(spoiled(good), None, "{good}");
+            assert_eq!(corruption_reason(good), None, "{good}");
         }
         for date in ["12-Jan", "Jan 12", "01. Dez", "3-Mär", "2027-01-12"] {
             assert!(is_date(date), "{date}");
@@ -167,12 +167,12 @@ mod tests {
         for (text, mm) in
             [("-1,5", -1.5), ("0,125", 0.125), ("400.25", 400.25), ("1234.567", 1234.567)]
         {
-            assert_eq!(decimal(text, &BTreeSet::new()), Ok(mm), "{text}");
+            assert_eq!(parse_decimal(text, &BTreeSet::new()), Ok(mm), "{text}");
         }
-        assert_eq!(decimal("1,234", &BTreeSet::from([','])), Ok(1.234));
-        decimal("1.234", &BTreeSet::from([','])).expect_err("a thousand");
+        assert_eq!(parse_decimal("1,234", &BTreeSet::from([','])), Ok(1.234));
+        parse_decimal("1.234", &BTreeSet::from([','])).expect_err("a thousand");
         for wrong in ["1,234", "1.234", "1.234,5", "1,2,3", "1,", ",5", "x"] {
-            decimal(wrong, &BTreeSet::new()).expect_err(wrong);
+            parse_decimal(wrong, &BTreeSet::new()).expect_err(wrong);
         }
     }
 }

@@ -50,7 +50,7 @@ impl Bounds {
 /// Sets the map's focus as inferred from the seat positions, and returns a note that explains the choice. Returns
 /// `None` if the map has no seats.
 pub(super) fn set(map: &mut SeatMap) -> Option<String> {
-    let (focus, best) = of_seats(map)?;
+    let (focus, best) = infer_from_seats(map)?;
     map.focus_mm = Some(focus);
     Some(format!(
         "the plan names no stage, court or screen, or several: the best seats are those nearest to {best}; the focus of a companion \
@@ -59,12 +59,12 @@ pub(super) fn set(map: &mut SeatMap) -> Option<String> {
 }
 
 /// Infers the focus from the seat positions, and returns it with a description for the note.
-fn of_seats(map: &SeatMap) -> Option<((i32, i32), String)> {
+fn infer_from_seats(map: &SeatMap) -> Option<((i32, i32), String)> {
     let hall = Bounds::of(map.seats().map(|(_, _, _, seat)| seat))?;
     let middle = hall.middle();
-    let nearest = map.seats().map(|(_, _, _, seat)| gap(seat, middle)).min()?;
+    let nearest = map.seats().map(|(_, _, _, seat)| squared_distance(seat, middle)).min()?;
     let is_empty = nearest * EMPTY_PART.pow(2) > hall.shorter_side().pow(2);
-    if is_empty && are_around(&map.sections, middle) {
+    if is_empty && do_sections_surround(&map.sections, middle) {
         return Some((middle, "the middle, which the seats surround".to_owned()));
     }
     // Use the middle of the largest section. In a theatre with balconies, the middle of all seats would be the last row
@@ -72,12 +72,12 @@ fn of_seats(map: &SeatMap) -> Option<((i32, i32), String)> {
     let seats = |section: &Section| section.rows.iter().map(|row| row.seats.len()).sum::<usize>();
     let largest = map.sections.iter().rev().max_by_key(|section| seats(section))?;
     let level = Bounds::of(largest.rows.iter().flat_map(|row| &row.seats))?.middle();
-    let focus = if has_upright_rows(largest) { (level.0, middle.1) } else { (middle.0, level.1) };
+    let focus = if has_vertical_rows(largest) { (level.0, middle.1) } else { (middle.0, level.1) };
     Some((focus, format!("the middle row of '{}'", largest.name)))
 }
 
 /// Returns the squared distance from a seat to a point.
-fn gap(seat: &Seat, (x, y): (i32, i32)) -> i64 {
+fn squared_distance(seat: &Seat, (x, y): (i32, i32)) -> i64 {
     let square = |a: i32, b: i32| (i64::from(a) - i64::from(b)).pow(2);
     square(seat.x_mm, x) + square(seat.y_mm, y)
 }
@@ -85,12 +85,12 @@ fn gap(seat: &Seat, (x, y): (i32, i32)) -> i64 {
 /// Returns true if the sections surround `middle`, that is, if each has its first row nearer to `middle` than its last
 /// row. An empty centre is not enough: the gap between stalls and balcony is empty too, but the stalls' first row is at
 /// the far end from it.
-fn are_around(sections: &[Section], middle: (i32, i32)) -> bool {
+fn do_sections_surround(sections: &[Section], middle: (i32, i32)) -> bool {
     let mut gaps = sections.iter().filter_map(|section| {
         let rows = || section.rows.iter().filter(|row| !row.seats.is_empty());
         // Order the rows by label, because a drawing may list the last row first.
-        let rank = |row: &&Row| rank(&row.label);
-        let nearest = |row: &Row| row.seats.iter().map(|seat| gap(seat, middle)).min();
+        let rank = |row: &&Row| row_sort_key(&row.label);
+        let nearest = |row: &Row| row.seats.iter().map(|seat| squared_distance(seat, middle)).min();
         let first = nearest(rows().min_by_key(rank)?)?;
         let last = nearest(rows().max_by_key(rank)?)?;
         (rows().count() > 1).then_some((first, last))
@@ -104,7 +104,7 @@ fn are_around(sections: &[Section], middle: (i32, i32)) -> bool {
 
 /// Returns a sort key for a row label. Numbers, in the digits of several scripts, sort by value. Other labels sort by
 /// length and then alphabetically, so that AA comes after Z.
-fn rank(label: &str) -> (usize, usize, String) {
+fn row_sort_key(label: &str) -> (usize, usize, String) {
     const ZEROS: [char; 7] = ['0', '٠', '۰', '०', '০', '๐', '０'];
     let digit = |letter: char| {
         let above = |zero: char| usize::try_from(u32::from(letter).checked_sub(zero.into())?).ok();
@@ -120,7 +120,7 @@ fn rank(label: &str) -> (usize, usize, String) {
 }
 
 /// Returns true if the section's longest row runs vertically, as in a hall drawn with its stage on the left or right.
-fn has_upright_rows(section: &Section) -> bool {
+fn has_vertical_rows(section: &Section) -> bool {
     let longest = section.rows.iter().max_by_key(|row| row.seats.len());
     let bounds = longest.and_then(|row| Bounds::of(row.seats.iter()));
     bounds.is_some_and(|it| it.bottom.abs_diff(it.top) > it.right.abs_diff(it.left))

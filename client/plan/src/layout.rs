@@ -113,8 +113,8 @@ pub fn place(zones: &[Zone], arrangement: Arrangement) -> Option<Vec<Placement>>
     {
         return None;
     }
-    let ring = || place_in_ring(zones).filter(|placements| is_within_reach(zones, placements));
-    let grid = || Some(place_in_grid(zones)).filter(|it| is_within_reach(zones, it));
+    let ring = || place_in_ring(zones).filter(|placements| is_within_map_limits(zones, placements));
+    let grid = || Some(place_in_grid(zones)).filter(|it| is_within_map_limits(zones, it));
     match arrangement {
         Arrangement::Auto if zones.len() >= RING_ZONES_MIN => ring().or_else(grid),
         Arrangement::Auto | Arrangement::Grid => grid(),
@@ -123,7 +123,7 @@ pub fn place(zones: &[Zone], arrangement: Arrangement) -> Option<Vec<Placement>>
 }
 
 /// Returns true if all seats fit on one map.
-fn is_within_reach(zones: &[Zone], placements: &[Placement]) -> bool {
+fn is_within_map_limits(zones: &[Zone], placements: &[Placement]) -> bool {
     let corners = zones.iter().zip(placements).flat_map(|(zone, placement)| {
         let (right, back) = (zone.columns.saturating_sub(1), zone.rows.saturating_sub(1));
         let corners = [(0, 0), (right, 0), (0, back), (right, back)];
@@ -179,7 +179,7 @@ fn place_in_ring(zones: &[Zone]) -> Option<Vec<Placement>> {
     for (index, &zone) in zones.iter().enumerate() {
         let half = width_mm(zone) / 2;
         if index > 0 {
-            direction = turn(direction, half, radius);
+            direction = rotate_clockwise(direction, half, radius);
         }
         // `along` is the direction of the zone's rows: left to right for a spectator who faces the field.
         let along = Vector { x: direction.y, y: -direction.x };
@@ -197,7 +197,7 @@ fn place_in_ring(zones: &[Zone]) -> Option<Vec<Placement>> {
                 y: step(direction.y, ROW_PITCH_MM),
             },
         });
-        direction = turn(direction, half, radius);
+        direction = rotate_clockwise(direction, half, radius);
     }
     Some(placements)
 }
@@ -209,25 +209,25 @@ fn ring_radius(zones: &[Zone]) -> Option<i64> {
     // because an angle is smaller than its tangent.
     let widths: i64 = zones.iter().map(|&zone| width_mm(zone)).sum();
     let mut enough = widths.clamp(FIELD_RADIUS_MM_MIN, REACH_MM_MAX);
-    if !fits(zones, enough) {
+    if !do_zones_fit_in_ring(zones, enough) {
         return None;
     }
     let mut floor = FIELD_RADIUS_MM_MIN;
     while floor < enough {
         let middle = floor.midpoint(enough);
-        if fits(zones, middle) { enough = middle } else { floor = middle + 1 }
+        if do_zones_fit_in_ring(zones, middle) { enough = middle } else { floor = middle + 1 }
     }
     Some(enough)
 }
 
-fn fits(zones: &[Zone], radius: i64) -> bool {
+fn do_zones_fit_in_ring(zones: &[Zone], radius: i64) -> bool {
     let mut direction = Vector { x: 0, y: 1 << UNIT_BITS };
     let mut quarters = 0;
     for &zone in zones {
         for _ in 0..2 {
-            let next = turn(direction, width_mm(zone) / 2, radius);
+            let next = rotate_clockwise(direction, width_mm(zone) / 2, radius);
             // Each rotation is less than 90 degrees, so it crosses at most one quadrant boundary.
-            quarters += i32::from(quarter(next) != quarter(direction));
+            quarters += i32::from(quadrant(next) != quadrant(direction));
             direction = next;
         }
         if quarters > 3 {
@@ -239,7 +239,7 @@ fn fits(zones: &[Zone], radius: i64) -> bool {
 
 /// Returns the quadrant of a direction, counted clockwise from straight down. Each quadrant includes its starting
 /// boundary and excludes its ending one.
-fn quarter(direction: Vector) -> u8 {
+fn quadrant(direction: Vector) -> u8 {
     match (direction.x.signum(), direction.y.signum()) {
         (0 | -1, 1) => 0,
         (-1, 0 | -1) => 1,
@@ -249,7 +249,7 @@ fn quarter(direction: Vector) -> u8 {
 }
 
 /// Returns `direction` rotated clockwise on the page by the angle whose tangent is `along / radius`.
-fn turn(direction: Vector, along: i64, radius: i64) -> Vector {
+fn rotate_clockwise(direction: Vector, along: i64, radius: i64) -> Vector {
     let (x, y) = (i128::from(direction.x), i128::from(direction.y));
     let (along, radius) = (i128::from(along), i128::from(radius));
     let turned = (x * radius - y * along, x * along + y * radius);

@@ -73,20 +73,20 @@ struct StatedSize {
 
 /// Sets the map's size, and shifts its contents to lie inside. A `stated` size is used, and is enlarged if seats or
 /// areas would lie outside it. Without one, the contents get a margin of `margin_mm` on all sides.
-fn frame(map: &mut SeatMap, stated: Option<StatedSize>, margin_mm: i32) {
+fn fit_map_to_contents(map: &mut SeatMap, stated: Option<StatedSize>, margin_mm: i32) {
     // The horizontal and vertical extent of all seats and standing areas.
     let mut across = Extent::default();
     let mut down = Extent::default();
     for (_, _, _, seat) in map.seats() {
-        across.take(seat.x_mm, 0);
-        down.take(seat.y_mm, 0);
+        across.include(seat.x_mm, 0);
+        down.include(seat.y_mm, 0);
     }
     for area in &map.areas {
-        across.take(area.x_mm, area.width_mm);
-        down.take(area.y_mm, area.height_mm);
+        across.include(area.x_mm, area.width_mm);
+        down.include(area.y_mm, area.height_mm);
     }
-    let (right, width_mm) = across.fit(stated.map(|size| size.width_mm), margin_mm);
-    let (lower, height_mm) = down.fit(stated.map(|size| size.height_mm), margin_mm);
+    let (right, width_mm) = across.shift_and_length(stated.map(|size| size.width_mm), margin_mm);
+    let (lower, height_mm) = down.shift_and_length(stated.map(|size| size.height_mm), margin_mm);
     (map.width_mm, map.height_mm) = (width_mm, height_mm);
     for seat in map.sections.iter_mut().flat_map(|s| &mut s.rows).flat_map(|row| &mut row.seats) {
         seat.x_mm += right;
@@ -104,14 +104,14 @@ fn frame(map: &mut SeatMap, stated: Option<StatedSize>, margin_mm: i32) {
 struct Extent(Option<(i32, i32)>);
 
 impl Extent {
-    fn take(&mut self, from: i32, length: u32) {
+    fn include(&mut self, from: i32, length: u32) {
         let to = from.saturating_add_unsigned(length);
         let (least, most) = self.0.unwrap_or((from, to));
         self.0 = Some((least.min(from), most.max(to)));
     }
 
     /// Returns the offset to add to all coordinates on this axis, and the map's length along the axis after that shift.
-    fn fit(self, stated: Option<u32>, margin_mm: i32) -> (i32, u32) {
+    fn shift_and_length(self, stated: Option<u32>, margin_mm: i32) -> (i32, u32) {
         let (least, most) = self.0.unwrap_or_default();
         let (shift, margin) = match stated {
             None => (margin_mm - least, margin_mm),

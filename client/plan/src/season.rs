@@ -75,7 +75,7 @@ enum Name {
 }
 
 impl Columns {
-    fn choose(headers: &csv::StringRecord) -> Result<Self, PlanErrors> {
+    fn from_headers(headers: &csv::StringRecord) -> Result<Self, PlanErrors> {
         let wrong = |what: String| {
             let headers: Vec<_> = headers.iter().map(|header| format!("'{header}'")).collect();
             PlanErrors::one("", format!("{what} (the columns are {})", headers.join(", ")))
@@ -120,14 +120,13 @@ impl Columns {
 
 /// Reads the table. Errors of single lines are in [`Season::events`].
 pub fn read(text: &str) -> Result<Season, PlanErrors> {
-    let (table, columns) = Table::find(text, Columns::choose)?;
+    let (table, columns) = Table::find(text, Columns::from_headers)?;
     let lines: Vec<_> = table.lines().collect();
     let dates = lines.iter().flatten().map(|line| line.cell(columns.date));
-    let order = SlashOrder::of(dates.filter_map(|date| parts(&date)));
+    let order = SlashOrder::of(dates.filter_map(|date| split_date(&date)));
     let read = |line: Result<Line, PlanErrors>| match line {
-        Ok(line) => {
-            event(&line, &columns, order).map_err(|reason| BadLine { line: line.number, reason })
-        }
+        Ok(line) => parse_event(&line, &columns, order)
+            .map_err(|reason| BadLine { line: line.number, reason }),
         Err(errors) => Err(BadLine { line: 0, reason: errors.to_string() }),
     };
     let header = |column: usize| table.headers().get(column).unwrap_or_default();
@@ -136,9 +135,9 @@ pub fn read(text: &str) -> Result<Season, PlanErrors> {
     Ok(Season { events: lines.into_iter().map(read).collect(), columns })
 }
 
-fn event(line: &Line, columns: &Columns, order: SlashOrder) -> Result<Listed, String> {
+fn parse_event(line: &Line, columns: &Columns, order: SlashOrder) -> Result<Listed, String> {
     let date = line.cell(columns.date);
-    let day = day(&date, order)?;
+    let day = parse_date(&date, order)?;
     let time = match columns.time {
         Some(column) => line.cell(column).into_owned(),
         // Take the time from the date cell, as in `2027-03-27 19:30`.
@@ -148,7 +147,7 @@ fn event(line: &Line, columns: &Columns, order: SlashOrder) -> Result<Listed, St
         }),
     };
     let time =
-        hour(&time).ok_or_else(|| format!("'{time}' is not a time; a right one is 19:30"))?;
+        parse_time(&time).ok_or_else(|| format!("'{time}' is not a time; a right one is 19:30"))?;
     let name = match columns.name {
         Name::One(name) => line.cell(name).into_owned(),
         Name::Teams { home, away } => format!("{} – {}", line.cell(home), line.cell(away)),
@@ -188,7 +187,7 @@ impl SlashOrder {
 }
 
 /// Splits a date into its separator and its three numbers.
-fn parts(text: &str) -> Option<(char, [i16; 3])> {
+fn split_date(text: &str) -> Option<(char, [i16; 3])> {
     // Skip a leading weekday, as in `Sat, 27.03.2027`.
     let text = text.trim_start_matches(|letter: char| !letter.is_ascii_digit());
     let text = text.split(['T', ' ']).next()?.trim_end_matches(['.', ',']);
@@ -198,9 +197,9 @@ fn parts(text: &str) -> Option<(char, [i16; 3])> {
     Some((sign, numbers.try_into().ok()?))
 }
 
-fn day(text: &str, order: SlashOrder) -> Result<Date, String> {
+fn parse_date(text: &str, order: SlashOrder) -> Result<Date, String> {
     let wrong = || format!("'{text}' is not a date; a right one is 2027-03-27");
-    let (sign, [first, second, third]) = parts(text).ok_or_else(wrong)?;
+    let (sign, [first, second, third]) = split_date(text).ok_or_else(wrong)?;
     let full = |year: i16| if year < 100 { year + 2_000 } else { year };
     let (year, month, day) = match (first, sign, order) {
         (1000.., ..) => (first, second, third),
@@ -218,7 +217,7 @@ fn day(text: &str, order: SlashOrder) -> Result<Date, String> {
 
 /// Parses a time such as `19:30`, `19.30 Uhr`, `19h30` or `7:30 pm`. Returns `None` if it has a time zone, as in
 /// `18:30Z`, because it must be in the venue's local time.
-fn hour(text: &str) -> Option<Time> {
+fn parse_time(text: &str) -> Option<Time> {
     let lower = text.to_lowercase();
     let letters: String = lower.chars().filter(|letter| letter.is_alphabetic()).collect();
     let (is_evening, is_morning) = (letters == "pm", letters == "am");
@@ -260,14 +259,14 @@ mod tests {
             "7.30 p.m.",
             "07:30 p. m.",
         ] {
-            assert_eq!(hour(same), Some(Time::constant(19, 30, 0, 0)), "{same}");
+            assert_eq!(parse_time(same), Some(Time::constant(19, 30, 0, 0)), "{same}");
         }
-        assert_eq!(hour("12 am"), Some(Time::midnight()));
+        assert_eq!(parse_time("12 am"), Some(Time::midnight()));
         for wrong in ["", "soon", "19", "25:00", "19:61", "7:30 μ.μ."] {
-            assert_eq!(hour(wrong), None, "{wrong}");
+            assert_eq!(parse_time(wrong), None, "{wrong}");
         }
         for elsewhere in ["18:30:00Z", "18:30:00+00:00", "18:30:00-05:00", "7:30 pm EST"] {
-            assert_eq!(hour(elsewhere), None, "{elsewhere}");
+            assert_eq!(parse_time(elsewhere), None, "{elsewhere}");
         }
     }
 }

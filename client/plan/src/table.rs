@@ -51,7 +51,7 @@ impl<'a> Table<'a> {
         for delimiter in DELIMITERS {
             let lines = Lines::of(text, delimiter).take(HEADERS_WITHIN);
             for line in lines {
-                let headers: StringRecord = line.cells.iter().map(header).collect();
+                let headers: StringRecord = line.cells.iter().map(clean_header).collect();
                 if let Ok(meaning) = understand(&headers) {
                     let better = found.as_ref().is_none_or(|(table, _)| {
                         (line.number, table.headers.len()) < (table.headers_line, headers.len())
@@ -88,7 +88,7 @@ impl<'a> Table<'a> {
             .skip_while(|line| line.number <= self.headers_line)
             // Skip repeated header lines, which paginated exports have on every page.
             .filter(|line| {
-                !line.cells.iter().map(header).eq(self.headers.iter().map(Cow::Borrowed))
+                !line.cells.iter().map(clean_header).eq(self.headers.iter().map(Cow::Borrowed))
             });
         below.map(|line| match line.cells.iter().skip(self.headers.len()).find(|it| !it.trim().is_empty()) {
             None => Ok(line),
@@ -105,7 +105,7 @@ impl<'a> Table<'a> {
 }
 
 /// Normalises a header's text, and joins its lines into one.
-fn header(text: &str) -> Cow<'_, str> {
+fn clean_header(text: &str) -> Cow<'_, str> {
     match clean(text) {
         text if text.contains(['\n', '\r']) => {
             Cow::Owned(text.split_whitespace().collect::<Vec<_>>().join(" "))

@@ -35,14 +35,14 @@ impl FromStr for Encoding {
 /// Decodes `bytes`. A byte order mark takes precedence over `encoding`; without either, the text is UTF-8 or UTF-16.
 pub fn decode(bytes: &[u8], encoding: Option<Encoding>) -> Result<String, PlanErrors> {
     let marked = encoding_rs::Encoding::for_bom(bytes);
-    let found = marked.map(|(found, _)| found).or_else(|| utf16_without_mark(bytes));
+    let found = marked.map(|(found, _)| found).or_else(|| detect_utf16(bytes));
     let chosen = found.or(encoding.map(|Encoding(named)| named)).unwrap_or(UTF_8);
     let text = &bytes[marked.map_or(0, |(_, length)| length)..];
     match chosen.decode_without_bom_handling_and_without_replacement(text) {
         // Lines of old Macs end in a carriage return alone.
         Some(text) if text.contains('\r') && !text.contains('\n') => Ok(text.replace('\r', "\n")),
         Some(text) => Ok(text.into_owned()),
-        None if chosen == UTF_8 => Err(not_utf8(text)),
+        None if chosen == UTF_8 => Err(invalid_utf8_error(text)),
         None => {
             let what = format!("the text is not {}, or it is cut off", chosen.name());
             Err(PlanErrors::one("", what))
@@ -51,7 +51,7 @@ pub fn decode(bytes: &[u8], encoding: Option<Encoding>) -> Result<String, PlanEr
 }
 
 /// Detects UTF-16 without a byte order mark. In UTF-16, every other byte of Latin letters and commas is zero.
-fn utf16_without_mark(bytes: &[u8]) -> Option<&'static encoding_rs::Encoding> {
+fn detect_utf16(bytes: &[u8]) -> Option<&'static encoding_rs::Encoding> {
     let sample = &bytes[..bytes.len().min(SAMPLE_BYTES)];
     let zeros = |first: usize| sample.iter().skip(first).step_by(2).filter(|&&b| b == 0).count();
     // Require zeros in only a tenth of the high bytes, because names may be in Chinese. A stray zero indicates
@@ -66,7 +66,7 @@ fn utf16_without_mark(bytes: &[u8]) -> Option<&'static encoding_rs::Encoding> {
 
 /// Returns the error for invalid UTF-8. It names the line, and shows how the cell reads in each encoding that
 /// spreadsheets commonly use.
-fn not_utf8(bytes: &[u8]) -> PlanErrors {
+fn invalid_utf8_error(bytes: &[u8]) -> PlanErrors {
     let wrong = std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len);
     let (before, after) = bytes.split_at(wrong);
     let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;

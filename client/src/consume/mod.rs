@@ -93,56 +93,56 @@ impl Client {
         // A call that takes longer than this could cost the lease that it should renew.
         let client = self.with_call_timeout(consumer.lease / 4);
         let turn = Turn::new(pace, Instant::now());
-        let mut keeper = Keeper { client, shard, consumer, begin: H::BEGIN, turn };
+        let mut holder = LeaseHolder { client, shard, consumer, begin: H::BEGIN, turn };
         tokio::select! {
             biased;
-            () = run(&mut keeper, handler) => {}
+            () = run(&mut holder, handler) => {}
             () = stop => {}
         }
-        keeper.leave().await;
+        holder.leave().await;
     }
 }
 
-async fn run<H: Handle>(keeper: &mut Keeper<'_>, handler: &mut H) {
+async fn run<H: Handle>(holder: &mut LeaseHolder<'_>, handler: &mut H) {
     let mut watch = None;
     loop {
-        match keeper.turn.next(Instant::now()) {
-            Step::Work(until) => work(keeper, handler, &mut watch, until).await,
-            step @ (Step::Wait(_) | Step::Lease | Step::Acknowledge(_)) => keeper.step(step).await,
+        match holder.turn.next(Instant::now()) {
+            Step::Work(until) => work(holder, handler, &mut watch, until).await,
+            step @ (Step::Wait(_) | Step::Lease | Step::Acknowledge(_)) => holder.step(step).await,
         }
         // A watch is only good for one lease. The next one starts from what is done by then.
-        watch = watch.filter(|(lease, _)| keeper.turn.lease() == Some(*lease));
+        watch = watch.filter(|(lease, _)| holder.turn.lease() == Some(*lease));
     }
 }
 
 /// Reads some changes and handles them, if any come before `until`.
 async fn work<H: Handle>(
-    keeper: &mut Keeper<'_>,
+    holder: &mut LeaseHolder<'_>,
     handler: &mut H,
     watch: &mut Option<(u64, Watch)>,
     until: Instant,
 ) {
-    let (Some(lease), Some(after)) = (keeper.turn.lease(), keeper.turn.done()) else { return };
-    let shard = keeper.shard;
+    let (Some(lease), Some(after)) = (holder.turn.lease(), holder.turn.done()) else { return };
+    let shard = holder.shard;
     let (_, feed) = watch.get_or_insert_with(|| {
-        let feed = keeper.client.watch(shard, after);
+        let feed = holder.client.watch(shard, after);
         (lease, if H::ENCODED { feed.with_encoded() } else { feed })
     });
     let outcome = match tokio::time::timeout_at(until, feed.next()).await {
         // Nothing came, which is no failure.
         Err(_) => return,
-        Ok(Ok(batch)) => handle(keeper, handler, &batch.changes).await,
+        Ok(Ok(batch)) => handle(holder, handler, &batch.changes).await,
         Ok(Err(WatchError::Compacted { oldest })) => {
-            let consumer = &keeper.consumer.name;
+            let consumer = &holder.consumer.name;
             tracing::warn!(shard = shard.0, consumer, "changes are gone; the state is read anew");
             *watch = None;
-            let read = keeper.alongside(handler.read_anew(shard, oldest)).await;
-            read.map(|read| read.map(|revision| keeper.turn.handled(revision)))
+            let read = holder.alongside(handler.read_anew(shard, oldest)).await;
+            read.map(|read| read.map(|revision| holder.turn.handled(revision)))
         }
         Ok(Err(error)) => {
-            keeper.say("follow a feed", &error);
+            holder.say("follow a feed", &error);
             *watch = None;
-            return keeper.turn.failed(Instant::now());
+            return holder.turn.failed(Instant::now());
         }
     };
     match outcome {
@@ -150,23 +150,23 @@ async fn work<H: Handle>(
         None => *watch = None,
         Some(Ok(())) => {}
         Some(Err(error)) => {
-            keeper.say("handle changes", &error);
+            holder.say("handle changes", &error);
             *watch = None;
-            keeper.turn.failed(Instant::now());
+            holder.turn.failed(Instant::now());
         }
     }
 }
 
 /// Handles changes step by step; `None` once the lease is lost.
 async fn handle<H: Handle>(
-    keeper: &mut Keeper<'_>,
+    holder: &mut LeaseHolder<'_>,
     handler: &mut H,
     changes: &[Change],
 ) -> Option<Result<(), H::Error>> {
     for step in changes.chunks(H::STEP_MAX) {
         let Some(last) = step.last() else { break };
-        match keeper.alongside(handler.changes(keeper.shard, step)).await {
-            Some(Ok(())) => keeper.turn.handled(last.revision),
+        match holder.alongside(handler.changes(holder.shard, step)).await {
+            Some(Ok(())) => holder.turn.handled(last.revision),
             ended @ (Some(Err(_)) | None) => return ended,
         }
     }
@@ -174,7 +174,7 @@ async fn handle<H: Handle>(
 }
 
 /// Renews the lease and acknowledges changes.
-struct Keeper<'a> {
+struct LeaseHolder<'a> {
     client: Client,
     shard: ShardId,
     consumer: &'a Consumer,
@@ -182,7 +182,7 @@ struct Keeper<'a> {
     turn: Turn,
 }
 
-impl Keeper<'_> {
+impl LeaseHolder<'_> {
     /// Carries out any step but the work itself.
     async fn step(&mut self, step: Step) {
         match step {

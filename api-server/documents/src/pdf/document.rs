@@ -68,12 +68,12 @@ impl UsedGlyphs {
     fn add_glyph(&mut self, glyph: &Glyph, text: String) -> (u16, bool) {
         let id = self.glyphs.remap(glyph.id);
         let known = self.texts.get(usize::from(id));
-        let is_its = !text.is_empty() && known.is_none_or(|known| *known == text);
+        let maps_to_text = !text.is_empty() && known.is_none_or(|known| *known == text);
         if known.is_none() {
             self.widths.push(fonts::face(glyph.face).advance(glyph.id));
             self.texts.push(text);
         }
-        (id, is_its)
+        (id, maps_to_text)
     }
 }
 
@@ -137,8 +137,8 @@ impl Document {
             let used = self.used.entry(glyph.face).or_default();
             let text = line.text.get(glyph.text_range.clone()).unwrap_or("");
             let text: String = text.chars().filter(|it| !is_hidden(*it)).collect();
-            let (id, is_its) = used.add_glyph(glyph, text);
-            is_exact &= is_its;
+            let (id, maps_to_text) = used.add_glyph(glyph, text);
+            is_exact &= maps_to_text;
             (glyph, id)
         });
         let glyphs: Vec<(&Glyph, u16)> = glyphs.collect();
@@ -202,12 +202,12 @@ impl Document {
         all.finish();
 
         let (mut parts, mut parents) = (Vec::new(), Vec::new());
-        for (place, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
+        for (index, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
             let content = next.bump();
-            pdf.page(id).parent(tree).contents(content).struct_parents(to_pdf_integer(place));
+            pdf.page(id).parent(tree).contents(content).struct_parents(to_pdf_integer(index));
             pdf.stream(content, &page.content.finish());
             let first = parts.len();
-            for (place, part) in page.parts.iter().enumerate() {
+            for (index, part) in page.parts.iter().enumerate() {
                 let part_id = next.bump();
                 let mut element = pdf.struct_element(part_id);
                 element.parent(whole).page(id);
@@ -219,7 +219,7 @@ impl Document {
                         element.kind(StructRole::Figure).alt(TextStr(words));
                     }
                 }
-                element.children().marked_content_id(to_pdf_integer(place));
+                element.children().marked_content_id(to_pdf_integer(index));
                 parts.push(part_id);
             }
             let its = next.bump();
@@ -238,8 +238,8 @@ impl Document {
         structure.child(whole).parent_tree_next_key(to_pdf_integer(parents.len()));
         let mut parent_tree = structure.parent_tree();
         let mut numbers = parent_tree.nums();
-        for (place, parent) in parents.into_iter().enumerate() {
-            numbers.insert(to_pdf_integer(place), parent);
+        for (index, parent) in parents.into_iter().enumerate() {
+            numbers.insert(to_pdf_integer(index), parent);
         }
         numbers.finish();
         parent_tree.finish();
@@ -310,7 +310,7 @@ fn embed_font(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> R
     of_glyphs.finish();
 
     let (head, line) = (face.font.head().expect(OURS), face.font.hhea().expect(OURS));
-    let length = |units: i16| face.length(units.into()) * 1_000.0;
+    let length = |units: i16| face.units_to_em(units.into()) * 1_000.0;
     let mut described = pdf.font_descriptor(descriptor);
     described.name(name).flags(FontFlags::SYMBOLIC).italic_angle(0.0).stem_v(80.0);
     described.bbox(Rect::new(

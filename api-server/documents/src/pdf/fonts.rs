@@ -64,7 +64,7 @@ impl Face {
         }
     }
 
-    fn has(&self, character: char) -> bool {
+    fn has_glyph(&self, character: char) -> bool {
         self.characters.map_codepoint(character).is_some_and(|glyph| glyph != GlyphId::NOTDEF)
     }
 
@@ -72,7 +72,7 @@ impl Face {
         f32::from(self.advances.advance(glyph.into()).unwrap_or(0)) / self.units_per_em
     }
 
-    pub(super) fn length(&self, units: i32) -> f32 {
+    pub(super) fn units_to_em(&self, units: i32) -> f32 {
         units as f32 / self.units_per_em
     }
 
@@ -112,7 +112,8 @@ pub(super) fn face_of(character: char, bold: bool, before: Option<FaceNo>) -> Op
         return before;
     }
     let mut families = FACES.families.iter();
-    let its = families.find(|(regular, _)| is_hidden(character) || face(*regular).has(character));
+    let its =
+        families.find(|(regular, _)| is_hidden(character) || face(*regular).has_glyph(character));
     its.map(|&(regular, its_bold)| if bold { its_bold } else { regular })
 }
 

@@ -145,9 +145,9 @@ impl Typesetter {
                 face: run.face,
                 id: u16::try_from(info.glyph_id).unwrap_or(0),
                 text_range: start..if is_first { end } else { start },
-                advance: face.length(position.x_advance),
-                dx: face.length(position.x_offset),
-                dy: face.length(position.y_offset),
+                advance: face.units_to_em(position.x_advance),
+                dx: face.units_to_em(position.x_offset),
+                dy: face.units_to_em(position.y_offset),
             }
         };
         glyphs.map(glyph).collect()
@@ -183,23 +183,23 @@ fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
     }
     let characters: Vec<(usize, char)> = text.char_indices().collect();
     let mut lines = Vec::new();
-    let (mut first, mut width, mut place) = (0, 0.0, 0);
+    let (mut first, mut width, mut index) = (0, 0.0, 0);
     // `word` is the last break opportunity. `glyph` is the last glyph boundary, used if a word is wider than a line.
     let (mut word, mut glyph) = (None, None);
-    while let Some(&(at, character)) = characters.get(place) {
-        if place > first {
-            let before = characters.get(place - 1).map_or(' ', |it| it.1);
-            word = if may_break(before, character) { Some(place) } else { word };
-            glyph = if widths[at].is_some() { Some(place) } else { glyph };
+    while let Some(&(at, character)) = characters.get(index) {
+        if index > first {
+            let before = characters.get(index - 1).map_or(' ', |it| it.1);
+            word = if can_break_between(before, character) { Some(index) } else { word };
+            glyph = if widths[at].is_some() { Some(index) } else { glyph };
         }
         width += widths[at].unwrap_or(0.0);
         match word.or(glyph) {
             // A space at the end of a line has no width.
             Some(next) if width > measure && character != ' ' => {
                 lines.push(characters[first].0..characters[next].0);
-                (first, place, width, word, glyph) = (next, next, 0.0, None, None);
+                (first, index, width, word, glyph) = (next, next, 0.0, None, None);
             }
-            Some(_) | None => place += 1,
+            Some(_) | None => index += 1,
         }
     }
     if let Some(&(start, _)) = characters.get(first) {
@@ -214,7 +214,7 @@ fn break_lines(text: &str, runs: &[Run], measure: f32) -> Vec<Range<usize>> {
 /// Returns true if a line may break between the two characters. A line may break after a space, or next to a character
 /// of a script without spaces. In the second case it may not break after opening punctuation or before closing
 /// punctuation.
-fn may_break(before: char, after: char) -> bool {
+fn can_break_between(before: char, after: char) -> bool {
     const OPENS: &str = "([{（［｛「『【〈《〔“‘";
     const CLOSES: &str = ")]}）］｝」』】〉》〕”’、。，．・：；！？％ーぁぃぅぇぉっゃゅょァィゥェォッャュョ々…,.:;!?%";
     let is_wide = |it| matches!(it, '\u{2e80}'..='\u{9fff}' | '\u{f900}'..='\u{faff}' | '\u{ff00}'..='\u{ffef}');

@@ -43,7 +43,7 @@ fn operations() -> Vec<Operation> {
     all.collect()
 }
 
-fn resolved(schema: &'static Value) -> &'static Value {
+fn resolve_ref(schema: &'static Value) -> &'static Value {
     match schema["$ref"].as_str() {
         Some(path) => openapi().pointer(path.trim_start_matches('#')).unwrap(),
         None => schema,
@@ -52,9 +52,9 @@ fn resolved(schema: &'static Value) -> &'static Value {
 
 /// Resolves a schema, and unwraps it if it is nullable.
 fn non_null(schema: &'static Value) -> &'static Value {
-    let schema = resolved(schema);
+    let schema = resolve_ref(schema);
     match schema["oneOf"].as_array().map(Vec::as_slice) {
-        Some([null, other] | [other, null]) if null["type"] == "null" => resolved(other),
+        Some([null, other] | [other, null]) if null["type"] == "null" => resolve_ref(other),
         _ => schema,
     }
 }

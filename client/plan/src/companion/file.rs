@@ -15,7 +15,11 @@ pub(super) struct Head {
 pub(super) struct File {
     pub(super) version: u64,
     /// The focus point. If the key is missing, the plan determines the focus. If it is `null`, the map has no focus.
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "deserialize_nullable",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub(super) focus: Option<Option<Spot>>,
     #[serde(default)]
     pub(super) areas: Vec<Area>,
@@ -38,7 +42,9 @@ pub(super) struct Size {
     pub(super) height: f64,
 }
 
-fn present<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Option<Spot>>, D::Error> {
+fn deserialize_nullable<'de, D: Deserializer<'de>>(
+    input: D,
+) -> Result<Option<Option<Spot>>, D::Error> {
     Option::deserialize(input).map(Some)
 }
 

@@ -56,7 +56,7 @@ impl Companion {
     }
 
     /// Returns true if the companion sets the focus, or states that there is none.
-    pub(super) fn says_focus(&self) -> bool {
+    pub(super) fn specifies_focus(&self) -> bool {
         self.0.focus.is_some()
     }
 
@@ -76,34 +76,39 @@ impl Companion {
         let Self(file) = self;
         if let Some(focus) = file.focus {
             map.focus_mm = focus.and_then(|spot| {
-                let at = mm_of(spot);
+                let at = position_mm(spot);
                 if at.is_none() {
                     errors.push("companion.focus", "the position is too far out");
                 }
                 at
             });
         }
-        self.areas(map, categories, errors);
+        self.add_areas(map, categories, errors);
         let found = Finder::of(map);
         for (list, names, bit) in [
             ("wheelchair", &file.wheelchair, flag::WHEELCHAIR),
             ("companions", &file.companions, flag::COMPANION),
             ("restrictedView", &file.restricted_view, flag::RESTRICTED_VIEW),
         ] {
-            for at in found.seats(list, names, errors) {
+            for at in found.find_seats(list, names, errors) {
                 if let Some(seat) = at.seat(map) {
                     seat.flags |= bit;
                 }
             }
         }
-        for (section, row) in found.tables(&file.tables, errors) {
+        for (section, row) in found.find_tables(&file.tables, errors) {
             if let Some(row) = map.sections.get_mut(section).and_then(|s| s.rows.get_mut(row)) {
                 row.shape = Shape::Table;
             }
         }
     }
 
-    fn areas(&self, map: &mut SeatMap, categories: &BTreeMap<String, u8>, errors: &mut PlanErrors) {
+    fn add_areas(
+        &self,
+        map: &mut SeatMap,
+        categories: &BTreeMap<String, u8>,
+        errors: &mut PlanErrors,
+    ) {
         let areas = &self.0.areas;
         if areas.len() > AREAS_MAX {
             let what = format!("there are {} areas, and {AREAS_MAX} are allowed", areas.len());
@@ -131,7 +136,7 @@ impl Companion {
                     format!("the category '{}' is not among the plan's categories", area.category);
                 errors.push(place.as_str(), what);
             }
-            let at = mm_of(Spot { x: area.x, y: area.y });
+            let at = position_mm(Spot { x: area.x, y: area.y });
             let side = |units: f64| to_mm(units * UNIT_MM).and_then(|mm| u32::try_from(mm).ok());
             let size = side(area.width).zip(side(area.height));
             if at.is_none() || size.is_none() {
@@ -147,7 +152,7 @@ impl Companion {
     }
 }
 
-fn mm_of(spot: Spot) -> Option<(i32, i32)> {
+fn position_mm(spot: Spot) -> Option<(i32, i32)> {
     to_mm(spot.x * UNIT_MM).zip(to_mm(spot.y * UNIT_MM))
 }
 
@@ -193,7 +198,7 @@ impl Finder {
         Self(sections)
     }
 
-    fn row(
+    fn find_row(
         &self,
         name: &RowName,
         place: &str,
@@ -211,12 +216,12 @@ impl Finder {
         Some((*section, row?))
     }
 
-    fn seats(&self, list: &str, names: &[SeatNames], errors: &mut PlanErrors) -> BTreeSet<At> {
+    fn find_seats(&self, list: &str, names: &[SeatNames], errors: &mut PlanErrors) -> BTreeSet<At> {
         let mut all = BTreeSet::new();
         for (index, names) in names.iter().enumerate() {
             let place = format!("companion.{list}[{index}]");
             let name = RowName { section: names.section.clone(), row: names.row.clone() };
-            let Some((_, row)) = self.row(&name, &place, errors) else { continue };
+            let Some((_, row)) = self.find_row(&name, &place, errors) else { continue };
             if names.seats.is_empty() {
                 errors.push(place.as_str(), "seats is empty");
             }
@@ -244,11 +249,11 @@ impl Finder {
     }
 
     /// Returns the section index and row index of each row that `names` declares to be a table.
-    fn tables(&self, names: &[RowName], errors: &mut PlanErrors) -> BTreeSet<(usize, usize)> {
+    fn find_tables(&self, names: &[RowName], errors: &mut PlanErrors) -> BTreeSet<(usize, usize)> {
         let mut all = BTreeSet::new();
         for (index, name) in names.iter().enumerate() {
             let place = format!("companion.tables[{index}]");
-            let Some((section, found)) = self.row(name, &place, errors) else { continue };
+            let Some((section, found)) = self.find_row(name, &place, errors) else { continue };
             for &row in &found.rows {
                 if !all.insert((section, row)) {
                     let what = format!("row '{}' of '{}' stands twice", name.row, name.section);
@@ -268,7 +273,7 @@ pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
     };
     let flagged = |bit: u8| {
         let mut names: Vec<SeatNames> = Vec::new();
-        for (section, row) in rows(map) {
+        for (section, row) in rows_with_section(map) {
             let seats = row.seats.iter().filter(|seat| seat.flags & bit != 0);
             let seats: Vec<_> = seats.map(|seat| seat.label.clone()).collect();
             if !seats.is_empty() {
@@ -280,7 +285,7 @@ pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
     };
     // Several rows may share a label. List each label once, because it then applies to all of those rows.
     let mut named = BTreeSet::new();
-    let tables = rows(map).filter(|(_, row)| row.shape == Shape::Table);
+    let tables = rows_with_section(map).filter(|(_, row)| row.shape == Shape::Table);
     let tables = tables.filter(|(section, row)| named.insert((*section, row.label.as_str())));
     let tables = tables.map(|(section, row)| {
         let (section, row) = (section.to_owned(), row.label.clone());
@@ -306,7 +311,7 @@ pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
         companions: flagged(flag::COMPANION),
         restricted_view: flagged(flag::RESTRICTED_VIEW),
         tables: tables.collect(),
-        size: has_part_units(map).then(|| file::Size {
+        size: has_fractional_size(map).then(|| file::Size {
             width: f64::from(map.width_mm) / UNIT_MM,
             height: f64::from(map.height_mm) / UNIT_MM,
         }),
@@ -315,12 +320,12 @@ pub(super) fn of_map(map: &SeatMap) -> Result<String, serde_json::Error> {
 }
 
 /// Returns true if the map's size is not a whole number of plan units, so that the pretix format can't express it.
-pub(super) fn has_part_units(map: &SeatMap) -> bool {
+pub(super) fn has_fractional_size(map: &SeatMap) -> bool {
     [map.width_mm, map.height_mm].iter().any(|mm| mm % pretix::UNIT_WHOLE_MM != 0)
 }
 
 /// Returns every row with its section's name.
-fn rows(map: &SeatMap) -> impl Iterator<Item = (&str, &rowlock_proto::seat_map::Row)> {
+fn rows_with_section(map: &SeatMap) -> impl Iterator<Item = (&str, &rowlock_proto::seat_map::Row)> {
     map.sections.iter().flat_map(|it| it.rows.iter().map(|row| (it.name.as_str(), row)))
 }
 

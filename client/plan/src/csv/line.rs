@@ -81,10 +81,11 @@ impl<'a> Reading<'a> {
                 }
             }
             if let Some((x, y)) = columns.position {
-                let signs = [x, y].into_iter().filter_map(|it| cell::decimal_sign(&line.cell(it)));
+                let signs =
+                    [x, y].into_iter().filter_map(|it| cell::decimal_separator(&line.cell(it)));
                 decimal_signs.extend(signs);
             }
-            if let Some((first, _)) = cell::run(&line.cell(columns.seat)) {
+            if let Some((first, _)) = cell::parse_range(&line.cell(columns.seat)) {
                 let row =
                     (line.cell(columns.section).into_owned(), line.cell(columns.row).into_owned());
                 runs_are_labels |= !firsts.insert((row, first));
@@ -101,20 +102,20 @@ impl<'a> Reading<'a> {
     }
 
     /// Parses a line. If it is invalid, adds its problems to `errors` and returns `None`.
-    pub(super) fn entry(&mut self, line: &Line, errors: &mut PlanErrors) -> Option<Entry> {
+    pub(super) fn parse_entry(&mut self, line: &Line, errors: &mut PlanErrors) -> Option<Entry> {
         let before = errors.total();
         let place = format!("line {}", line.number);
-        let kind = self.kind(line);
+        let kind = self.parse_kind(line);
         if kind == Kind::NoPlace {
             let (section, row) = (self.columns.section, self.columns.row);
             return Some(Entry::Gap {
-                section: self.text(line, section),
-                row: self.text(line, row),
+                section: self.cell_text(line, section),
+                row: self.cell_text(line, row),
             });
         }
-        let section = self.label(line, self.columns.section, "section", &place, errors);
+        let section = self.parse_label(line, self.columns.section, "section", &place, errors);
         let category = match (&self.mapping.categories, self.columns.category) {
-            (_, Some(column)) => self.label(line, column, "category", &place, errors),
+            (_, Some(column)) => self.parse_label(line, column, "category", &place, errors),
             (CategoryRule::Section, None) => section.clone(),
             (CategoryRule::SectionPrefix(length), None) => section.chars().take(*length).collect(),
             (CategoryRule::Guess | CategoryRule::Column(_) | CategoryRule::Single, None) => {
@@ -122,17 +123,17 @@ impl<'a> Reading<'a> {
             }
         };
         if kind == Kind::Standing || self.is_area(line) {
-            let capacity = self.capacity(line, &place, errors);
+            let capacity = self.parse_capacity(line, &place, errors);
             return (errors.total() == before).then_some(Entry::Standing {
                 section,
                 category,
                 capacity,
             });
         }
-        let row = self.label(line, self.columns.row, "row", &place, errors);
-        let labels = self.seats(line, &place, errors);
-        let flags = kind.flags() | self.marks(line, &place, errors);
-        let place = self.place(line, &place, errors);
+        let row = self.parse_label(line, self.columns.row, "row", &place, errors);
+        let labels = self.parse_seat_labels(line, &place, errors);
+        let flags = kind.flags() | self.parse_flags(line, &place, errors);
+        let place = self.parse_position(line, &place, errors);
         (errors.total() == before).then_some(Entry::Seats {
             section,
             row,
@@ -144,7 +145,7 @@ impl<'a> Reading<'a> {
     }
 
     /// Returns a note that names the unknown kinds of places, if there are any.
-    pub(super) fn note(&self) -> Option<String> {
+    pub(super) fn unknown_kinds_note(&self) -> Option<String> {
         let kinds: Vec<_> =
             self.unknown_kinds.iter().take(5).map(|kind| format!("'{kind}'")).collect();
         (!kinds.is_empty()).then(|| {
@@ -152,7 +153,7 @@ impl<'a> Reading<'a> {
         })
     }
 
-    fn kind(&mut self, line: &Line) -> Kind {
+    fn parse_kind(&mut self, line: &Line) -> Kind {
         let Some(column) = self.columns.kind else { return Kind::Seat };
         let text = line.cell(column);
         let word = plain(&text);
@@ -182,12 +183,12 @@ impl<'a> Reading<'a> {
     }
 
     /// Returns the line's number of standing places, which defaults to 1.
-    fn capacity(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u32 {
+    fn parse_capacity(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u32 {
         let text = self.columns.capacity.map(|column| line.cell(column)).unwrap_or_default();
         if text.is_empty() {
             return 1;
         }
-        let number = cell::without_zeros(&text).unwrap_or(&text).parse().ok();
+        let number = cell::strip_zero_fraction(&text).unwrap_or(&text).parse().ok();
         number.filter(|capacity| (1..=CAPACITY_MAX).contains(capacity)).unwrap_or_else(|| {
             errors.push(
                 place,
@@ -197,7 +198,7 @@ impl<'a> Reading<'a> {
         })
     }
 
-    fn label(
+    fn parse_label(
         &self,
         line: &Line,
         column: usize,
@@ -209,39 +210,39 @@ impl<'a> Reading<'a> {
         if text.is_empty() {
             errors.push(place, format!("the {what} is empty"));
         }
-        if let Some(reason) = cell::spoiled(&text) {
+        if let Some(reason) = cell::corruption_reason(&text) {
             errors.push(place, format!("the {what} '{text}' {reason}"));
         }
         labels::check_text(&text, &format!("the {what}"), place, errors);
-        self.text(line, column)
+        self.cell_text(line, column)
     }
 
-    fn text(&self, line: &Line, column: usize) -> String {
+    fn cell_text(&self, line: &Line, column: usize) -> String {
         let text = line.cell(column);
-        match cell::without_zeros(&text).filter(|_| !self.fractions.contains(&column)) {
+        match cell::strip_zero_fraction(&text).filter(|_| !self.fractions.contains(&column)) {
             Some(whole) => whole.to_owned(),
             None => text.into_owned(),
         }
     }
 
     /// Returns the labels of the line's seats.
-    fn seats(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Vec<String> {
-        let first = self.label(line, self.columns.seat, "seat", place, errors);
+    fn parse_seat_labels(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Vec<String> {
+        let first = self.parse_label(line, self.columns.seat, "seat", place, errors);
         if cell::is_date(&first) {
             let what = "is a date, which spreadsheets make of cells such as '1-12': format the column as text";
             errors.push(place, format!("the seat '{first}' {what}"));
         }
         let last = match self.columns.last_seat {
             Some(column) if !line.cell(column).is_empty() => {
-                self.label(line, column, "last seat", place, errors)
+                self.parse_label(line, column, "last seat", place, errors)
             }
             _ => String::new(),
         };
         if last.is_empty() || last == first {
-            return self.listed(first, place, errors);
+            return self.expand_seat_cell(first, place, errors);
         }
         let run = first.parse().ok().zip(last.parse().ok());
-        run.and_then(numbers).unwrap_or_else(|| {
+        run.and_then(expand_range).unwrap_or_else(|| {
             let what = format!(
                 "'{first}' to '{last}' is not a rising run of at most {RUN_SEATS_MAX} whole numbers"
             );
@@ -251,8 +252,8 @@ impl<'a> Reading<'a> {
     }
 
     /// Returns the seat labels in a cell, and expands ranges such as `1-12` if the column may have them.
-    fn listed(&self, text: String, place: &str, errors: &mut PlanErrors) -> Vec<String> {
-        match (self.columns.seat_cells, cell::run(&text)) {
+    fn expand_seat_cell(&self, text: String, place: &str, errors: &mut PlanErrors) -> Vec<String> {
+        match (self.columns.seat_cells, cell::parse_range(&text)) {
             (SeatCells::Unknown, Some((first, last))) if !self.runs_are_labels => {
                 let seats = (last - first).saturating_add(1);
                 let what = format!(
@@ -271,9 +272,9 @@ impl<'a> Reading<'a> {
                 for part in
                     text.split([',', ';', '+', '&']).map(str::trim).filter(|it| !it.is_empty())
                 {
-                    match cell::run(part) {
+                    match cell::parse_range(part) {
                         None => seats.push(part.to_owned()),
-                        Some(run) => match numbers(run) {
+                        Some(run) => match expand_range(run) {
                             Some(run) => seats.extend(run),
                             None => errors.push(
                                 place,
@@ -287,27 +288,28 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn marks(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u8 {
+    fn parse_flags(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u8 {
         let mut flags = 0;
         for &(column, flag) in &self.columns.marks {
             let text = line.cell(column);
             let word = plain(&text);
-            if is_among(words::YES, cell::without_zeros(&text).unwrap_or(&word)) {
+            if is_among(words::YES, cell::strip_zero_fraction(&text).unwrap_or(&word)) {
                 flags |= flag;
-            } else if !is_among(words::NO, cell::without_zeros(&text).unwrap_or(&word)) {
+            } else if !is_among(words::NO, cell::strip_zero_fraction(&text).unwrap_or(&word)) {
                 errors.push(place, format!("'{text}' is neither yes nor no"));
             }
         }
         flags
     }
 
-    fn place(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Place {
+    fn parse_position(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Place {
         if let Some((x, y)) = self.columns.position {
-            let mut mm = |column| mm(line, column, &self.decimal_signs, place, errors);
+            let mut mm = |column| parse_mm(line, column, &self.decimal_signs, place, errors);
             return Place::Mm { x: mm(x), y: mm(y) };
         }
-        let mut grid =
-            |column: Option<usize>| column.map(|column| grid(line, column, place, errors));
+        let mut grid = |column: Option<usize>| {
+            column.map(|column| parse_grid_index(line, column, place, errors))
+        };
         Place::Grid { column: grid(self.columns.grid_column), row: grid(self.columns.grid_row) }
     }
 }
@@ -334,12 +336,12 @@ impl Kind {
 }
 
 /// Expands an ascending range into seat labels. Returns `None` if the range is descending or too long.
-fn numbers((first, last): (u64, u64)) -> Option<Vec<String>> {
+fn expand_range((first, last): (u64, u64)) -> Option<Vec<String>> {
     let fits = first < last && last - first < RUN_SEATS_MAX;
     fits.then(|| (first..=last).map(|number| number.to_string()).collect())
 }
 
-fn mm(
+fn parse_mm(
     line: &Line,
     column: usize,
     signs: &BTreeSet<char>,
@@ -348,16 +350,16 @@ fn mm(
 ) -> i32 {
     let text = line.cell(column);
     let wrong = "is not a position in millimetres";
-    let mm = cell::decimal(&text, signs).and_then(|mm| to_mm(mm).ok_or(wrong));
+    let mm = cell::parse_decimal(&text, signs).and_then(|mm| to_mm(mm).ok_or(wrong));
     mm.unwrap_or_else(|reason| {
         errors.push(place, format!("'{text}' {reason}"));
         0
     })
 }
 
-fn grid(line: &Line, column: usize, place: &str, errors: &mut PlanErrors) -> u32 {
+fn parse_grid_index(line: &Line, column: usize, place: &str, errors: &mut PlanErrors) -> u32 {
     let text = line.cell(column);
-    let number = cell::without_zeros(&text).unwrap_or(&text).parse().ok();
+    let number = cell::strip_zero_fraction(&text).unwrap_or(&text).parse().ok();
     number.filter(|&place| place <= GRID_MAX).unwrap_or_else(|| {
         let what = format!("'{text}' is not a place in a grid: a whole number up to {GRID_MAX}");
         errors.push(place, what);

@@ -83,7 +83,7 @@ impl FromStr for ColumnMapping {
                 mapping.categories = CategoryRule::Column(header.to_owned());
                 continue;
             }
-            let known = mapping.slots();
+            let known = mapping.header_fields();
             let meanings: Vec<_> = known.iter().map(|slot| slot.0).collect();
             let slot = known.into_iter().find(|slot| slot.0 == meaning).map(|slot| slot.1);
             let slot = slot.ok_or_else(|| {
@@ -98,7 +98,7 @@ impl FromStr for ColumnMapping {
 }
 
 impl ColumnMapping {
-    fn slots(&mut self) -> [(&'static str, &mut Option<String>); 14] {
+    fn header_fields(&mut self) -> [(&'static str, &mut Option<String>); 14] {
         [
             ("section", &mut self.section),
             ("row", &mut self.row),
@@ -147,21 +147,21 @@ pub(super) enum SeatCells {
 }
 
 impl Columns {
-    pub(super) fn choose(
+    pub(super) fn from_headers(
         headers: &csv::StringRecord,
         mapping: &ColumnMapping,
     ) -> Result<Self, PlanErrors> {
         let mut search = Search { headers, errors: PlanErrors::default() };
-        let section = search.required("section", mapping.section.as_deref(), &words::SECTION);
-        let row = search.required("row", mapping.row.as_deref(), &words::ROW);
+        let section = search.find_required("section", mapping.section.as_deref(), &words::SECTION);
+        let row = search.find_required("row", mapping.row.as_deref(), &words::ROW);
         let (seat, seat_cells) = match (&mapping.seat, &mapping.seats) {
             (Some(_), Some(_)) => {
                 search.errors.push("", "seat and seats can't both have a column");
                 (None, SeatCells::Unknown)
             }
-            (None, Some(header)) => (search.named("seats", header), SeatCells::Runs),
-            (Some(header), None) => (search.named("seat", header), SeatCells::Labels),
-            (None, None) => (search.required("seat", None, &words::SEAT), SeatCells::Unknown),
+            (None, Some(header)) => (search.find_by_header("seats", header), SeatCells::Runs),
+            (Some(header), None) => (search.find_by_header("seat", header), SeatCells::Labels),
+            (None, None) => (search.find_required("seat", None, &words::SEAT), SeatCells::Unknown),
         };
         let last_seat = search.find("last-seat", mapping.last_seat.as_deref(), &words::LAST_SEAT);
         let grid_row = search.find("grid-row", mapping.grid_row.as_deref(), &words::GRID_ROW);
@@ -171,7 +171,7 @@ impl Columns {
         let y = search.find("y", mapping.y_mm.as_deref(), &words::Y);
         let category = match &mapping.categories {
             CategoryRule::Guess => search.find("category", None, &words::CATEGORY),
-            CategoryRule::Column(header) => search.named("category", header),
+            CategoryRule::Column(header) => search.find_by_header("category", header),
             CategoryRule::Section | CategoryRule::SectionPrefix(_) | CategoryRule::Single => None,
         };
         let kind = search.find("kind", mapping.kind.as_deref(), &words::KIND);
@@ -192,7 +192,7 @@ impl Columns {
         let marks = marks.collect();
         if x.is_some() != y.is_some() {
             let what = "one of x and y has a column and the other has none";
-            search.errors.push("", search.with_headers(what));
+            search.errors.push("", search.message_with_headers(what));
         }
         if section.or(row).or(seat).is_none() {
             let what = "a list without headers needs a line such as section,row,seat above it, and \
@@ -245,7 +245,7 @@ impl Columns {
     }
 
     /// Returns a note that lists the ignored columns, if there are any.
-    pub(super) fn notes(&self, headers: &csv::StringRecord) -> Vec<String> {
+    pub(super) fn unused_column_notes(&self, headers: &csv::StringRecord) -> Vec<String> {
         let used: Vec<_> = self.meanings().into_iter().map(|(_, column)| column).collect();
         let unused: Vec<_> = headers
             .iter()
@@ -272,28 +272,28 @@ impl Search<'_> {
     /// `known` headers. Several matches are an error.
     fn find(&mut self, meaning: &str, header: Option<&str>, known: &Headers) -> Option<usize> {
         if let Some(header) = header {
-            return self.named(meaning, header);
+            return self.find_by_header(meaning, header);
         }
         let is_known = |words: &str, word: &str| !word.is_empty() && is_among(words, word);
-        let among = |words: &str| self.matches(|found| is_known(words, &plain(found)));
+        let among = |words: &str| self.matching_columns(|found| is_known(words, &plain(found)));
         let matches = match among(known.first) {
             none if none.is_empty() => among(known.others),
             first => first,
         };
-        self.only(meaning, &matches)
+        self.require_single_match(meaning, &matches)
     }
 
     /// Returns the index of the column named `header`, and reports an error unless there is exactly one.
-    fn named(&mut self, meaning: &str, header: &str) -> Option<usize> {
-        let matches = self.matches(|found| found == header);
+    fn find_by_header(&mut self, meaning: &str, header: &str) -> Option<usize> {
+        let matches = self.matching_columns(|found| found == header);
         if matches.is_empty() {
             let what = format!("there is no column '{header}' for {meaning}");
-            self.errors.push("", self.with_headers(&what));
+            self.errors.push("", self.message_with_headers(&what));
         }
-        self.only(meaning, &matches)
+        self.require_single_match(meaning, &matches)
     }
 
-    fn matches(&self, is_meant: impl Fn(&str) -> bool) -> Vec<usize> {
+    fn matching_columns(&self, is_meant: impl Fn(&str) -> bool) -> Vec<usize> {
         let headers = self.headers.iter().enumerate();
         headers
             .filter(|(_, header)| {
@@ -303,7 +303,7 @@ impl Search<'_> {
             .collect()
     }
 
-    fn only(&mut self, meaning: &str, matches: &[usize]) -> Option<usize> {
+    fn require_single_match(&mut self, meaning: &str, matches: &[usize]) -> Option<usize> {
         match matches {
             [] => None,
             [index] => Some(*index),
@@ -320,18 +320,23 @@ impl Search<'_> {
         }
     }
 
-    fn required(&mut self, meaning: &str, header: Option<&str>, known: &Headers) -> Option<usize> {
+    fn find_required(
+        &mut self,
+        meaning: &str,
+        header: Option<&str>,
+        known: &Headers,
+    ) -> Option<usize> {
         let before = self.errors.total();
         let found = self.find(meaning, header, known);
         if found.is_none() && self.errors.total() == before {
             let what =
                 format!("no column is known to be the {meaning}; say which with {meaning}=HEADER");
-            self.errors.push("", self.with_headers(&what));
+            self.errors.push("", self.message_with_headers(&what));
         }
         found
     }
 
-    fn with_headers(&self, what: &str) -> String {
+    fn message_with_headers(&self, what: &str) -> String {
         let headers: Vec<_> = self.headers.iter().map(|header| format!("'{header}'")).collect();
         match headers.as_slice() {
             [] => format!("{what} (the list is empty)"),

@@ -34,16 +34,16 @@ pub fn parse(reader: impl Read, mapping: &ColumnMapping) -> Result<SeatMap, Plan
 
 /// Parses a seat list and returns its seat map, with notes on what was ignored.
 pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, PlanErrors> {
-    let text = read(reader)?;
-    let (table, columns) = Table::find(&text, |headers| Columns::choose(headers, mapping))?;
+    let text = read_text(reader)?;
+    let (table, columns) = Table::find(&text, |headers| Columns::from_headers(headers, mapping))?;
     let mut reading = Reading::new(&table, &columns, mapping);
     let mut list = seats::SeatList::default();
     let mut errors = PlanErrors::default();
     for line in table.lines() {
         match line {
             Ok(line) => {
-                if let Some(entry) = reading.entry(&line, &mut errors) {
-                    list.take(entry, line.number, &mut errors);
+                if let Some(entry) = reading.parse_entry(&line, &mut errors) {
+                    list.add_entry(entry, line.number, &mut errors);
                 }
             }
             Err(problem) => errors.add(problem),
@@ -55,8 +55,8 @@ pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, Pl
     }
     errors.or(())?;
     let mut map = list.into_map(mapping.arrangement)?;
-    let mut notes = columns.notes(table.headers());
-    notes.extend(reading.note());
+    let mut notes = columns.unused_column_notes(table.headers());
+    notes.extend(reading.unknown_kinds_note());
     if !map.areas.is_empty() {
         notes.push(format!(
             "{} standing area(s) have no outline in a list: they are drawn behind the seats",
@@ -80,14 +80,14 @@ pub fn known_columns(
     reader: impl Read,
     mapping: &ColumnMapping,
 ) -> Result<Vec<KnownColumn>, PlanErrors> {
-    let text = read(reader)?;
-    let (table, columns) = Table::find(&text, |headers| Columns::choose(headers, mapping))?;
+    let text = read_text(reader)?;
+    let (table, columns) = Table::find(&text, |headers| Columns::from_headers(headers, mapping))?;
     let header = |column: usize| table.headers().get(column).unwrap_or_default().to_owned();
     let known = columns.meanings().into_iter();
     Ok(known.map(|(meaning, column)| KnownColumn { meaning, header: header(column) }).collect())
 }
 
-fn read(reader: impl Read) -> Result<String, PlanErrors> {
+fn read_text(reader: impl Read) -> Result<String, PlanErrors> {
     let mut bytes = Vec::new();
     reader
         .take(CSV_BYTES_MAX + 1)

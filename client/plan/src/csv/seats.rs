@@ -8,7 +8,7 @@ use rowlock_proto::seat_map::{
 
 use super::line::{Entry, Place, Spellings};
 use super::standing::Standing;
-use crate::{PlanErrors, frame, labels, layout, pretix::colour};
+use crate::{PlanErrors, fit_map_to_contents, labels, layout, pretix::colour};
 
 /// Space around the outermost seats.
 const MARGIN_MM: i32 = 2_000;
@@ -55,22 +55,22 @@ impl SeatList {
     }
 
     /// Adds an entry to the list. `line` is its line number, for error messages.
-    pub(super) fn take(&mut self, entry: Entry, line: u64, errors: &mut PlanErrors) {
+    pub(super) fn add_entry(&mut self, entry: Entry, line: u64, errors: &mut PlanErrors) {
         match entry {
             // A gap before the first seat, or between rows, is ignored.
             Entry::Gap { section, row } => {
-                if let Some(row) = self.known_row(&section, &row) {
+                if let Some(row) = self.existing_row(&section, &row) {
                     row.places += 1;
                 }
             }
             Entry::Standing { section, category, capacity } => {
-                let category = self.category(&category, line, errors);
-                self.standing.take(section, category, capacity, line, errors);
+                let category = self.category_index(&category, line, errors);
+                self.standing.add_places(section, category, capacity, line, errors);
             }
             Entry::Seats { section, row, labels, category, flags, place } => {
-                let category = self.category(&category, line, errors);
+                let category = self.category_index(&category, line, errors);
                 self.seats += labels.len();
-                let row = self.row(&section, &row, line, errors);
+                let row = self.get_or_insert_row(&section, &row, line, errors);
                 for (offset, label) in (0_u32..).zip(labels) {
                     // The seats of a range get consecutive grid columns.
                     let place = match place {
@@ -87,12 +87,12 @@ impl SeatList {
         }
     }
 
-    fn known_row(&mut self, section: &str, label: &str) -> Option<&mut ListRow> {
+    fn existing_row(&mut self, section: &str, label: &str) -> Option<&mut ListRow> {
         let section = self.sections.get_mut(*self.by_name.get(section)?)?;
         section.rows.get_mut(*section.by_label.get(label)?)
     }
 
-    fn category(&mut self, name: &str, line: u64, errors: &mut PlanErrors) -> u8 {
+    fn category_index(&mut self, name: &str, line: u64, errors: &mut PlanErrors) -> u8 {
         if let Some(&category) = self.category_by_name.get(name) {
             return category;
         }
@@ -111,7 +111,7 @@ impl SeatList {
         }
     }
 
-    fn row(
+    fn get_or_insert_row(
         &mut self,
         section: &str,
         label: &str,
@@ -155,14 +155,14 @@ impl SeatList {
             ..SeatMap::default()
         };
         for ((section, grid), placement) in self.sections.into_iter().zip(grids).zip(placements) {
-            let rows = grid.rows(section.rows, &placement);
+            let rows = grid.position_rows(section.rows, &placement);
             map.sections.push(Section { name: section.name, rows });
         }
-        self.standing.place(&mut map)?;
+        self.standing.add_to_map(&mut map)?;
         let mut errors = PlanErrors::default();
         labels::check_seat_labels(&map, &mut errors);
         if errors.is_empty() {
-            frame(&mut map, None, MARGIN_MM);
+            fit_map_to_contents(&mut map, None, MARGIN_MM);
             if let Err(error) = map.encode() {
                 errors.push("", error.to_string());
             }
@@ -223,7 +223,7 @@ impl Grid {
     }
 
     /// Returns the rows sorted from front to back, with the seats of each sorted by grid column and given coordinates.
-    fn rows(self, rows: Vec<ListRow>, placement: &layout::Placement) -> Vec<Row> {
+    fn position_rows(self, rows: Vec<ListRow>, placement: &layout::Placement) -> Vec<Row> {
         let mut placed: Vec<_> = rows
             .into_iter()
             .zip(self.places)

@@ -31,7 +31,7 @@ impl Standing {
     }
 
     /// Adds `capacity` places to the area called `name`, and creates the area if it is new.
-    pub(super) fn take(
+    pub(super) fn add_places(
         &mut self,
         name: String,
         category: u8,
@@ -58,7 +58,7 @@ impl Standing {
     }
 
     /// Draws the areas side by side behind the seats.
-    pub(super) fn place(self, map: &mut SeatMap) -> Result<(), PlanErrors> {
+    pub(super) fn add_to_map(self, map: &mut SeatMap) -> Result<(), PlanErrors> {
         let zone = |area: &StandingArea| {
             let columns = area.capacity.isqrt().max(SIDE_MIN);
             Zone { columns, rows: area.capacity.div_ceil(columns).max(SIDE_MIN) }

@@ -13,7 +13,7 @@ const SIDE: f64 = 200.0;
 
 /// Converts a drawing to a standing area. Returns `None` if it has no capacity, and `Some(Err(reason))` if it has one
 /// but can't be sold.
-pub(super) fn standing(
+pub(super) fn to_standing_area(
     zone: (&str, (f64, f64)),
     area: &file::Area,
     categories: &BTreeMap<String, u8>,
@@ -28,7 +28,7 @@ pub(super) fn standing(
         None if categories.len() == 1 => Some(0),
         None => None,
     };
-    let outline = outline_mm(zone.1, area);
+    let outline = bounding_box_mm(zone.1, area);
     Some(match (category, outline) {
         (None, _) => Err(format!(
             "the standing area '{name}' for {capacity} people has no category of the plan: a companion can say it"
@@ -44,9 +44,9 @@ pub(super) fn standing(
 }
 
 /// Returns the upper left corner and the size of an area's bounding box, in millimetres.
-fn outline_mm(zone_at: (f64, f64), area: &file::Area) -> Option<((i32, i32), (u32, u32))> {
+fn bounding_box_mm(zone_at: (f64, f64), area: &file::Area) -> Option<((i32, i32), (u32, u32))> {
     let at = area.position.0.unwrap_or_default().or_zero();
-    let ((left, top), (width, height)) = outline(area);
+    let ((left, top), (width, height)) = bounding_box(area);
     let mm = |units: f64| to_mm(units * UNIT_MM);
     let corner = (mm(zone_at.0 + at.0 + left)?, mm(zone_at.1 + at.1 + top)?);
     let side = |units: f64| mm(units).and_then(|mm| u32::try_from(mm).ok());
@@ -54,7 +54,7 @@ fn outline_mm(zone_at: (f64, f64), area: &file::Area) -> Option<((i32, i32), (u3
 }
 
 /// Returns the upper left corner and the size of an area's bounding box, in plan units relative to the area's position.
-fn outline(area: &file::Area) -> ((f64, f64), (f64, f64)) {
+fn bounding_box(area: &file::Area) -> ((f64, f64), (f64, f64)) {
     let size =
         area.rectangle.0.unwrap_or(file::Size { width: area.width.0, height: area.height.0 });
     if let Some(size) = size.width.zip(size.height) {

@@ -18,16 +18,16 @@ pub(super) struct Described {
 
 /// Returns a row's label: `pattern` with `number` substituted for `%s`. Words that mean "row" are removed, because
 /// every page prints that word itself. So `Box %s` gives `Box 1`, but `Row %s` gives `1`.
-pub(super) fn row(pattern: Option<&str>, number: &str) -> String {
-    describe(pattern, number, &words::ROW)
+pub(super) fn row_label(pattern: Option<&str>, number: &str) -> String {
+    expand_pattern(pattern, number, &words::ROW)
 }
 
-/// Returns a seat's label, like [`row`]. Words that mean "seat" are removed.
-pub(super) fn seat(pattern: Option<&str>, number: &str) -> String {
-    describe(pattern, number, &words::SEAT)
+/// Returns a seat's label, like [`row_label`]. Words that mean "seat" are removed.
+pub(super) fn seat_label(pattern: Option<&str>, number: &str) -> String {
+    expand_pattern(pattern, number, &words::SEAT)
 }
 
-fn describe(pattern: Option<&str>, number: &str, known: &Headers) -> String {
+fn expand_pattern(pattern: Option<&str>, number: &str, known: &Headers) -> String {
     let text = pattern.unwrap_or_default().replace("%s", number);
     let is_said = |word: &&str| {
         let word = plain(word);
@@ -39,7 +39,7 @@ fn describe(pattern: Option<&str>, number: &str, known: &Headers) -> String {
 
 /// Replaces the numbers of `rows` and their seats with the descriptive labels. Returns false and leaves the map
 /// unchanged if the labels would be invalid or not unique.
-pub(super) fn rename(map: &mut SeatMap, rows: &[Described]) -> bool {
+pub(super) fn apply_labels(map: &mut SeatMap, rows: &[Described]) -> bool {
     let mut renamed = map.clone();
     let mut errors = PlanErrors::default();
     for described in rows {

@@ -8,7 +8,7 @@ use rowlock_proto::seat_map::{SeatMap, Shape, flag};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::super::companion::{Companion, Units, has_part_units, of_map};
+use super::super::companion::{Companion, Units, has_fractional_size, of_map};
 use super::super::{PlanErrors, to_mm};
 use super::{UNIT_WHOLE_MM, focus, parse_with};
 
@@ -119,9 +119,9 @@ pub fn export(name: &str, map: &SeatMap) -> Result<Export, PlanErrors> {
     let companion = of_map(map).map_err(wrong)?;
     let again = parse_with(&plan, Some(&Companion::parse(&companion)?))?.map;
     if again != *map {
-        return Err(PlanErrors::one("", difference(map, &again)));
+        return Err(PlanErrors::one("", round_trip_error(map, &again)));
     }
-    Ok(Export { plan, companion, dropped: dropped(map) })
+    Ok(Export { plan, companion, dropped: companion_only_parts(map) })
 }
 
 fn plan_of<'a>(name: &'a str, map: &'a SeatMap) -> Result<PlanOut<'a>, PlanErrors> {
@@ -141,7 +141,7 @@ fn plan_of<'a>(name: &'a str, map: &'a SeatMap) -> Result<PlanOut<'a>, PlanError
             .map(|row| {
                 let first = row.seats.first().map_or((0, 0), |seat| (seat.x_mm, seat.y_mm));
                 let seats = row.seats.iter().map(|seat| SeatOut {
-                    seat_guid: guid(&section.name, &row.label, &seat.label),
+                    seat_guid: seat_guid(&section.name, &row.label, &seat.label),
                     seat_number: &seat.label,
                     position: Position::at(
                         seat.x_mm.saturating_sub(first.0),
@@ -160,7 +160,7 @@ fn plan_of<'a>(name: &'a str, map: &'a SeatMap) -> Result<PlanOut<'a>, PlanError
         areas: Vec::new(),
     });
     let mut zones: Vec<_> = zones.collect();
-    let areas = areas(map)?;
+    let areas = area_drawings(map)?;
     if !areas.is_empty() {
         let zone_id = "drawings".to_owned();
         let name = "Drawings";
@@ -172,13 +172,16 @@ fn plan_of<'a>(name: &'a str, map: &'a SeatMap) -> Result<PlanOut<'a>, PlanError
         categories: map
             .categories
             .iter()
-            .map(|category| CategoryOut { name: &category.name, color: hex(category.colour) })
+            .map(|category| CategoryOut {
+                name: &category.name,
+                color: hex_colour(category.colour),
+            })
             .collect(),
         zones,
     })
 }
 
-fn areas(map: &SeatMap) -> Result<Vec<AreaOut<'_>>, PlanErrors> {
+fn area_drawings(map: &SeatMap) -> Result<Vec<AreaOut<'_>>, PlanErrors> {
     let mut drawn = Vec::new();
     for area in &map.areas {
         let side = |mm: u32| {
@@ -188,13 +191,14 @@ fn areas(map: &SeatMap) -> Result<Vec<AreaOut<'_>>, PlanErrors> {
         let (width, height) = (side(area.width_mm)?, side(area.height_mm)?);
         let colour = map.categories.get(usize::from(area.category)).map_or(0, |it| it.colour);
         // Omit a name such as "Stage", because the parser would take the area for the stage.
-        let text = if focus::sight(&area.name).is_some() { "" } else { area.name.as_str() };
+        let text =
+            if focus::sight_of_label(&area.name).is_some() { "" } else { area.name.as_str() };
         let middle = Position::at(width.0 / 2, height.0 / 2);
         drawn.push(AreaOut {
             shape: "rectangle",
             position: Position::at(area.x_mm, area.y_mm),
             rotation: 0,
-            color: hex(colour),
+            color: hex_colour(colour),
             border_color: "#333333",
             rectangle: Some(Size::around(area.width_mm, area.height_mm)),
             text: TextOut { position: middle, color: "#333333", text },
@@ -205,7 +209,7 @@ fn areas(map: &SeatMap) -> Result<Vec<AreaOut<'_>>, PlanErrors> {
             shape: "text",
             position: Position::at(x_mm, y_mm),
             rotation: 0,
-            color: hex(0xee_ee_ee),
+            color: hex_colour(0xee_ee_ee),
             border_color: "#333333",
             rectangle: None,
             text: TextOut { position: Position::ZERO, color: "#333333", text: "Stage" },
@@ -214,12 +218,12 @@ fn areas(map: &SeatMap) -> Result<Vec<AreaOut<'_>>, PlanErrors> {
     Ok(drawn)
 }
 
-fn hex(colour: u32) -> String {
+fn hex_colour(colour: u32) -> String {
     format!("#{colour:06x}")
 }
 
 /// Derives a seat's GUID from its labels, so that it is the same in every export.
-fn guid(section: &str, row: &str, seat: &str) -> String {
+fn seat_guid(section: &str, row: &str, seat: &str) -> String {
     let mut digest = Sha256::new();
     for part in [section, row, seat] {
         digest.update((part.len() as u64).to_le_bytes());
@@ -230,7 +234,7 @@ fn guid(section: &str, row: &str, seat: &str) -> String {
 }
 
 /// Returns the parts of the map that the plan alone would lose.
-fn dropped(map: &SeatMap) -> Vec<String> {
+fn companion_only_parts(map: &SeatMap) -> Vec<String> {
     let seats = |bit: u8| map.seats().filter(|(_, _, _, seat)| seat.flags & bit != 0).count();
     let places: u64 = map.areas.iter().map(|area| u64::from(area.capacity)).sum();
     let rows = map.sections.iter().flat_map(|section| &section.rows);
@@ -240,11 +244,14 @@ fn dropped(map: &SeatMap) -> Vec<String> {
             map.areas.len(),
             format!("{} area(s) for {places} people (drawn, not sold)", map.areas.len()),
         ),
-        counted(seats(flag::WHEELCHAIR), "wheelchair place(s)"),
-        counted(seats(flag::COMPANION), "seat(s) for those who come along with a wheelchair user"),
-        counted(seats(flag::RESTRICTED_VIEW), "seat(s) with a restricted view"),
-        counted(tables, "table(s) (written as rows)"),
-        (usize::from(has_part_units(map)), "the last millimetres of its size".to_owned()),
+        count_phrase(seats(flag::WHEELCHAIR), "wheelchair place(s)"),
+        count_phrase(
+            seats(flag::COMPANION),
+            "seat(s) for those who come along with a wheelchair user",
+        ),
+        count_phrase(seats(flag::RESTRICTED_VIEW), "seat(s) with a restricted view"),
+        count_phrase(tables, "table(s) (written as rows)"),
+        (usize::from(has_fractional_size(map)), "the last millimetres of its size".to_owned()),
         (
             usize::from(map.focus_mm.is_none() && map.seat_count() > 0),
             "that the seats at the front are the best".to_owned(),
@@ -256,12 +263,12 @@ fn dropped(map: &SeatMap) -> Vec<String> {
     .collect()
 }
 
-fn counted(count: usize, what: &str) -> (usize, String) {
+fn count_phrase(count: usize, what: &str) -> (usize, String) {
     (count, format!("{count} {what}"))
 }
 
 /// Returns an error message that explains why `again`, the result of the round trip, differs from `map`.
-fn difference(map: &SeatMap, again: &SeatMap) -> String {
+fn round_trip_error(map: &SeatMap, again: &SeatMap) -> String {
     let empty = map.sections.iter().any(|it| it.rows.is_empty())
         || map.sections.iter().flat_map(|it| &it.rows).any(|row| row.seats.is_empty());
     let what = if empty {

@@ -27,15 +27,15 @@ pub(super) enum Sight {
 }
 
 /// Returns the [`Sight`] that a label names. The label may be in several languages, such as `Bühne / Stage`.
-pub(super) fn sight(text: &str) -> Option<Sight> {
+pub(super) fn sight_of_label(text: &str) -> Option<Sight> {
     let text = text.to_lowercase();
     let names =
         text.split(['/', '|', '(', ')', '\n']).map(str::trim).filter(|name| !name.is_empty());
-    let all: Option<Vec<Sight>> = names.map(known).collect();
+    let all: Option<Vec<Sight>> = names.map(sight_of_word).collect();
     all?.into_iter().min()
 }
 
-fn known(name: &str) -> Option<Sight> {
+fn sight_of_word(name: &str) -> Option<Sight> {
     let among = |words: &str| words.split('|').any(|word| word == name);
     if among(STAGES) {
         Some(Sight::Stage)
@@ -47,7 +47,7 @@ fn known(name: &str) -> Option<Sight> {
 }
 
 /// Returns the position of an area's text, in units of the plan.
-pub(super) fn text_at(zone_at: (f64, f64), area: &file::Area) -> (f64, f64) {
+pub(super) fn text_position(zone_at: (f64, f64), area: &file::Area) -> (f64, f64) {
     let at = area.position.0.unwrap_or_default().or_zero();
     let half = |size: file::Size| {
         Some((size.width.unwrap_or(0.0) / 2.0, size.height.unwrap_or(0.0) / 2.0))

@@ -30,7 +30,8 @@ use serde_ignored::Path;
 
 use super::companion::Companion;
 use super::{
-    Plan, PlanErrors, StatedSize, check_length, focus as seats_focus, frame, labels, to_mm,
+    Plan, PlanErrors, StatedSize, check_length, fit_map_to_contents, focus as seats_focus, labels,
+    to_mm,
 };
 use describe::Described;
 use focus::Sight;
@@ -66,7 +67,7 @@ pub fn parse_with(json: &str, companion: Option<&Companion>) -> Result<Plan, Pla
         |error: serde_json::Error| PlanErrors::one("", format!("not a seating plan: {error}"));
     let mut input = serde_json::Deserializer::from_str(json.trim_start_matches('\u{feff}'));
     let mut unread = BTreeSet::new();
-    let mut see = |path: Path<'_>| unread.extend(unread_key(&path));
+    let mut see = |path: Path<'_>| unread.extend(describe_ignored_key(&path));
     let file: file::Plan =
         serde::Deserialize::deserialize(serde_ignored::Deserializer::new(&mut input, &mut see))
             .map_err(wrong)?;
@@ -76,7 +77,7 @@ pub fn parse_with(json: &str, companion: Option<&Companion>) -> Result<Plan, Pla
         let keys: Vec<_> = unread.into_iter().take(KEYS_SHOWN_MAX).collect();
         reading.notes.push(format!("keys without a meaning were left out: {}", keys.join(", ")));
     }
-    reading.plan(file, companion)
+    reading.convert_plan(file, companion)
 }
 
 /// Keys that matter only to drawings and editors. They are ignored without a note.
@@ -97,7 +98,7 @@ const UNREAD: &[&str] = &[
 const KEYS_SHOWN_MAX: usize = 10;
 
 /// Describes an ignored key for a note, such as `'price' of seats`. Returns `None` if the key is not worth reporting.
-fn unread_key(path: &Path<'_>) -> Option<String> {
+fn describe_ignored_key(path: &Path<'_>) -> Option<String> {
     let Path::Map { parent, key } = path else { return None };
     if UNREAD.contains(&key.as_str()) {
         return None;
@@ -132,7 +133,11 @@ struct Reading {
 }
 
 impl Reading {
-    fn plan(mut self, file: file::Plan, companion: Option<&Companion>) -> Result<Plan, PlanErrors> {
+    fn convert_plan(
+        mut self,
+        file: file::Plan,
+        companion: Option<&Companion>,
+    ) -> Result<Plan, PlanErrors> {
         let seats: usize =
             file.zones.iter().flat_map(|zone| &zone.rows).map(|r| r.seats.len()).sum();
         let names_areas = companion.is_some_and(Companion::has_areas);
@@ -141,9 +146,9 @@ impl Reading {
             return Err(PlanErrors::one("", what));
         }
         self.standing = (!names_areas).then(Vec::new);
-        self.categories(file.categories);
+        self.add_categories(file.categories);
         for (index, zone) in file.zones.into_iter().enumerate() {
-            self.zone(index, zone);
+            self.add_zone(index, zone);
         }
         self.map.areas = self.standing.take().unwrap_or_default();
         if seats == 0 && self.map.areas.is_empty() && !names_areas {
@@ -157,10 +162,10 @@ impl Reading {
         );
         labels::check_seat_labels(&self.map, &mut self.errors);
         if self.areas > 0 {
-            self.note_areas();
+            self.note_ignored_areas();
         }
-        if !companion.is_some_and(Companion::says_focus) {
-            self.focus();
+        if !companion.is_some_and(Companion::specifies_focus) {
+            self.set_focus();
         }
         if let Some(companion) = companion {
             companion.apply(&mut self.map, &self.categories, &mut self.errors);
@@ -168,7 +173,7 @@ impl Reading {
         // Apply the descriptive labels only after the companion, because it refers to rows and seats by their numbers.
         if self.errors.is_empty()
             && !self.described.is_empty()
-            && !describe::rename(&mut self.map, &self.described)
+            && !describe::apply_labels(&mut self.map, &self.described)
         {
             let what = "row_label and seat_label would give several seats one name; their numbers were taken";
             self.notes.push(what.to_owned());
@@ -190,7 +195,7 @@ impl Reading {
             .zip(stated(size.height))
             .map(|(width_mm, height_mm)| StatedSize { width_mm, height_mm });
         if self.errors.is_empty() {
-            frame(&mut self.map, stated, MARGIN_MM);
+            fit_map_to_contents(&mut self.map, stated, MARGIN_MM);
             // Encoding can fail only if the map exceeds the encoding's limits, which the checks above should have ruled
             // out.
             if let Err(error) = self.map.encode() {
@@ -201,7 +206,7 @@ impl Reading {
         self.errors.or(plan)
     }
 
-    fn categories(&mut self, categories: Vec<file::Category>) {
+    fn add_categories(&mut self, categories: Vec<file::Category>) {
         if categories.is_empty() || categories.len() > CATEGORIES_MAX {
             let what = format!(
                 "the plan has {} categories; 1 to {CATEGORIES_MAX} are allowed",
@@ -234,12 +239,12 @@ impl Reading {
         }
     }
 
-    fn zone(&mut self, index: usize, zone: file::Zone) {
+    fn add_zone(&mut self, index: usize, zone: file::Zone) {
         let place = format!("zones[{index}]");
         let at = zone.position.unwrap_or_default().or_zero();
         let zone_name = zone.name.clone().unwrap_or_default();
         for area in &zone.areas {
-            match areas::standing((zone_name.trim(), at), area, &self.categories) {
+            match areas::to_standing_area((zone_name.trim(), at), area, &self.categories) {
                 Some(Ok(mut area)) if self.standing.is_some() => {
                     let others = self.standing.get_or_insert_default();
                     // Area names must be unique, so a repeated name gets a suffix such as ` (2)`.
@@ -260,8 +265,10 @@ impl Reading {
             self.areas += 1;
             self.area_texts.extend(area.text.as_ref().and_then(|text| text.text.clone()));
             let text = area.text.as_ref().and_then(|text| text.text.as_deref());
-            if let Some((text, sight)) = text.and_then(|text| Some((text, focus::sight(text)?))) {
-                self.focuses.push((sight, text.trim().to_owned(), focus::text_at(at, area)));
+            if let Some((text, sight)) =
+                text.and_then(|text| Some((text, focus::sight_of_label(text)?)))
+            {
+                self.focuses.push((sight, text.trim().to_owned(), focus::text_position(at, area)));
             }
         }
         if zone.rows.iter().all(|row| row.seats.is_empty()) {
@@ -291,8 +298,8 @@ impl Reading {
                 self.empty_rows += 1;
                 continue;
             }
-            let words = describe(&row);
-            let row = self.row(&format!("{place}.rows[{row_index}]"), at, row);
+            let words = descriptive_labels(&row);
+            let row = self.convert_row(&format!("{place}.rows[{row_index}]"), at, row);
             let rows = &mut self.map.sections[section].rows;
             if let Some((label, seats)) = words {
                 self.described.push(Described { section, row: rows.len(), label, seats });
@@ -301,7 +308,7 @@ impl Reading {
         }
     }
 
-    fn row(&mut self, place: &str, zone_at: (f64, f64), row: file::Row) -> Row {
+    fn convert_row(&mut self, place: &str, zone_at: (f64, f64), row: file::Row) -> Row {
         let label = match row.row_number {
             Some(label) => label.0,
             None => {
@@ -315,13 +322,13 @@ impl Reading {
         let mut seats = Vec::with_capacity(row.seats.len());
         for (index, seat) in row.seats.into_iter().enumerate() {
             let place = || format!("{place}.seats[{index}]");
-            seats.extend(self.seat(&place, origin, seat));
+            seats.extend(self.convert_seat(&place, origin, seat));
         }
         Row { label, shape: Shape::Line, seats }
     }
 
     /// Converts a seat and records its problems in `errors`. Returns `None` if it has no valid position or category.
-    fn seat(
+    fn convert_seat(
         &mut self,
         place: &dyn Fn() -> String,
         origin: (f64, f64),
@@ -384,7 +391,7 @@ impl Reading {
 
     /// Sets the map's focus. If exactly one area is labelled as the highest-ranking [`Sight`] in the plan, that area
     /// determines the focus. Otherwise the focus is inferred from the seat positions.
-    fn focus(&mut self) {
+    fn set_focus(&mut self) {
         let first = self.focuses.iter().map(|(sight, ..)| *sight).min();
         let named = std::mem::take(&mut self.focuses);
         let named: Vec<_> = named.into_iter().filter(|(sight, ..)| Some(*sight) == first).collect();
@@ -413,7 +420,7 @@ impl Reading {
         self.notes.extend(seats_focus::set(&mut self.map));
     }
 
-    fn note_areas(&mut self) {
+    fn note_ignored_areas(&mut self) {
         let texts = match self.area_texts.as_slice() {
             [] => String::new(),
             texts => {
@@ -429,16 +436,16 @@ impl Reading {
 }
 
 /// Returns the descriptive labels of a row and its seats, or `None` if all are equal to the numbers.
-fn describe(row: &file::Row) -> Option<(String, Vec<String>)> {
+fn descriptive_labels(row: &file::Row) -> Option<(String, Vec<String>)> {
     let text = |label: &file::Loose<file::Label>| label.0.as_ref().map(|label| label.0.clone());
     let number = row.row_number.as_ref().map_or("", |label| label.0.as_str());
     let (of_row, of_seats) = (text(&row.row_label), text(&row.seat_label));
-    let label = describe::row(of_row.as_deref(), number);
+    let label = describe::row_label(of_row.as_deref(), number);
     let mut differs = label != number;
     let seats = row.seats.iter().map(|seat| {
         let number = seat.seat_number.as_ref().map_or("", |label| label.0.as_str());
         let own = text(&seat.seat_label);
-        let label = describe::seat(own.as_deref().or(of_seats.as_deref()), number);
+        let label = describe::seat_label(own.as_deref().or(of_seats.as_deref()), number);
         differs |= label != number;
         label
     });

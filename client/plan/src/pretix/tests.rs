@@ -170,18 +170,18 @@ fn colours_are_read_in_both_lengths() {
 
 #[test]
 fn what_people_look_at_is_known_in_the_languages_of_halls() {
-    use focus::sight;
+    use focus::sight_of_label;
     for text in ["Stage", " BÜHNE ", "Bühne / Stage", "舞臺", "Сцена", "Palco"] {
-        assert_eq!(sight(text), Some(Sight::Stage), "{text}");
+        assert_eq!(sight_of_label(text), Some(Sight::Stage), "{text}");
     }
     for text in ["Eisfläche", "Court", "Spielfeld", "Manege"] {
-        assert_eq!(sight(text), Some(Sight::Court), "{text}");
+        assert_eq!(sight_of_label(text), Some(Sight::Court), "{text}");
     }
     for text in ["SCHERMO", "Écran", "Pantalla", "Leinwand"] {
-        assert_eq!(sight(text), Some(Sight::Screen), "{text}");
+        assert_eq!(sight_of_label(text), Some(Sight::Screen), "{text}");
     }
     for text in ["Parkett", "Backstage bar", "Stage door", "", " / "] {
-        assert_eq!(sight(text), None, "{text:?}");
+        assert_eq!(sight_of_label(text), None, "{text:?}");
     }
 }
 

@@ -7,7 +7,7 @@ const WHITE: [u8; 3] = [255; 3];
 
 /// Returns true if the position (`x`, `y`) is on the ticket shape. It is measured in half pixels from the top left
 /// corner.
-fn is_ticket(x: u32, y: u32, scale: u32) -> bool {
+fn is_on_ticket(x: u32, y: u32, scale: u32) -> bool {
     // Converts Apple's points to half pixels. At scale 1, a point is one pixel.
     let at = |points: u32| 2 * points * scale;
     let inside = (at(5)..at(24)).contains(&x) && (at(9)..at(20)).contains(&y);
@@ -25,7 +25,7 @@ pub(super) fn png(scale: u32) -> Result<Vec<u8>, png::EncodingError> {
     let side = SIDE * scale;
     let spots = (0..side).flat_map(|row| (0..side).map(move |column| (column, row)));
     let colour = |(column, row): (u32, u32)| {
-        if is_ticket(2 * column + 1, 2 * row + 1, scale) { WHITE } else { GREEN }
+        if is_on_ticket(2 * column + 1, 2 * row + 1, scale) { WHITE } else { GREEN }
     };
     let pixels: Vec<u8> = spots.flat_map(colour).collect();
     let mut bytes = Vec::new();

@@ -1,5 +1,4 @@
-//! Remembers for each slot what a client's callers know already: when they last changed something there, and what
-//! they were shown.
+//! Tracks for each slot when this client last wrote to it, and the highest revision that its callers have read.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -17,12 +16,12 @@ struct OfSlot {
 }
 
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct Freshness {
     began: Instant,
     slots: Box<[OfSlot]>,
 }
 
-impl Known {
+impl Freshness {
     pub(crate) fn new() -> Self {
         Self { began: Instant::now(), slots: (0..SLOTS).map(|_| OfSlot::default()).collect() }
     }
@@ -32,7 +31,7 @@ impl Known {
     }
 
     /// Records that a command has ended, whatever its outcome.
-    pub(crate) fn write(&self, slot: Slot) {
+    pub(crate) fn record_write(&self, slot: Slot) {
         let now_us = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
         self.of(slot).written_us.fetch_max(now_us.max(1), Ordering::Relaxed);
     }
@@ -48,13 +47,13 @@ impl Known {
         revision < self.of(slot).shown.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn show(&self, slot: Slot, revision: u64) {
+    pub(crate) fn record_read(&self, slot: Slot, revision: u64) {
         self.of(slot).shown.fetch_max(revision, Ordering::Relaxed);
     }
 
     /// Records the revision of a current answer, even if it is lower: a cluster that was restored counts from an older
     /// revision.
-    pub(crate) fn show_current(&self, slot: Slot, revision: u64) {
+    pub(crate) fn record_current_read(&self, slot: Slot, revision: u64) {
         self.of(slot).shown.store(revision, Ordering::Relaxed);
     }
 }
