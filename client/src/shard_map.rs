@@ -127,7 +127,7 @@ impl ShardMap {
 
     /// Returns the replica that answers queries about `slot` in place of the leader, which is busy with writes. Clients
     /// that know the same leader usually use the same one, so answers seldom go back in time between them; within a
-    /// client, `Known` sees to it. `None`: only the leader can be asked.
+    /// client, `Freshness` ensures it. `None`: only the leader can be asked.
     pub(crate) fn follower(&self, shard: usize, slot: Slot) -> Option<&Node> {
         let shard = &self.shards[shard];
         // Hashed, since the slots of one shard may all be even.
