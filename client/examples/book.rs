@@ -1,4 +1,4 @@
-//! Books seats by section, row and number, as on their tickets, and pays for them with play money:
+//! Books seats by section, row and number, as on their tickets, and pays for them in test mode:
 //!
 //! ```sh
 //! cargo run -p rowlock-client --example book -- \
@@ -93,7 +93,7 @@ where
     command(key).await
 }
 
-/// Stands for your payment provider. Its money is play money, and every card is good.
+/// Stands for your payment provider. It accepts every card and charges nothing.
 mod provider {
     use rowlock_client::types::Booking;
 

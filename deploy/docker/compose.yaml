@@ -1,4 +1,4 @@
-# Three nodes and two API servers on one machine, with play money:
+# Three nodes and two API servers on one machine, with payments in test mode:
 #   make package
 #   docker build -f deploy/docker/Dockerfile -t rowlock target/package
 #   docker compose -f deploy/docker/compose.yaml up

@@ -1,4 +1,4 @@
-//! An event's page: its details, its seats, and the form that holds them.
+//! An event's page: its details, its seats, and the form for placing a hold.
 
 use api_app::app::App;
 use api_app::auth::orders;

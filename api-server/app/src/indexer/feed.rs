@@ -151,7 +151,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                 let events =
                     changes.filter(|it| matches!(it.kind, ChangeKind::EventChanged { .. }));
                 events.for_each(|change| app.index.record_change_time(change.time_ms));
-                app.index.advance_to(shard, pending.position(seen));
+                app.index.advance_to(shard, pending.indexed_revision(seen));
             }
             Ok(Err(WatchError::Compacted { .. })) => {
                 tracing::info!(shard = shard.0, "the feed was compacted; reloading the shard");
@@ -167,7 +167,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
             for event in pending.next_batch(REFRESH_MAX) {
                 reload_event(app, event, &mut pending, ReloadReason::Counts).await;
             }
-            app.index.advance_to(shard, pending.position(seen));
+            app.index.advance_to(shard, pending.indexed_revision(seen));
             next_refresh = Instant::now() + REFRESH_EVERY;
         }
     }

@@ -56,8 +56,8 @@ impl Pending {
         self.unwritten.remove(&event);
     }
 
-    /// Returns the revision up to which documents have every change, given that the feed was read up to `revision`.
-    pub(crate) fn position(&self, revision: u64) -> u64 {
+    /// Returns the highest revision up to which all changes are indexed, if the feed was read up to `revision`.
+    pub(crate) fn indexed_revision(&self, revision: u64) -> u64 {
         self.unwritten.values().min().map_or(revision, |oldest| oldest.saturating_sub(1))
     }
 }
@@ -72,25 +72,25 @@ mod tests {
     #[test]
     fn position_stays_before_the_oldest_unwritten_change() {
         let mut pending = Pending::new(true);
-        assert_eq!(pending.position(9), 9);
+        assert_eq!(pending.indexed_revision(9), 9);
         pending.mark_changed(TWO, 10);
         pending.mark_changed(ONE, 11);
         pending.mark_changed(TWO, 12);
-        assert_eq!(pending.position(12), 9);
+        assert_eq!(pending.indexed_revision(12), 9);
         // The event with the oldest change comes first, unless another is stale.
         assert_eq!(pending.next_batch(1), [TWO]);
         pending.mark_stale(ONE);
         assert_eq!(pending.next_batch(5), [ONE, TWO]);
         pending.mark_written(TWO);
-        assert_eq!(pending.position(12), 10);
+        assert_eq!(pending.indexed_revision(12), 10);
         pending.mark_written(ONE);
-        assert_eq!((pending.position(13), pending.next_batch(5)), (13, vec![]));
+        assert_eq!((pending.indexed_revision(13), pending.next_batch(5)), (13, vec![]));
     }
 
     #[test]
     fn in_memory_index_tracks_no_unwritten_changes() {
         let mut pending = Pending::new(false);
         pending.mark_changed(ONE, 3);
-        assert_eq!((pending.position(3), pending.next_batch(5)), (3, vec![]));
+        assert_eq!((pending.indexed_revision(3), pending.next_batch(5)), (3, vec![]));
     }
 }

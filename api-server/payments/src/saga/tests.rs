@@ -165,7 +165,6 @@ fn p6_fenced_authorisation_is_cancelled() {
 
 #[test]
 fn stale_payment_resumes_from_the_intent_state() {
-    let fail = |reason: &str| Step::Fail { reason: reason.to_owned() };
     assert_eq!(resume(None, ResumeReason::Stale), Step::Close);
     let at = |state| resume(Some(intent(state)), ResumeReason::Stale);
     let id = || "pi_1".to_owned();

@@ -130,7 +130,7 @@ impl Booking {
             .map_or(0, |money| money.standing_chargebacks().saturating_sub(money.absorbed))
     }
 
-    /// Returns true if no ticket is valid until a chargeback is resolved.
+    /// Returns true if a chargeback has voided the booking's tickets and has not been reversed.
     pub fn is_voided_by_chargeback(&self) -> bool {
         let all = self.money.iter().flat_map(|money| &money.chargebacks);
         all.into_iter().any(|it| it.void && it.reversed_ms.is_none())

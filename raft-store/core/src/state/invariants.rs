@@ -186,7 +186,8 @@ impl State {
         }
     }
 
-    /// Checks that no waiting user could have a free place, and that all events to be served are scheduled.
+    /// Checks that no waitlist entry fits places that are free now, and that the schedule of due offers matches the
+    /// waitlists.
     fn audit_waitlist_schedule(&self, found: &mut Vec<String>) {
         let now_ms = self.outbox.clock.now_ms;
         let mut noted = 0;
@@ -196,7 +197,7 @@ impl State {
             if list.due_at.is_some_and(|at| !self.indexes.offers_due.contains(&(at, *id)))
                 || list.has_waiting_entries() != self.indexes.deadlines.is_watched(*id)
             {
-                found.push(format!("waitlist of {id}: when to look after it is not noted"));
+                found.push(format!("waitlist of {id}: its next offer is not scheduled"));
             }
             let due = |deadline: &Deadline| deadline.at_ms <= now_ms;
             let settled = !list.pending && !self.indexes.deadlines.of(*id).any(|it| due(&it));
@@ -204,11 +205,12 @@ impl State {
                 continue;
             }
             for wish in list.heads.values().filter(|wish| fits_by_full_scan(wish, event)) {
-                found.push(format!("waitlist of {id}: {wish:?} waits for what is free"));
+                found
+                    .push(format!("waitlist of {id}: {wish:?} waits although its places are free"));
             }
         }
         if noted != self.indexes.offers_due.len() {
-            found.push("a waitlist is looked after that is not there".to_owned());
+            found.push("offers are scheduled for a waitlist that does not exist".to_owned());
         }
     }
 }

@@ -225,7 +225,7 @@ impl Waitlist {
     }
 
     /// Takes an entry out of its line, and gives it its final status.
-    pub(crate) fn end(&mut self, entry: u32, status: WaiterStatus) {
+    pub(crate) fn finish_entry(&mut self, entry: u32, status: WaiterStatus) {
         let Some(waiter) = self.entries.get_mut(entry as usize) else { return };
         waiter.status = status;
         if let WaiterStatus::Offered(seq) = status {

@@ -65,7 +65,7 @@ impl Event {
     }
 
     /// Counts the free seats of a category, except those allocated to other channels by name.
-    pub(super) fn count_open_seats(&self, category: u8, channel: u8) -> u32 {
+    pub(super) fn count_free_seats_for_channel(&self, category: u8, channel: u8) -> u32 {
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
         let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
         own.fold(self.free_unallocated_seats(category), u32::saturating_add)

@@ -60,7 +60,7 @@ fn search_by_category(
     let is_wanted =
         |category: &u8| wanted.categories.is_empty() || wanted.categories.contains(category);
     let room = |category: u8| {
-        let free = event.count_open_seats(category, channel);
+        let free = event.count_free_seats_for_channel(category, channel);
         let left = event.headroom_after(&besides, category, channel);
         (category, left.unwrap_or(free).min(free))
     };

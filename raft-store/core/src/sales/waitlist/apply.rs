@@ -178,7 +178,7 @@ impl Context<'_> {
     pub(super) fn end_waiting(&mut self, entry: u32, status: WaiterStatus) {
         let no = self.event.no();
         if let Some(list) = self.event.waitlist.as_deref_mut() {
-            list.end(entry, status);
+            list.finish_entry(entry, status);
             self.outbox.touch_waiter(no, entry);
         }
         self.schedule_waitlist();

@@ -31,15 +31,19 @@ pub(super) fn find_fitting_places(wish: &Wish, event: &mut Event) -> Option<Fit>
             ..Wanted::default()
         };
         if let Ok(seats) = search_within_quotas(event, &wanted, (&[], &[]), 0) {
-            return Some(Fit { seats, areas: Vec::new(), types: same_type_for_all(wish, first) });
+            return Some(Fit {
+                seats,
+                areas: Vec::new(),
+                types: repeat_type_per_place(wish, first),
+            });
         }
     }
     fitting_area(wish, event, &types)
 }
 
-/// Returns ticket type `no` once per place of the wish, or an empty list if `no` is 0 (no types).
-fn same_type_for_all(wish: &Wish, no: u8) -> Vec<u8> {
-    (0..wish.quantity).filter(|_| no != 0).map(|_| no).collect()
+/// Returns `ticket_type` once per place of the wish. Type 0 means that the event has no types, and gives an empty list.
+fn repeat_type_per_place(wish: &Wish, ticket_type: u8) -> Vec<u8> {
+    (0..wish.quantity).filter(|_| ticket_type != 0).map(|_| ticket_type).collect()
 }
 
 /// Finds places for the wish in a single standing area, using the first of `types` that has capacity there.
@@ -54,10 +58,10 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
         event.check_quotas(&[], &wanted, 0).ok()?;
         let areas = check_areas(event, &wanted).ok()?;
         let fits = |no: &&u8| {
-            let all = places_with_types(&[], &areas, &same_type_for_all(wish, **no));
+            let all = places_with_types(&[], &areas, &repeat_type_per_place(wish, **no));
             event.check_capacities(&all).is_ok()
         };
-        let types = same_type_for_all(wish, *types.iter().find(fits)?);
+        let types = repeat_type_per_place(wish, *types.iter().find(fits)?);
         Some(Fit { seats: Vec::new(), areas, types })
     })
 }
