@@ -10,7 +10,7 @@ use std::path::Path;
 /// reads that version's write-ahead log.
 const LIBRARY: &str = "librocksdb.so.11.8.1";
 
-fn main() {
+pub(crate) fn main() {
     println!("cargo::rerun-if-env-changed=ROCKSDB_COMPILE");
     println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
     // The values that `librocksdb-sys` accepts.

@@ -27,3 +27,6 @@ mod router;
 pub mod run;
 
 pub use router::{monitoring_router, router};
+
+/// The version and commit of this program.
+pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

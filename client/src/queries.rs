@@ -4,7 +4,10 @@
 use bytes::Bytes;
 use rowlock_proto::v1::query::Kind;
 use rowlock_proto::v1::query_reply::Kind as Found;
-use rowlock_proto::{BookingId, BookingLocator, EventId, SeatMapHash, Slot, UserId, VenueId, v1};
+use rowlock_proto::version::ClusterVersion;
+use rowlock_proto::{
+    BookingId, BookingLocator, ErrorCode, EventId, SeatMapHash, Slot, UserId, VenueId, v1,
+};
 
 use crate::client::Client;
 use crate::doors::DoorCounts;
@@ -221,6 +224,24 @@ impl Client {
     pub async fn stats(&self, shard: ShardId) -> Result<Answered<ShardStats>, Error> {
         let kind = Kind::ShardStats(v1::ShardStats {});
         self.read(self.slot_of(shard)?, kind, case!(Found::Stats)).await
+    }
+
+    /// Returns the cluster version in force in a shard. A command that needs a later one is refused with
+    /// `upgrade-not-finalized`.
+    pub async fn cluster_version(&self, shard: ShardId) -> Result<ClusterVersion, Error> {
+        let kind = Kind::GetClusterVersion(v1::GetClusterVersion {});
+        let read = |found| match found {
+            Found::ClusterVersion(number) => Ok(ClusterVersion::of(number)),
+            _ => Err(UNEXPECTED),
+        };
+        match self.read(self.slot_of(shard)?, kind, read).await {
+            Ok(answered) => Ok(answered.value),
+            // Only nodes of version 1 don't know the query.
+            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::Malformed => {
+                Ok(ClusterVersion::V1)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns the number of tickets that were admitted, in all and at each door.

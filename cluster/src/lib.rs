@@ -31,6 +31,9 @@ use std::process::ExitCode;
 use rowlock_proto::log;
 use tracing_subscriber::EnvFilter;
 
+/// The version and commit of this program.
+pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();
+
 /// Wrong usage: the command line can't be followed, as opposed to a command that failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]

@@ -45,7 +45,7 @@ const RUN_MIN: Duration = Duration::from_secs(8);
 #[derive(Debug, Parser)]
 #[command(
     name = "rowlock-jepsen",
-    version,
+    version = crate::BUILD.text,
     about = "Breaks a Rowlock cluster and checks its answers"
 )]
 struct Args {

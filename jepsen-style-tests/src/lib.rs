@@ -43,3 +43,6 @@ pub mod sim;
 pub mod supervisor;
 pub mod tools;
 pub mod workload;
+
+/// The version and commit of this program.
+pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

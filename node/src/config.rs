@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use rowlock_proto::NodeId;
 use rowlock_proto::shard::SLOTS;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::feed::Retention;
 use rowlock_tls::Files;
 
@@ -31,7 +32,7 @@ pub const REPLICAS_MAX: u32 = 7;
 
 /// The command line of `rowlock-node`.
 #[derive(Debug, Clone, clap::Parser)]
-#[command(name = "rowlock-node", version, about = "One server process of a Rowlock cluster")]
+#[command(name = "rowlock-node", version = crate::BUILD.text, about = "One server process of a Rowlock cluster")]
 pub struct Args {
     /// Directory of everything this node stores.
     #[arg(long)]
@@ -73,6 +74,15 @@ pub struct Args {
     /// Create the shards whose first replica is on this node. Safe to give at every start.
     #[arg(long)]
     pub bootstrap: bool,
+    /// Cluster version at which a new cluster begins, if all its nodes support it. A lower one keeps the way back to an
+    /// earlier release open. It has no effect on a cluster that has data.
+    #[arg(
+        long,
+        value_name = "VERSION",
+        default_value_t = ClusterVersion::NEWEST.number(),
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(ClusterVersion::NEWEST.number()))
+    )]
+    pub initial_cluster_version: u32,
     /// Largest error of a node's clock against true time that is tolerated.
     #[arg(long, default_value_t = 250)]
     pub clock_bound_ms: u64,
@@ -211,6 +221,7 @@ pub struct Config {
     pub shards: u32,
     pub replicas: u32,
     pub bootstrap: bool,
+    pub initial_version: ClusterVersion,
     pub clock_bound: Duration,
     pub event_cache_mib: u64,
     pub feed_pinned_mib: u64,
@@ -283,6 +294,7 @@ impl TryFrom<Args> for Config {
             shards,
             replicas,
             bootstrap: args.bootstrap,
+            initial_version: ClusterVersion::of(args.initial_cluster_version),
             clock_bound: Duration::from_millis(args.clock_bound_ms),
             event_cache_mib: args.event_cache_mib,
             feed_pinned_mib: args.feed_pinned_mib,

@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use openraft::SnapshotPolicy;
+use openraft::async_runtime::WatchReceiver as _;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::audit::ChangeBytes;
-use rowlock_raft_store::feed;
 use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::store::{self, Store};
 use rowlock_raft_store::types::{Incarnation, Raft, ReplicaLocation};
+use rowlock_raft_store::{feed, snapshot};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -24,6 +26,7 @@ use crate::grpc;
 use crate::meta::{Map, Shard};
 use crate::metrics::Metrics;
 use crate::net::{Factory, Transports};
+use crate::version::Versions;
 
 const HEARTBEAT_MS: u64 = 100;
 const ELECTION_MS_MIN: u64 = 300;
@@ -104,7 +107,12 @@ impl Opener {
     }
 
     /// Bootstraps each new group whose first member is this node, once all its founding members are connected.
-    pub(crate) async fn bootstrap(&self, map: &Map, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
+    pub(crate) async fn bootstrap(
+        &self,
+        map: &Map,
+        versions: &Arc<Versions>,
+        tasks: &mut JoinSet<()>,
+    ) -> anyhow::Result<()> {
         if map.record.epoch > 0 {
             // A cluster can only be reconfigured after all its groups were bootstrapped.
             return Ok(());
@@ -113,13 +121,15 @@ impl Opener {
             let Some(group) = self.groups.get(shard.id) else { continue };
             let founds = shard.replica_on(self.here).is_some_and(|it| it.id == group.replica());
             let is_first = map.preferred_leader(shard.id) == Some(self.here);
-            if founds && is_first && !group.raft().is_initialized().await? {
+            if founds && is_first && is_unbegun(&group).await? {
                 let bootstrap = Bootstrap {
                     group,
                     here: self.here,
                     incarnation: self.store.incarnation(),
                     transports: Arc::clone(&self.transports),
                     members: founders(shard, map),
+                    versions: Arc::clone(versions),
+                    others: map.others(self.here).map(|(node, _)| node).collect(),
                 };
                 let shutdown = self.shutdown.clone();
                 tasks.spawn(on_this_machine(async move {
@@ -129,6 +139,17 @@ impl Opener {
         }
         Ok(())
     }
+}
+
+/// Returns true if the group never began here, or a crash interrupted its beginning.
+async fn is_unbegun(group: &Group) -> anyhow::Result<bool> {
+    // The metrics are current only after Raft has answered once.
+    if !group.raft().is_initialized().await? {
+        return Ok(true);
+    }
+    let watch = group.raft().metrics();
+    let metrics = watch.borrow_watched();
+    Ok(snapshot::is_uninitialized(&metrics.vote, metrics.last_log_index))
 }
 
 /// Returns the identity of the store. Its replicas are used only when the store is created.
@@ -195,6 +216,9 @@ struct Bootstrap {
     incarnation: Incarnation,
     transports: Arc<Transports>,
     members: BTreeMap<u64, ReplicaLocation>,
+    versions: Arc<Versions>,
+    /// All other nodes of the cluster.
+    others: Vec<NodeId>,
 }
 
 impl Bootstrap {
@@ -203,16 +227,50 @@ impl Bootstrap {
     /// the group again, since the others refuse its handshake.
     async fn bootstrap(self) {
         let shard = self.group.shard();
-        let nodes: Vec<u64> = self.members.values().map(|location| location.node).collect();
-        tracing::info!(%shard, ?nodes, "begins once all of these nodes are up");
+        tracing::info!(%shard, nodes = ?self.others, "begins once all of these nodes are up");
+        // `None`: the cluster was reconfigured meanwhile, so the group exists already.
+        let Some(version) = self.await_version().await else { return };
+        let members = self.members.clone();
         let connected =
-            await_founders(&self.transports, self.here, self.incarnation, self.members).await;
-        // The cluster was reconfigured meanwhile, so the group exists already.
+            await_founders(&self.transports, self.here, self.incarnation, members).await;
         let Some(members) = connected else { return };
-        match self.group.raft().initialize(members).await {
-            Ok(()) => tracing::info!(%shard, "begun"),
-            Err(error) => tracing::error!(%shard, %error, "a shard can't begin"),
+        match self.begin(version, members).await {
+            Ok(()) => tracing::info!(%shard, %version, "begun"),
+            Err(error) => {
+                tracing::error!(%shard, error = format!("{error:#}"), "a shard can't begin")
+            }
         }
+    }
+
+    /// Returns the highest cluster version to which all nodes agree. Nodes without a replica of this shard count too,
+    /// since all others would refuse them if they did not support it.
+    async fn await_version(&self) -> Option<ClusterVersion> {
+        let mut version = self.versions.initial;
+        for &node in &self.others {
+            if version > ClusterVersion::V1 {
+                let remote = self.transports.get(node)?.await_handshake().await;
+                version = version.min(remote.version_initial);
+            }
+        }
+        Some(version)
+    }
+
+    /// Begins the group from a snapshot that has its version. An entry after the first would not do: after a crash
+    /// between the two, another leader could not tell a new shard from one of an earlier release.
+    async fn begin(
+        &self,
+        version: ClusterVersion,
+        members: BTreeMap<u64, ReplicaLocation>,
+    ) -> anyhow::Result<()> {
+        let raft = self.group.raft();
+        if version == ClusterVersion::V1 && !raft.is_initialized().await? {
+            return Ok(raft.initialize(members).await?);
+        }
+        self.versions.require(version).context("record the cluster version")?;
+        let receiver = self.group.state().receive_snapshot();
+        let (vote, snapshot) = receiver.empty_as_bootstrap(version, members)?;
+        raft.install_full_snapshot(vote, snapshot).await?;
+        Ok(raft.trigger().elect(false).await?)
     }
 }
 
@@ -231,7 +289,7 @@ pub(crate) async fn await_founders(
             location.incarnation = if node == here {
                 incarnation
             } else {
-                transports.get(node)?.await_handshake().await
+                transports.get(node)?.await_handshake().await.incarnation
             };
         }
         // Repeat until nothing changes: a member may have returned with another disk while we waited for the others.

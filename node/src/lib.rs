@@ -41,3 +41,7 @@ mod open_files;
 mod panics;
 pub mod run;
 pub mod simulated;
+pub mod version;
+
+/// The version and commit of this program.
+pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

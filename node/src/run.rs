@@ -17,6 +17,7 @@ use rowlock_proto::v1::cluster_server::ClusterServer;
 use rowlock_proto::v1::members_server::MembersServer;
 use rowlock_proto::v1::raft_server::RaftServer;
 use rowlock_proto::v1::repair_server::RepairServer;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::store::{self, Store};
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
@@ -38,6 +39,7 @@ use crate::metrics::Metrics;
 use crate::moves::{Mover, Replicas};
 use crate::net::{self, LocalNode, Peers, Transports};
 use crate::panics::Panics;
+use crate::version::Versions;
 use crate::{grpc, http, open_files};
 
 /// Timeouts of the shutdown steps.
@@ -96,7 +98,7 @@ impl Node {
         let (grpc_addr, metrics_addr) = (grpc.local_addr()?, metrics_port.local_addr()?);
         grpc.set_nonblocking(true)?;
         metrics_port.set_nonblocking(true)?;
-        tracing::info!(node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
+        tracing::info!(version = %crate::BUILD, node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
 
         let stop = CancellationToken::new();
         let (ended_sender, ended) = oneshot::channel();
@@ -193,8 +195,6 @@ impl Core {
         let store = Arc::new(open_store(&config, &map)?);
         let sync_seconds = metrics.sync_seconds.clone();
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
-        let here =
-            LocalNode { layout: map.layout, node: config.node, incarnation: store.incarnation() };
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         let opener = Opener {
             here: config.node,
@@ -207,13 +207,24 @@ impl Core {
             shutdown: shutdown.clone(),
         };
         opener.open_all().await?;
+        let file = Box::new(meta::IdentityFile(config.data.clone()));
+        let versions =
+            Versions::open(ClusterVersion::NEWEST, config.initial_version, file, &groups);
+        let versions = Arc::new(versions.context("read the cluster version")?);
+        let here = LocalNode {
+            layout: map.layout,
+            node: config.node,
+            incarnation: store.incarnation(),
+            versions: Arc::clone(&versions),
+        };
         let panics = &metrics.panics();
         let (own, others) = (Arc::clone(&groups), Arc::clone(&transports));
         let tls = access.tls.clone();
-        let peers = Arc::new(Peers::new(here, tls, own, others, panics.clone(), shutdown.clone()));
+        let peers =
+            Arc::new(Peers::new(here.clone(), tls, own, others, panics.clone(), shutdown.clone()));
         peers.update(&map);
         if config.bootstrap {
-            opener.bootstrap(&map, &mut tasks).await?;
+            opener.bootstrap(&map, &versions, &mut tasks).await?;
         }
         if let Some(unix_us) = saved::read(&config.data) {
             clock.restore(unix_us);
@@ -299,6 +310,8 @@ impl Core {
         let cluster = ClusterServer::new(grpc::Cluster {
             map: current.clone(),
             here: config.node,
+            versions: Arc::clone(&versions),
+            transports: Arc::clone(&transports),
             groups: Arc::clone(&groups),
             clock,
             peers: Arc::clone(&peers),
@@ -313,6 +326,7 @@ impl Core {
             incarnation: here.incarnation,
             groups: Arc::clone(&groups),
             transports,
+            versions: Arc::clone(&versions),
             bootstrap: config.bootstrap,
             data: config.data.as_path().into(),
             restoring: Arc::default(),
@@ -322,7 +336,7 @@ impl Core {
         let repair = RepairServer::new(grpc::Repair { groups: Arc::clone(&groups) })
             .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
         let members = MembersServer::new(grpc::Members {
-            here,
+            here: here.clone(),
             map: current.clone(),
             groups: Arc::clone(&groups),
             replicas,

@@ -7,13 +7,14 @@
 //! Owns: the assembly of such a node. Must not: inject faults.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::v1::inventory_server::Inventory as _;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::fault::Fault;
@@ -35,6 +36,7 @@ use crate::meta::Map;
 use crate::metrics::Metrics;
 use crate::moves::{self, ReplicaHosts, advance};
 use crate::net::{self, LocalNode, Simulated, Transports, serve_simulated};
+use crate::version::{self, VersionStore, Versions};
 
 /// Request of one machine to a node.
 #[derive(Clone, Debug)]
@@ -103,6 +105,30 @@ pub struct World {
     pub log_length: LogLength,
     /// Number of nodes, the last ones, that have no vote at first: see [`Node::change_members`].
     pub spares: usize,
+    /// The newest cluster version that the node supports. With a lower one, it halts as an earlier program would.
+    pub version_max: ClusterVersion,
+    pub required: RequiredVersion,
+}
+
+/// The cluster version that a node requires. Clones share it, so it outlives the node as its data directory would.
+#[derive(Clone, Debug, Default)]
+pub struct RequiredVersion(Arc<AtomicU32>);
+
+impl RequiredVersion {
+    pub fn get(&self) -> ClusterVersion {
+        ClusterVersion::of(self.0.load(Ordering::Relaxed))
+    }
+}
+
+impl VersionStore for RequiredVersion {
+    fn load(&self) -> std::io::Result<ClusterVersion> {
+        Ok(self.get())
+    }
+
+    fn save(&self, version: ClusterVersion) -> std::io::Result<()> {
+        self.0.store(version.number(), Ordering::Relaxed);
+        Ok(())
+    }
 }
 
 /// A replica's own view of its progress.
@@ -167,6 +193,7 @@ pub struct Node {
     clock: Arc<Clock>,
     inventory: grpc::Inventory,
     raft: net::Service,
+    transports: Arc<Transports>,
     store: Arc<Store>,
     rounds: Rounds,
     // The node's tasks end when it is dropped.
@@ -182,21 +209,18 @@ impl Node {
         let shutdown = CancellationToken::new();
         let mut tasks = JoinSet::new();
         let identity = host::identity(config, &map);
-        let tuning = Tuning { checked: true, ..host::tuning(config, identity.replicas.len()) };
+        let version_max = world.version_max;
+        world.required.get().check(version_max)?;
+        let tuning =
+            Tuning { checked: true, version_max, ..host::tuning(config, identity.replicas.len()) };
         let (store, rounds) = Store::open_manual(world.engine, identity, tuning)?;
         let store = Arc::new(store);
-        let here =
-            LocalNode { layout: map.layout, node: config.node, incarnation: store.incarnation() };
         let others: Vec<NodeId> = map.others(config.node).map(|(node, _)| node).collect();
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
-        for &there in &others {
-            let network = Arc::clone(&world.network);
-            transports.set(there, Some(Arc::new(Simulated { network, here, there })));
-        }
         let opener = Opener {
             here: config.node,
             store: Arc::clone(&store),
-            transports,
+            transports: Arc::clone(&transports),
             raft_config: host::raft_config(world.log_length)?,
             clock: Arc::clone(&clock),
             metrics,
@@ -204,8 +228,21 @@ impl Node {
             shutdown: shutdown.clone(),
         };
         opener.open_all().await?;
+        let stored = Box::new(world.required);
+        let versions =
+            Arc::new(Versions::open(version_max, config.initial_version, stored, &groups)?);
+        let here = LocalNode {
+            layout: map.layout,
+            node: config.node,
+            incarnation: store.incarnation(),
+            versions: Arc::clone(&versions),
+        };
+        for &there in &others {
+            let (network, here) = (Arc::clone(&world.network), here.clone());
+            transports.set(there, Some(Arc::new(Simulated { network, here, there })));
+        }
         if config.bootstrap {
-            opener.bootstrap(&map, &mut tasks).await?;
+            opener.bootstrap(&map, &versions, &mut tasks).await?;
         }
         let network = world.network;
         let others = move || -> Vec<SimulatedPeer> {
@@ -232,7 +269,18 @@ impl Node {
             shutdown: shutdown.clone(),
         };
         let raft = net::Service { map: current, here, groups: Arc::clone(&groups), shutdown };
-        Ok(Self { map, groups, clock, inventory, raft, store, rounds, here: node, _tasks: tasks })
+        Ok(Self {
+            map,
+            groups,
+            clock,
+            inventory,
+            raft,
+            transports,
+            store,
+            rounds,
+            here: node,
+            _tasks: tasks,
+        })
     }
 
     pub fn id(&self) -> NodeId {
@@ -343,11 +391,18 @@ impl Node {
         false
     }
 
+    /// Raises the cluster version of a shard that this node leads, by the same steps as a real node.
+    pub async fn raise_version(&self, shard: ShardId, to: ClusterVersion) -> anyhow::Result<()> {
+        let Some(group) = self.groups.get(shard) else { anyhow::bail!("no replica is here") };
+        let cluster = (self.here, &*self.map, &*self.transports);
+        Ok(version::raise(&self.raft.here.versions, cluster, &group, to).await?)
+    }
+
     /// Elects this node in all its groups at once, and returns when it leads them. For a cluster of one, which
     /// need not wait for an election timeout.
     pub async fn lead(&self) -> anyhow::Result<()> {
         for group in self.groups.iter() {
-            while !group.raft().is_initialized().await? {
+            while !group.raft().is_initialized().await? || group.nodes().is_empty() {
                 tokio::task::yield_now().await;
             }
             group.raft().trigger().elect(false).await?;

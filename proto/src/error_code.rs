@@ -65,6 +65,8 @@ codes! {
     CardNumberRefused = 15, "card-number-refused", 422, "Card numbers are not accepted";
     IdempotencyKeyInFlight = 16, "idempotency-key-in-flight", 409, "A request with this key is being worked on";
     NotAcceptable = 17, "not-acceptable", 406, "No such representation";
+    /// The request needs a later cluster version than the one in force. `rowctl upgrade finalize` raises it.
+    UpgradeNotFinalized = 18, "upgrade-not-finalized", 409, "The cluster's upgrade is not finalised";
 
     // Venues, maps, events: 30 to 59.
     VenueNotFound = 30, "venue-not-found", 404, "There is no such venue";

@@ -3,7 +3,8 @@
 //! Owns: the protobuf messages and services (`v1`) and conversions from and to them (`wire`), both with the feature
 //! `grpc`; the ids and how they are written ([`ids`]), slots ([`shard`]), the error codes ([`error_code`]), the states
 //! of a booking ([`BookingState`]), in which steps money is charged ([`currency`]), the bytes of a seat map
-//! ([`seat_map`]) and of a backup's files ([`backup`]), and the names by which programs are told what to log ([`log`]).
+//! ([`seat_map`]) and of a backup's files ([`backup`]), the names by which programs are told what to log ([`log`]), and
+//! the versions of clusters ([`version`]) and programs ([`build`]).
 //! Must not: depend on anything of ours but the derive macros, or open files and connections.
 //!
 //! Invariants:
@@ -13,6 +14,7 @@
 
 pub mod backup;
 mod booking_state;
+pub mod build;
 pub mod currency;
 pub mod error_code;
 pub mod ids;
@@ -22,6 +24,7 @@ mod rounded_share;
 pub mod seat_map;
 pub mod shard;
 mod stored;
+pub mod version;
 #[cfg(feature = "grpc")]
 pub mod wire;
 

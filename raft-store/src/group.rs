@@ -26,6 +26,7 @@ use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::{RecordKey, State, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
+use rowlock_proto::version::{ClusterVersion, TooNew};
 use rowlock_types::About;
 use tokio::sync::watch;
 
@@ -56,6 +57,8 @@ const DENSE_BYTES_PER_RECORD: usize = 1 << 10;
 pub(crate) enum Corruption {
     #[error(transparent)]
     Applied(#[from] applied::Error),
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
     #[error("record under an unknown key")]
     Key,
     #[error("record {key:?}")]
@@ -130,6 +133,7 @@ pub(crate) struct Group {
     pub(crate) event_cache_bytes: u64,
     /// Invariants are checked after each entry.
     pub(crate) checked: bool,
+    pub(crate) version_max: ClusterVersion,
     pub(crate) waker: Waker,
     live: RwLock<Live>,
     disk_state: Mutex<DiskState>,
@@ -152,6 +156,7 @@ pub(crate) struct Parts {
     pub(crate) change_bytes: ChangeBytes,
     pub(crate) event_cache_bytes: u64,
     pub(crate) checked: bool,
+    pub(crate) version_max: ClusterVersion,
     pub(crate) waker: Waker,
 }
 
@@ -171,10 +176,26 @@ fn delete_orphans(disk: &Disk, group: ShardId, current: Generation) -> Result<()
     if batch.is_empty() { Ok(()) } else { disk.write("delete orphans", &batch) }
 }
 
+/// Refuses a state of a later cluster version, before any of its other records can be misread.
+fn check_version(
+    disk: &Disk,
+    group: ShardId,
+    generation: Generation,
+    version_max: ClusterVersion,
+) -> Result<(), Fault> {
+    let key = RecordKey::Version;
+    let row = [&keys::generation(group, generation)[..], &key.to_bytes()[..]].concat();
+    let Some(record) = disk.get(Space::State, &row)? else { return Ok(()) };
+    let raise = |corruption: Corruption| disk.raise("open a state", corruption);
+    let version = codec::VersionRecord::decode(&record)
+        .map_err(|source| raise(Corruption::Record { key, source }))?;
+    version.check(version_max).map(drop).map_err(|too_new| raise(too_new.into()))
+}
+
 impl Group {
     pub(crate) fn open(parts: Parts) -> Result<Arc<Self>, Fault> {
         let Parts { id, disk, syncer, config, retention, .. } = parts;
-        let Parts { change_bytes, event_cache_bytes, checked, waker, .. } = parts;
+        let Parts { change_bytes, event_cache_bytes, checked, version_max, waker, .. } = parts;
         let log = GroupLog::open(id, disk.clone(), syncer.clone())?;
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
             Some(stored) => Applied::decode(&stored)
@@ -187,6 +208,7 @@ impl Group {
             let corruption = Corruption::Purged { purged: purged_next, applied: applied_next };
             return Err(disk.raise("open a state", corruption));
         }
+        check_version(&disk, id, applied.generation, version_max)?;
         delete_orphans(&disk, id, applied.generation)?;
         let Applied { generation, revision, .. } = applied;
         let state = load_state(&disk, config, id, generation, revision, event_cache_bytes)?;
@@ -206,6 +228,7 @@ impl Group {
             change_bytes,
             event_cache_bytes,
             checked,
+            version_max,
             waker,
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),

@@ -66,6 +66,8 @@ pub enum Error {
     Applied(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error("shard record")]
     Shard(#[from] codec::Error),
+    #[error(transparent)]
+    TooNew(#[from] rowlock_proto::version::TooNew),
     #[error("the shard has never begun")]
     Uninitialized,
     #[error("invalid members for a restored group: {0}")]

@@ -19,7 +19,8 @@ use openraft::{EntryPayload as Payload, OptionalSend};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::{AUDIT_EVERY, State, codec};
 use rowlock_proto::ids::EventId;
-use rowlock_types::{Change, Subject};
+use rowlock_proto::version::{ClusterVersion, TooNew};
+use rowlock_types::{Change, CommandKind, Subject};
 use tokio::sync::watch;
 
 use crate::failpoint::Point;
@@ -52,6 +53,8 @@ pub struct Halted {
 enum ApplyError {
     #[error("entry can't be decoded: {0}")]
     Decode(#[from] codec::Error),
+    #[error(transparent)]
+    TooNew(#[from] TooNew),
     /// This fault stops the node.
     #[error("an event can't be read back: {0}")]
     Fault(#[from] Fault),
@@ -132,6 +135,11 @@ impl StateHandle {
         self.group.progress.subscribe()
     }
 
+    /// Returns the cluster version in force, even if the group is halted.
+    pub fn version(&self) -> ClusterVersion {
+        self.group.read().state.version()
+    }
+
     pub fn applied_index(&self) -> Option<u64> {
         self.progress().applied.map(|applied| applied.index)
     }
@@ -195,6 +203,14 @@ impl StateHandle {
     }
 }
 
+/// Returns the cluster version that a program must support to apply a command.
+fn version_needed(kind: &CommandKind) -> ClusterVersion {
+    match kind {
+        CommandKind::RaiseVersion { version } => kind.since().max(ClusterVersion::of(*version)),
+        _ => kind.since(),
+    }
+}
+
 fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
     panic
         .downcast_ref::<&str>()
@@ -229,6 +245,7 @@ impl Live {
                     answers.reserve_exact(batch.commands.len());
                 }
                 for command in &batch.commands {
+                    version_needed(&command.kind).check(group.version_max)?;
                     // Not earlier: a previous command of the batch may have created the event.
                     let cold = self.state.cold_event_for_command(command);
                     self.ensure_loaded(&group.disk, group.id, cold)?;

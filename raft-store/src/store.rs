@@ -12,6 +12,7 @@ use std::time::Duration;
 use rand::Rng as _;
 use rowlock_proto::ids::{NodeId, ReplicaId};
 use rowlock_proto::shard::ShardId;
+use rowlock_proto::version::ClusterVersion;
 use tokio::sync::watch;
 
 use crate::audit::ChangeBytes;
@@ -72,6 +73,8 @@ pub struct Tuning {
     pub checked: bool,
     /// Files that the engine may keep open.
     pub open_files_max: u32,
+    /// Newest cluster version that is opened, received and applied. Simulations lower it to act as an earlier program.
+    pub version_max: ClusterVersion,
     pub inventory: rowlock_core::Config,
 }
 
@@ -85,6 +88,7 @@ impl Default for Tuning {
             event_cache_bytes: 1 << 30,
             checked: false,
             open_files_max: OPEN_FILES_MAX,
+            version_max: ClusterVersion::NEWEST,
             inventory: rowlock_core::Config::default(),
         }
     }
@@ -286,6 +290,7 @@ impl Store {
             change_bytes: self.tuning.change_bytes,
             event_cache_bytes: self.tuning.event_cache_bytes,
             checked: self.tuning.checked,
+            version_max: self.tuning.version_max,
             waker,
         })?;
         write_behind().add(&group);

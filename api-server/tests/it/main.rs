@@ -81,6 +81,7 @@ mod ticket_downloads;
 mod traces;
 mod twilio;
 mod unavailable;
+mod upgrades;
 mod user_bookings;
 mod waiting_pages;
 mod waiting_room;

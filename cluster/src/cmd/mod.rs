@@ -30,7 +30,7 @@ use crate::playground::{Directory, certs as playground_certs, state};
 use crate::{Usage, admin};
 
 #[derive(Clone, Debug, clap::Parser)]
-#[command(name = "rowctl", version, about = "Runs, checks and loads Rowlock clusters")]
+#[command(name = "rowctl", version = crate::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
 pub struct Cli {
     /// Format of results: text, or one line of JSON.
     #[arg(long, global = true, value_enum, default_value_t)]

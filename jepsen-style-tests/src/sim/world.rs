@@ -303,7 +303,15 @@ impl World {
         let machine = Machine::default();
         let network = Arc::new(NodeNet { world: Arc::downgrade(self), here: id });
         let log_length = self.shape.log_length;
-        let given = Given { engine: Arc::new(engine), time, network, log_length, spares: 1 };
+        let given = Given {
+            engine: Arc::new(engine),
+            time,
+            network,
+            log_length,
+            spares: 1,
+            version_max: rowlock_proto::version::ClusterVersion::NEWEST,
+            required: Default::default(),
+        };
         let config = self.config(id);
         let opening = machine.clone().run(Node::open(&config, given));
         let node = match tokio::time::timeout(OPEN_MAX, opening).await {
@@ -362,6 +370,7 @@ impl World {
             shards: self.shape.shards,
             replicas: self.shape.replicas,
             bootstrap: true,
+            initial_version: rowlock_proto::version::ClusterVersion::V1,
             clock_bound: CLOCK_BOUND,
             event_cache_mib: 64,
             feed_pinned_mib: 64,

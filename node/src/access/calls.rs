@@ -23,6 +23,7 @@ pub(super) const CALLS: &[Call] = &[
     unaudited("Cluster/Clock", &[Node, Operator, ReadOnly]),
     audited::<v1::TransferLeaderRequest>("Cluster/TransferLeader", &[Node, Operator]),
     audited::<v1::AcceptTimeRequest>("Cluster/AcceptTime", &[Operator]),
+    audited::<v1::RaiseVersionRequest>("Cluster/RaiseVersion", &[Operator]),
     audited::<v1::StopRequest>("Cluster/Stop", &[Operator]),
     unaudited("Members/Look", &[Node, Operator, ReadOnly]),
     audited::<v1::ChangeRequest>("Members/Change", &[Node, Operator]),

@@ -130,6 +130,7 @@ impl Group {
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), propose)));
         let proposer = proposer::Proposer {
             raft: raft.clone(),
+            state: state.clone(),
             cold_queue: cold,
             shard,
             leadership: Arc::clone(&leadership),

@@ -8,9 +8,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
 use rowlock_core::codec;
+use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::{NodeId, ShardId};
+use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::{BatchAnswers, EntryPayload, Raft};
 use rowlock_types::{Batch, Command, Subject};
 use tokio::time::Instant;
@@ -43,12 +46,15 @@ const LEASE_WAIT_MAX: Duration = Duration::from_millis(400);
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(3);
 /// Timeout of an entry. After it, its outcome counts as unknown, and the next entry is tried.
 const ENTRY_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Time for a leader to confirm that its state is current, before it refuses a command as too new.
+const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Pause before a client tries again at a leader that does not know the time.
 const CLOCK_RETRY_MS: u32 = 200;
 
 /// The proposer of one group.
 pub(super) struct Proposer {
     pub(super) raft: Raft,
+    pub(super) state: StateHandle,
     /// Queue for commands about events on disk, which come back when their event is in memory.
     pub(super) cold_queue: ColdQueue<Command>,
     pub(super) shard: ShardId,
@@ -113,10 +119,45 @@ impl Proposer {
             let room = BATCH_COMMANDS_MAX.saturating_sub(fresh.len() + waiting.len());
             queue.take_ready(&mut fresh, room);
             self.cold_queue.divert(&mut fresh);
+            self.refuse_too_new(&mut fresh).await;
             waiting.extend(fresh.drain(..));
             let asked = waiting.len();
             self.round(&mut waiting).await;
             callers = asked + queue.len();
+        }
+    }
+
+    /// Answers the calls that need a later cluster version than the one in force: a replica with an earlier program
+    /// would halt at them. The version never goes back, so the calls that remain are safe to propose at any time.
+    async fn refuse_too_new(&self, calls: &mut Vec<Call<Command>>) {
+        let version = self.state.version();
+        if calls.iter().all(|call| call.body.kind.since() <= version)
+            || is_injected(Bug::GateForgotten)
+        {
+            return;
+        }
+        // A refusal is final. A new or deposed leader may not have applied the entry that raised the version, and the
+        // command may be the retry of one that took effect after it.
+        let confirm = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
+        let is_current = matches!(tokio::time::timeout(CONFIRM_WAIT_MAX, confirm).await, Ok(Ok(_)));
+        let version = self.state.version();
+        for call in std::mem::take(calls) {
+            match call.body.kind.check_version(version) {
+                Ok(()) => calls.push(call),
+                Err(refusal) if is_current => {
+                    self.metrics.refused.inc();
+                    call.answer_to.send(Answer {
+                        id: call.id,
+                        at: None,
+                        body: Body::Refusal(refusal),
+                    });
+                }
+                Err(_) => {
+                    let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
+                    self.metrics.retries.count(retry, 1);
+                    call.retry(retry);
+                }
+            }
         }
     }
 

@@ -83,6 +83,7 @@ pub(crate) enum Query {
     /// Answered from disk: see `reads.rs`.
     AuditHead(EventId),
     Stats,
+    ClusterVersion,
     Queue(EventId),
     QueuePlace {
         event: EventId,
@@ -182,6 +183,7 @@ pub(crate) enum Found {
     /// Head of the audit chain, and the number of the event in its slot.
     AuditHead(audit::Head, u32),
     Stats(ShardStats),
+    ClusterVersion(u32),
     Flag(bool),
     Queue(Box<QueueView>),
     QueuePlace(Box<QueuePlace>),
@@ -259,6 +261,7 @@ impl Query {
             | Self::PaidList { .. }
             | Self::UserBookings { .. }
             | Self::OldListings { .. }
+            | Self::ClusterVersion
             | Self::Stats => None,
         }
     }
@@ -386,6 +389,7 @@ impl Query {
                 Ok(Found::Waiters(page.ok_or(ErrorCode::EventNotFound)?))
             }
             Self::Stats => Ok(Found::Stats(state.stats())),
+            Self::ClusterVersion => Ok(Found::ClusterVersion(state.version().number())),
             Self::Queue(id) => {
                 let queue = state.queue(id).ok_or(ErrorCode::QueueNotFound)?;
                 Ok(Found::Queue(Box::new(queue)))

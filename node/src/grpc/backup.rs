@@ -29,6 +29,7 @@ use crate::host::{await_founders, founders};
 use crate::last_backup;
 use crate::meta::CurrentMap;
 use crate::net::Transports;
+use crate::version::{self, Versions};
 
 /// Time for a replica to apply the log up to the index that is asked for.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -45,6 +46,7 @@ pub(crate) struct Service {
     pub(crate) incarnation: Incarnation,
     pub(crate) groups: Arc<Groups>,
     pub(crate) transports: Arc<Transports>,
+    pub(crate) versions: Arc<Versions>,
     /// True if the node creates its shards by itself, without data.
     pub(crate) bootstrap: bool,
     pub(crate) data: Arc<Path>,
@@ -97,6 +99,11 @@ impl Backup for Service {
         }
         // Checked again, since receiving the state took a while.
         self.check_unbegun(&group)?;
+        let map = Arc::clone(&self.map.borrow());
+        let others = map.others(self.here).map(|(node, _)| node).collect();
+        let required =
+            version::require_of(&self.versions, &self.transports, others, receiver.version());
+        required.await.map_err(|error| Status::failed_precondition(error.to_string()))?;
         let beginning = blocking(move || receiver.finish_as_bootstrap(members)).await?;
         let (vote, snapshot) = beginning.map_err(|error| damaged(&error))?;
         let installed = group.raft().install_full_snapshot(vote, snapshot).await;
@@ -216,7 +223,10 @@ fn unsaved(error: &snapshot::Error) -> Status {
 }
 
 fn damaged(error: &snapshot::Error) -> Status {
-    Status::data_loss(described(error))
+    match error {
+        snapshot::Error::TooNew(_) => Status::failed_precondition(described(error)),
+        _ => Status::data_loss(described(error)),
+    }
 }
 
 /// Returns the error with its causes.

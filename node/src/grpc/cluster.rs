@@ -8,6 +8,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_core::State;
 use rowlock_proto::v1::cluster_server::Cluster;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::residency::{self, StateDigest};
 use rowlock_raft_store::state_machine::StateHandle;
@@ -17,7 +18,8 @@ use tonic::{Request, Response, Status};
 use crate::clock::Clock;
 use crate::group::{Group, Groups};
 use crate::meta::CurrentMap;
-use crate::net::Peers;
+use crate::net::{Peers, Transports};
+use crate::version::{self, Versions};
 
 /// Default and largest timeout of a digest that waits for its replica.
 const DIGEST_WAIT_DEFAULT: Duration = Duration::from_secs(5);
@@ -31,6 +33,8 @@ const TRANSFER_WAIT_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct Service {
     pub(crate) map: CurrentMap,
     pub(crate) here: NodeId,
+    pub(crate) versions: Arc<Versions>,
+    pub(crate) transports: Arc<Transports>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) peers: Arc<Peers>,
@@ -56,7 +60,7 @@ impl Cluster for Service {
         Ok(Response::new(v1::StatusReply {
             node: self.here.0,
             cluster: Bytes::copy_from_slice(&self.map.borrow().layout.cluster.0),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: crate::BUILD.version.to_owned(),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
             clock_offset_us: reading.offset_us,
             clock_error_us: reading.error_us,
@@ -64,8 +68,9 @@ impl Cluster for Service {
             replicas: self.groups.iter().map(|group| replica_status(&group)).collect(),
             clock_jump_us: reading.jump_us,
             refused_nodes: self.peers.refused(),
-            commit: String::new(),
-            cluster_version_max: 1,
+            commit: crate::BUILD.commit.to_owned(),
+            cluster_version_max: self.versions.supported.number(),
+            cluster_version_required: self.versions.required().number(),
 
             alarms: Vec::new(),
             disk_free_bytes: 0,
@@ -159,6 +164,25 @@ impl Cluster for Service {
         Ok(Response::new(v1::AcceptTimeReply { accepted }))
     }
 
+    async fn raise_version(
+        &self,
+        request: Request<v1::RaiseVersionRequest>,
+    ) -> Result<Response<v1::RaiseVersionReply>, Status> {
+        let v1::RaiseVersionRequest { shard, version } = request.into_inner();
+        let (group, map) = (self.group(shard)?, Arc::clone(&self.map.borrow()));
+        let cluster = (self.here, &*map, &*self.transports);
+        let raised = version::raise(&self.versions, cluster, &group, ClusterVersion::of(version));
+        raised.await.map_err(|error| match error {
+            version::Error::NotReady(_) | version::Error::Save(_) => {
+                Status::failed_precondition(error.to_string())
+            }
+            version::Error::NotLeader(_) | version::Error::Unknown(_) => {
+                Status::unavailable(error.to_string())
+            }
+        })?;
+        Ok(Response::new(v1::RaiseVersionReply {}))
+    }
+
     async fn stop(
         &self,
         _request: Request<v1::StopRequest>,
@@ -206,7 +230,7 @@ fn replica_status(group: &Group) -> v1::ReplicaStatus {
         log_time_ms: progress.clock_ms,
         queue_len: group.queue_len() as u64,
         fault,
-        cluster_version: 1,
+        cluster_version: state.version().number(),
     }
 }
 

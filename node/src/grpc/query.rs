@@ -69,6 +69,7 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
         Kind::GetAuditHead(wire) => Query::AuditHead(field("event", wire.event)?),
         Kind::ListConsumers(_) => Query::Consumers,
         Kind::ShardStats(_) => Query::Stats,
+        Kind::GetClusterVersion(_) => Query::ClusterVersion,
         Kind::GetQueue(wire) => Query::Queue(field("event", wire.event)?),
         Kind::GetQueuePlace(wire) => Query::QueuePlace {
             event: field("event", wire.event)?,

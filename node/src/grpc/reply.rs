@@ -97,6 +97,7 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::QueuePlace(it) => Kind::QueuePlace(it.into_wire()),
         Found::Risk(it) => Kind::Risk(it.into_wire()),
         Found::Stats(it) => Kind::Stats(it.into_wire()),
+        Found::ClusterVersion(number) => Kind::ClusterVersion(number),
         Found::UserList(it) => Kind::UserList(it.into_wire()),
         Found::Waiter(it) => Kind::Waiter(it.into_wire()),
         Found::Waiters(it) => Kind::Waiters(it.into_wire()),

@@ -3,19 +3,23 @@
 //! The first start writes the node's identity and the cluster's initial layout; any later start with other settings is
 //! refused. A replica under a wrong id, or over another's data, would vote with a log that is not its own and could
 //! split its group.
+//!
+//! The file's `format` is the cluster version that the node requires (`version.rs`). Every release reads it before it
+//! opens the store, and refuses a number that it does not support.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use rowlock_proto::NodeId;
+use rowlock_proto::version::{ClusterVersion, TooNew};
 use serde::{Deserialize, Serialize};
 
 use super::map::Layout;
 use crate::config::Config;
+use crate::version::VersionStore;
 
 const FILE: &str = "node.json";
-const FORMAT_VERSION: u32 = 1;
 
 /// Settings that may never change for a data directory. Addresses may: nodes move.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -33,7 +37,7 @@ struct Identity {
 impl Identity {
     fn of(config: &Config) -> Self {
         Self {
-            format: FORMAT_VERSION,
+            format: ClusterVersion::V1.number(),
             cluster: config.cluster.to_string(),
             node: config.node.0,
             nodes: config.peers.0.keys().map(|node| node.0).collect(),
@@ -44,11 +48,39 @@ impl Identity {
     }
 }
 
+#[derive(Deserialize)]
+struct Format {
+    format: u32,
+}
+
+/// The identity file of a data directory that was claimed.
+#[derive(Debug)]
+pub(crate) struct IdentityFile(pub(crate) PathBuf);
+
+impl IdentityFile {
+    fn read(&self) -> std::io::Result<Identity> {
+        Ok(serde_json::from_slice(&fs::read(self.0.join(FILE))?)?)
+    }
+}
+
+impl VersionStore for IdentityFile {
+    fn load(&self) -> std::io::Result<ClusterVersion> {
+        Ok(ClusterVersion::of(self.read()?.format))
+    }
+
+    fn save(&self, version: ClusterVersion) -> std::io::Result<()> {
+        let identity = Identity { format: version.number(), ..self.read()? };
+        write_synced(&self.0, &self.0.join(FILE), &serde_json::to_vec_pretty(&identity)?)
+    }
+}
+
 /// Reason why a node may not use a data directory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("{path} belongs to another node or layout: {what} was {was} and is {is} now")]
     Differs { path: PathBuf, what: &'static str, was: String, is: String },
+    #[error("{path} can't be used")]
+    TooNew { path: PathBuf, source: TooNew },
     #[error("{path} can't be read as an identity")]
     Unreadable { path: PathBuf, source: serde_json::Error },
     #[error("{path} has data but no identity file")]
@@ -84,8 +116,13 @@ pub(crate) fn claim(config: &Config, changed: bool) -> Result<(), Error> {
     let now = Identity::of(config);
     match fs::read(&path) {
         Ok(bytes) => {
-            let mut was: Identity = serde_json::from_slice(&bytes)
-                .map_err(|source| Error::Unreadable { path: path.clone(), source })?;
+            let unreadable = |source| Error::Unreadable { path: path.clone(), source };
+            // The format is read alone first, since a later one may have other fields.
+            let Format { format } = serde_json::from_slice(&bytes).map_err(unreadable)?;
+            ClusterVersion::of(format)
+                .check(ClusterVersion::NEWEST)
+                .map_err(|source| Error::TooNew { path: dir.clone(), source })?;
+            let mut was: Identity = serde_json::from_slice(&bytes).map_err(unreadable)?;
             if changed {
                 was.nodes.clone_from(&now.nodes);
             }
@@ -113,9 +150,7 @@ fn compare(path: PathBuf, was: &Identity, now: &Identity) -> Result<(), Error> {
             is: format!("{is:?}"),
         })
     };
-    if was.format != now.format {
-        differs("format", &was.format, &now.format)
-    } else if was.cluster != now.cluster {
+    if was.cluster != now.cluster {
         differs("cluster", &was.cluster, &now.cluster)
     } else if was.node != now.node {
         differs("node", &was.node, &now.node)
@@ -160,6 +195,7 @@ mod tests {
             shards: 4,
             replicas: 1,
             bootstrap: true,
+            initial_version: ClusterVersion::NEWEST,
             clock_bound: Duration::from_millis(250),
             event_cache_mib: 64,
             feed_pinned_mib: 64,
@@ -194,6 +230,23 @@ mod tests {
         let mut config = config(dir.path());
         more(&mut config);
         claim(&config, true).unwrap();
+    }
+
+    #[test]
+    fn required_version_is_the_format_and_a_later_one_is_refused_by_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let (config, file) = (config(dir.path()), IdentityFile(dir.path().to_owned()));
+        claim(&config, false).unwrap();
+        assert_eq!(read(dir.path()).unwrap().format, 1, "earlier programs still start");
+        file.save(ClusterVersion::V2).unwrap();
+        claim(&config, false).unwrap();
+        assert_eq!(
+            (read(dir.path()).unwrap().format, file.load().unwrap()),
+            (2, ClusterVersion::V2)
+        );
+        fs::write(dir.path().join(FILE), r#"{"format": 99}"#).unwrap();
+        let error = format!("{:#}", anyhow::Error::from(claim(&config, false).unwrap_err()));
+        assert!(error.contains("the data is of cluster version 99"), "{error}");
     }
 
     #[test]

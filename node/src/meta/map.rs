@@ -191,6 +191,7 @@ mod tests {
             shards,
             replicas,
             bootstrap: true,
+            initial_version: rowlock_proto::version::ClusterVersion::NEWEST,
             clock_bound: std::time::Duration::from_millis(250),
             event_cache_mib: 64,
             feed_pinned_mib: 64,

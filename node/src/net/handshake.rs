@@ -20,21 +20,33 @@
 //! The handshake ([`check_incarnation`]) enforces the same rule earlier, and reports a violation to the operator. Only
 //! the handshake keeps a wiped node from bootstrapping a group again.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::types::Incarnation;
 
-use super::PROTOCOL_VERSION;
 use crate::group::Groups;
 use crate::meta::Layout;
+use crate::version::Versions;
 
 /// Identity of this node.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct LocalNode {
     pub(crate) layout: Layout,
     pub(crate) node: NodeId,
     pub(crate) incarnation: Incarnation,
+    pub(crate) versions: Arc<Versions>,
+}
+
+/// Another node, as its handshake describes it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RemoteNode {
+    pub(crate) incarnation: Incarnation,
+    pub(crate) version_max: ClusterVersion,
+    pub(crate) version_initial: ClusterVersion,
 }
 
 impl LocalNode {
@@ -43,20 +55,22 @@ impl LocalNode {
             cluster: Bytes::copy_from_slice(&self.layout.cluster.0),
             from_node: self.node.0,
             to_node: there.0,
-            protocol: PROTOCOL_VERSION,
+            protocol: self.versions.required().number(),
             shards: self.layout.shards,
             replicas: self.layout.replicas,
             clock_bound_ms: self.layout.clock_bound_ms,
             incarnation: self.incarnation.0,
+            cluster_version_max: self.versions.supported.number(),
+            cluster_version_initial: self.versions.initial.number(),
         }
     }
 
-    /// Checks that `hello` comes from `there` and is meant for this node. Returns the sender's incarnation.
+    /// Checks that `hello` comes from `there` and is meant for this node.
     pub(crate) fn check_hello(
         &self,
         there: NodeId,
         hello: &v1::Hello,
-    ) -> Result<Incarnation, String> {
+    ) -> Result<RemoteNode, String> {
         if hello.cluster[..] != self.layout.cluster.0 {
             return Err("another cluster".to_owned());
         }
@@ -66,9 +80,7 @@ impl LocalNode {
         if hello.from_node != there.0 {
             return Err(format!("from node {}, not {there}", hello.from_node));
         }
-        if hello.protocol != PROTOCOL_VERSION {
-            return Err(format!("protocol {}, not {PROTOCOL_VERSION}", hello.protocol));
-        }
+        self.versions.check(self.node, hello)?;
         let Layout { cluster: _, shards, replicas, clock_bound_ms } = self.layout;
         let differs = |what: &str, theirs: u64, here: u64| {
             Err(format!("node {there} was started with {what} {theirs}, this one with {here}"))
@@ -82,7 +94,11 @@ impl LocalNode {
         if hello.clock_bound_ms != clock_bound_ms {
             return differs("--clock-bound-ms", hello.clock_bound_ms, clock_bound_ms);
         }
-        Ok(Incarnation(hello.incarnation))
+        Ok(RemoteNode {
+            incarnation: Incarnation(hello.incarnation),
+            version_max: ClusterVersion::of(hello.cluster_version_max),
+            version_initial: ClusterVersion::of(hello.cluster_version_initial),
+        })
     }
 
     /// Returns true if `incarnation`, the addressee of a frame, is that of this node's store.

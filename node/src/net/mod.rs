@@ -41,8 +41,6 @@ pub(crate) use transport::{Transports, read_index};
 
 use rowlock_proto::v1;
 
-/// Version of the frame format.
-const PROTOCOL_VERSION: u32 = 1;
 /// Capacity of one connection's frame queue.
 const QUEUE_MAX: usize = 8192;
 /// Maximum number of frames in one message.

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 use rowlock_proto::v1::raft_client::RaftClient;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
-use rowlock_raft_store::types::Incarnation;
 use rowlock_tls::Tls;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -16,9 +16,10 @@ use tokio_util::sync::CancellationToken;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use super::handshake::{LocalNode, check_incarnation};
+use super::handshake::{LocalNode, RemoteNode, check_incarnation};
 use super::{MESSAGE_BYTES_MAX, QUEUE_MAX, WINDOW_BYTES, next_batch};
 use crate::group::Groups;
+use crate::version::too_old;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
@@ -44,8 +45,8 @@ struct Link {
 pub(crate) struct Peer {
     here: LocalNode,
     there: NodeId,
-    /// Incarnation of the other node, while the two are connected.
-    remote_incarnation: watch::Sender<Option<Incarnation>>,
+    /// The other node, while the two are connected.
+    remote: watch::Sender<Option<RemoteNode>>,
     channel: Channel,
     link: Mutex<Option<Link>>,
     /// Reason why one of the two nodes refuses the other's identity.
@@ -90,8 +91,8 @@ pub(crate) fn channel(addr: &str, tls: Option<&Tls>) -> Result<Channel, tonic::t
 impl Peer {
     pub(crate) fn new(here: LocalNode, there: NodeId, channel: Channel) -> Arc<Self> {
         let (link, refused) = (Mutex::new(None), Mutex::new(None));
-        let (remote_incarnation, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
-        Arc::new(Self { here, there, remote_incarnation, channel, link, refused, next_exchange })
+        let (remote, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
+        Arc::new(Self { here, there, remote, channel, link, refused, next_exchange })
     }
 
     pub(super) fn hello(&self) -> v1::Hello {
@@ -111,12 +112,11 @@ impl Peer {
         *self.refused.lock().unwrap_or_else(PoisonError::into_inner) = why;
     }
 
-    /// Waits for a successful handshake, and returns the other node's incarnation.
-    pub(crate) async fn await_handshake(&self) -> Incarnation {
-        let seen =
-            self.remote_incarnation.subscribe().wait_for(Option::is_some).await.map(|seen| *seen);
+    /// Waits for a successful handshake, and returns the other node.
+    pub(crate) async fn await_handshake(&self) -> RemoteNode {
+        let seen = self.remote.subscribe().wait_for(Option::is_some).await.map(|seen| *seen);
         match seen {
-            Ok(Some(incarnation)) => incarnation,
+            Ok(Some(remote)) => remote,
             // The sender lives as long as this peer, so this never happens.
             Ok(None) | Err(_) => std::future::pending().await,
         }
@@ -142,7 +142,7 @@ impl Peer {
                 }
             };
             let was_live = self.lock().take().is_some();
-            self.remote_incarnation.send_replace(None);
+            self.remote.send_replace(None);
             match ended {
                 // This lasts until an operator acts, so it is logged once, not at every try.
                 Ended::Refused(why) if self.refused().as_ref() != Some(&why) => {
@@ -172,6 +172,8 @@ impl Peer {
     async fn connection(&self, serial: u64, groups: &Groups) -> Ended {
         let down = |reason: &str| Ended::Down(reason.to_owned());
         let (out, queue) = mpsc::channel(QUEUE_MAX);
+        let (announced, mut required) =
+            (self.here.versions.required(), self.here.versions.watch_required());
         let hello = v1::FrameBatch { hello: Some(self.hello()), frames: Vec::new() };
         let outgoing = stream::unfold((Some(hello), queue), |(hello, mut queue)| async move {
             match hello {
@@ -179,6 +181,9 @@ impl Peer {
                 None => next_batch(&mut queue).await.map(|batch| (batch, (None, queue))),
             }
         });
+        // A frame may have data of a version that was required after this handshake. It needs a new connection.
+        let now = required.clone();
+        let outgoing = outgoing.take_while(move |_| std::future::ready(*now.borrow() == announced));
         let mut client = self.client();
         let open = tokio::time::timeout(CONNECT_TIMEOUT * 2, async {
             let mut answers = client.frames(outgoing).await?.into_inner();
@@ -188,25 +193,31 @@ impl Peer {
         let (mut answers, hello) = match open.await {
             Ok(Ok(opened)) => opened,
             Ok(Err(status)) if status.code() == Code::FailedPrecondition => {
-                return Ended::Refused(status.message().to_owned());
+                return Ended::Refused(self.explain(status.message(), announced));
             }
             Ok(Err(status)) => return Ended::Down(status.to_string()),
             Err(_) => return down("no answer to the first message"),
         };
         let Some(hello) = hello else { return down("no hello") };
-        let accepted = self.here.check_hello(self.there, &hello).and_then(|incarnation| {
-            check_incarnation(groups, self.there, incarnation)?;
-            Ok(incarnation)
+        let accepted = self.here.check_hello(self.there, &hello).and_then(|remote| {
+            check_incarnation(groups, self.there, remote.incarnation)?;
+            self.here.versions.adopt(&hello)?;
+            Ok(remote)
         });
         match accepted {
-            Ok(incarnation) => self.remote_incarnation.send_replace(Some(incarnation)),
+            Ok(remote) => self.remote.send_replace(Some(remote)),
             Err(why) => return Ended::Refused(why),
         };
         *self.lock() = Some(Link { serial, out, waiting: HashMap::new() });
         self.set_refused(None);
         tracing::info!(node = %self.there, "connection up");
         loop {
-            match answers.message().await {
+            let next = tokio::select! {
+                biased;
+                _ = required.changed() => return down("the cluster version was raised"),
+                next = answers.message() => next,
+            };
+            match next {
                 Ok(Some(batch)) => {
                     // `None`: an exchange has aborted this connection.
                     let mut guard = self.lock();
@@ -218,6 +229,15 @@ impl Peer {
                 Ok(None) => return down("closed by the node"),
                 Err(status) => return Ended::Down(status.to_string()),
             }
+        }
+    }
+
+    /// Rewords the refusal by a program of version 1, which takes the required version for an unknown protocol.
+    fn explain(&self, refusal: &str, required: ClusterVersion) -> String {
+        if refusal == format!("protocol {required}, not 1") {
+            too_old(self.there, ClusterVersion::V1, required)
+        } else {
+            refusal.to_owned()
         }
     }
 

@@ -42,14 +42,15 @@ impl Service {
     pub(super) fn accept_handshake(&self, hello: Option<&v1::Hello>) -> Result<NodeId, Status> {
         let hello = hello.ok_or_else(|| Status::failed_precondition("no hello"))?;
         let there = NodeId(hello.from_node);
-        let incarnation =
-            self.here.check_hello(there, hello).map_err(Status::failed_precondition)?;
+        let remote = self.here.check_hello(there, hello).map_err(Status::failed_precondition)?;
         if there == self.here.node || self.map.borrow().addr(there).is_none() {
             return Err(Status::failed_precondition(format!(
                 "node {there} is not of this cluster"
             )));
         }
-        check_incarnation(&self.groups, there, incarnation).map_err(Status::failed_precondition)?;
+        check_incarnation(&self.groups, there, remote.incarnation)
+            .map_err(Status::failed_precondition)?;
+        self.here.versions.adopt(hello).map_err(Status::failed_precondition)?;
         Ok(there)
     }
 

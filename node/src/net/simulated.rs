@@ -16,9 +16,9 @@ use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::raft_bytes;
-use rowlock_raft_store::types::{Incarnation, Snapshot, TypeConfig, Vote};
+use rowlock_raft_store::types::{Snapshot, TypeConfig, Vote};
 
-use super::handshake::LocalNode;
+use super::handshake::{LocalNode, RemoteNode};
 use super::network::RETRY_PAUSE;
 use super::serve::{Service, answer_frame, handle_request};
 use super::transport::{Requests, Results, Route, Transport, unreachable};
@@ -77,13 +77,13 @@ impl Simulated {
         }
     }
 
-    async fn handshake(&self) -> Incarnation {
+    async fn handshake(&self) -> RemoteNode {
         loop {
             let hello = Request::Hello(self.here.hello(self.there));
             if let Some(Reply::Hello(hello)) = self.network.ask(self.there, hello).await
-                && let Ok(incarnation) = self.here.check_hello(self.there, &hello)
+                && let Ok(remote) = self.here.check_hello(self.there, &hello)
             {
-                return incarnation;
+                return remote;
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
@@ -91,7 +91,7 @@ impl Simulated {
 }
 
 impl Transport for Simulated {
-    fn await_handshake(&self) -> BoxFuture<'_, Incarnation> {
+    fn await_handshake(&self) -> BoxFuture<'_, RemoteNode> {
         Box::pin(self.handshake())
     }
 

@@ -17,6 +17,7 @@ use rowlock_raft_store::types::{Incarnation, ReplicaLocation, Snapshot, TypeConf
 
 use super::commits::PiggybackCommits;
 use super::exchange::Appends;
+use super::handshake::RemoteNode;
 use super::peer::Peer;
 use super::{snapshot, wire};
 
@@ -82,8 +83,8 @@ impl Route {
 
 /// Carries the messages of all groups to one other node.
 pub(crate) trait Transport: std::fmt::Debug + Send + Sync {
-    /// Waits for a successful handshake, and returns the other node's incarnation.
-    fn await_handshake(&self) -> BoxFuture<'_, Incarnation>;
+    /// Waits for a successful handshake, and returns the other node.
+    fn await_handshake(&self) -> BoxFuture<'_, RemoteNode>;
 
     /// Returns true if there is a connection to that node.
     fn is_up(&self) -> bool;
@@ -130,7 +131,7 @@ pub(super) fn unreachable(why: impl ToString) -> Unreachable<TypeConfig> {
 }
 
 impl Transport for Peer {
-    fn await_handshake(&self) -> BoxFuture<'_, Incarnation> {
+    fn await_handshake(&self) -> BoxFuture<'_, RemoteNode> {
         Box::pin(self.await_handshake())
     }
 

@@ -75,6 +75,7 @@ impl Cluster {
             shards: SHARDS,
             replicas: u32::try_from(self.addrs.len().min(3)).unwrap(),
             bootstrap: true,
+            initial_version: rowlock_proto::version::ClusterVersion::NEWEST,
             clock_bound: Duration::from_millis(250),
             event_cache_mib: self.event_cache_mib,
             feed_pinned_mib: 64,

@@ -9,6 +9,7 @@ use rowlock_proto::ids::{
     BookingId, BookingLocator, EventId, RequestKey, SeatMapHash, UserId, VenueId,
 };
 use rowlock_proto::seat_map;
+use rowlock_proto::version::ClusterVersion;
 
 use crate::accounts::AccountCommand;
 use crate::booking::Buyer;
@@ -241,6 +242,11 @@ pub enum CommandKind {
         epoch: u64,
         record: Vec<u8>,
     },
+    /// Raises the shard's cluster version to this number, unless it is as high already.
+    #[wire(skip)]
+    RaiseVersion {
+        version: u32,
+    },
     /// Fraud review of orders.
     Risk(RiskCommand),
 }
@@ -395,8 +401,23 @@ impl CommandKind {
             | Self::UpdateUser { .. }
             | Self::ExpireDue { .. }
             | Self::SetClusterRecord { .. }
+            | Self::RaiseVersion { .. }
             | Self::Checksum { .. } => None,
         }
+    }
+
+    /// Refuses a command that needs a later cluster version than the one in force.
+    pub fn check_version(&self, in_force: ClusterVersion) -> Result<(), Refusal> {
+        let since = self.since();
+        // Only the entry that raises the version precedes it. Its proposer makes sure that all replicas can read it.
+        if since <= in_force || matches!(self, Self::RaiseVersion { .. }) {
+            return Ok(());
+        }
+        let detail = format!(
+            "{} needs cluster version {since}, and version {in_force} is in force: an operator has to run `rowctl upgrade finalize`",
+            self.code().name()
+        );
+        Err(Refusal { detail, ..Refusal::of(ErrorCode::UpgradeNotFinalized) })
     }
 
     /// Refuses a command that is invalid regardless of the state.
@@ -511,7 +532,8 @@ impl CommandKind {
             | Self::CancelEvent { .. }
             | Self::ReleaseHold { .. }
             | Self::BeginPayment { .. }
-            | Self::Checksum { .. } => Ok(()),
+            | Self::Checksum { .. }
+            | Self::RaiseVersion { .. } => Ok(()),
         }
     }
 }

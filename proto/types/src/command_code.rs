@@ -3,8 +3,10 @@
 //! A new command needs one line here, and nothing in the core's codec:
 //!
 //! ```text
-//! code "name" tag => Variant { fields in stored order },
+//! code "name" tag => Variant { fields in stored order } since V2,
 //! ```
+//!
+//! `since` names the cluster version that brought the command. Commands of version 1 have none.
 //!
 //! The log has the tag, then the fields. A command of a group has the group's tag first. Codes, names, tags and the
 //! order of fields are formats: an existing line never changes, and no number is used twice.
@@ -13,6 +15,7 @@ use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
+use rowlock_proto::version::ClusterVersion;
 
 use crate::doors::DoorCommand;
 use crate::risk::RiskCommand;
@@ -25,13 +28,23 @@ use crate::{
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct CommandCode(pub u16);
 
+macro_rules! since {
+    () => {
+        ClusterVersion::V1
+    };
+    ($version:ident) => {
+        ClusterVersion::$version
+    };
+}
+
 macro_rules! commands {
     (
-        $($code:literal $name:literal $tag:literal => $variant:ident { $($field:ident $(as $form:ident)?),* },)*
+        $($code:literal $name:literal $tag:literal => $variant:ident { $($field:ident $(as $form:ident)?),* }
+            $(since $since:ident)?,)*
         $(group $group_tag:literal => $group:ident($enum:ident) {
             $($g_code:literal $g_name:literal $g_tag:literal => $g_variant:ident {
                 $($g_field:ident $(as $g_form:ident)?),*
-            },)*
+            } $(since $g_since:ident)?,)*
         })*
         legacy { $($l_code:literal $l_name:literal $l_tags:pat => $l_variant:pat,)* }
     ) => {
@@ -57,6 +70,15 @@ macro_rules! commands {
                     $($(Self::$group($enum::$g_variant { .. }) => $g_code,)*)*
                     $($l_variant => $l_code,)*
                 })
+            }
+
+            /// Returns the cluster version that brought the command.
+            pub const fn since(&self) -> ClusterVersion {
+                match self {
+                    $(Self::$variant { .. } => since!($($since)?),)*
+                    $($(Self::$group($enum::$g_variant { .. }) => since!($($g_since)?),)*)*
+                    $($l_variant)|* => ClusterVersion::V1,
+                }
             }
 
             /// Encodes the command in its log format. `legacy` encodes the commands in the table's `legacy` section.
@@ -132,6 +154,7 @@ commands! {
     27 "block-places" 38 => BlockPlaces { event, area, count, reason },
     28 "set-buyer" 45 => SetBuyer { booking, buyer },
     236 "set-cluster-record" 46 => SetClusterRecord { epoch, record },
+    270 "raise-version" 48 => RaiseVersion { version } since V2,
 
     group 26 => Queue(QueueCommand) {
         100 "open-queue" 0 => Open { event, rules },

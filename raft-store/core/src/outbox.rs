@@ -1,6 +1,7 @@
 //! The outbox: the command being applied, and the changes and dirty records that commands have produced.
 
 use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Change, ChangeKind, Command, CommandCode, SYSTEM};
 
 use crate::clock::Clock;
@@ -13,6 +14,8 @@ use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK}
 #[derive(Clone, Debug)]
 pub(crate) struct Outbox {
     pub clock: Clock,
+    /// The cluster version in force. It never goes back.
+    pub version: ClusterVersion,
     pub revision: u64,
     /// Log index of the entry that is being applied.
     pub index: u64,
@@ -39,6 +42,7 @@ impl Default for Outbox {
     fn default() -> Self {
         Self {
             clock: Clock::default(),
+            version: ClusterVersion::V1,
             revision: 0,
             index: 0,
             principal: SYSTEM,
@@ -64,6 +68,14 @@ impl Outbox {
         (self.command, self.key) = (command.kind.code(), command.key);
         self.first_index = 0;
         self.touch(RecordKey::Shard);
+    }
+
+    /// Raises the cluster version, unless it is as high already. Adds no change to the feed, since it concerns no event.
+    pub(crate) fn raise_version(&mut self, version: ClusterVersion) {
+        if version > self.version {
+            self.version = version;
+            self.touch(RecordKey::Version);
+        }
     }
 
     /// Attributes later changes to the system. Returns the previous principal and key.

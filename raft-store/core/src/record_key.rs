@@ -38,6 +38,7 @@
 //! 32 organisation:16 user:16 [u8; 3]     a clerk's till in one currency
 //! 33 organisation:16 key:16             a clerk's shift
 //! 34                                    the cluster's own record; absent: there is none
+//! 35                                    the cluster version; absent: 1
 //! 40 slot:u16 no:u32 block:u32          0: risk thresholds; n: risk notes on the nth 64 bookings
 //! ```
 
@@ -94,6 +95,7 @@ pub enum RecordKey {
     /// Seller, and the key of the request that opened the shift.
     Shift(OrganisationId, RequestKey),
     Cluster,
+    Version,
     Risk(EventNo, u32),
 }
 
@@ -126,6 +128,7 @@ impl RecordKey {
             | Self::Account(_)
             | Self::Consumers
             | Self::Cluster
+            | Self::Version
             | Self::Organisation(_)
             | Self::Memberships(_)
             | Self::ReceiptNumber(..)
@@ -168,6 +171,7 @@ impl RecordKey {
             Self::Shard => out.push(0),
             Self::Consumers => out.push(22),
             Self::Cluster => out.push(34),
+            Self::Version => out.push(35),
             Self::Chain(no) => event(&mut out, 23, no),
             Self::Retention(no) => event(&mut out, 25, no),
             Self::Requests(no) => event(&mut out, 28, no),
@@ -291,6 +295,7 @@ impl RecordKey {
             0 if rest.is_empty() => Self::Shard,
             22 if rest.is_empty() => Self::Consumers,
             34 if rest.is_empty() => Self::Cluster,
+            35 if rest.is_empty() => Self::Version,
             1 => {
                 let (map, part) = rest.split_first_chunk::<32>()?;
                 Self::MapPart(SeatMapHash(*map), u32::from_be_bytes(part.try_into().ok()?))

@@ -1,4 +1,4 @@
-//! Saves a group's state for a backup, and starts another group from a saved state.
+//! Saves a group's state for a backup, and starts another group from a saved or an empty state.
 //!
 //! One replica of a new group gets the saved state, as if its members had agreed on a log up to the backup's index and
 //! purged it. The other replicas know no members, so they can't be elected, and get the state from that replica in a
@@ -13,8 +13,9 @@
 use std::collections::BTreeMap;
 
 use rowlock_core::RecordKey;
-use rowlock_core::codec::ShardRecord;
+use rowlock_core::codec::{ShardRecord, VersionRecord};
 use rowlock_proto::backup::REVISIONS_SKIPPED;
+use rowlock_proto::version::ClusterVersion;
 
 use super::{
     Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, current, state_prefix,
@@ -81,18 +82,43 @@ impl SnapshotReceiver {
         };
         let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
         adapt_to_new_cluster(&mut received)?;
-        let last = Some(LogId { leader_id: RESTORE_LEADER, index });
-        let voters = members.keys().copied().collect();
-        let membership = Membership::new(vec![voters], members)
-            .map_err(|error| Error::Members(error.to_string()))?;
-        let meta = SnapshotMeta {
-            last_log_id: last,
-            last_membership: StoredMembership::new(last, membership),
-        };
-        received.meta = meta.clone();
-        let vote = Vote { leader_id: RESTORE_LEADER, committed: true };
-        Ok((vote, Snapshot { meta, snapshot: SnapshotData::Received(received) }))
+        first_snapshot(received, index, members)
     }
+
+    /// Returns an empty state of `version` as the first snapshot of a group of `members`, and the vote to install it
+    /// under. The group and its version come into being in one write, so no crash can separate them.
+    pub fn empty_as_bootstrap(
+        self,
+        version: ClusterVersion,
+        members: BTreeMap<u64, ReplicaLocation>,
+    ) -> Result<(Vote, Snapshot), Error> {
+        let rows = self.into_rows();
+        if let Some(record) = VersionRecord::encode(version) {
+            let mut batch = Batch::default();
+            let row = row_key(&rows.group, rows.generation, RecordKey::Version);
+            batch.put(Space::State, &row, &record);
+            rows.group.disk.write("write a snapshot's rows", &batch)?;
+        }
+        first_snapshot(rows, 0, members)
+    }
+}
+
+fn first_snapshot(
+    mut received: Received,
+    index: u64,
+    members: BTreeMap<u64, ReplicaLocation>,
+) -> Result<(Vote, Snapshot), Error> {
+    let last = Some(LogId { leader_id: RESTORE_LEADER, index });
+    let voters = members.keys().copied().collect();
+    let membership = Membership::new(vec![voters], members)
+        .map_err(|error| Error::Members(error.to_string()))?;
+    let meta = SnapshotMeta {
+        last_log_id: last,
+        last_membership: StoredMembership::new(last, membership),
+    };
+    received.meta = meta.clone();
+    let vote = Vote { leader_id: RESTORE_LEADER, committed: true };
+    Ok((vote, Snapshot { meta, snapshot: SnapshotData::Received(received) }))
 }
 
 /// Changes the values that must differ between the two clusters.

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
+use rowlock_core::RecordKey;
+use rowlock_core::codec::VersionRecord;
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_proto::version::ClusterVersion;
 
 use super::{END, Error, HEAD, ROWS, SnapshotData, VERSION, state_prefix};
 use crate::engine::Batch;
@@ -17,6 +20,7 @@ use crate::{checksum, failpoint, raft_bytes};
 pub struct SnapshotReceiver {
     rows: Received,
     head: Option<(u64, SnapshotMeta)>,
+    version: ClusterVersion,
     count: u64,
     crc: crc32fast::Hasher,
     ended: bool,
@@ -61,10 +65,16 @@ impl SnapshotReceiver {
                 installed: false,
             },
             head: None,
+            version: ClusterVersion::V1,
             count: 0,
             crc: crc32fast::Hasher::new(),
             ended: false,
         }
+    }
+
+    /// Returns the cluster version of the state, which is certain once the last chunk is here.
+    pub const fn version(&self) -> ClusterVersion {
+        self.version
     }
 
     /// Takes the next chunk. Returns true if it was the last.
@@ -91,6 +101,7 @@ impl SnapshotReceiver {
         let prefix = state_prefix(self.rows.group.id, self.rows.generation);
         let mut row = prefix.to_vec();
         let mut batch = Batch::default();
+        let version_key = RecordKey::Version.to_bytes();
         while !body.is_empty() {
             let (key_len, rest) = split::<4>(body)?;
             let (value_len, rest) = split::<4>(rest)?;
@@ -99,6 +110,9 @@ impl SnapshotReceiver {
             let (key, rest) = rest.split_at_checked(len(key_len)?).ok_or_else(too_long)?;
             let (value, rest) = rest.split_at_checked(len(value_len)?).ok_or_else(too_long)?;
             body = rest;
+            if *key == *version_key {
+                self.version = VersionRecord::decode(value)?.check(self.rows.group.version_max)?;
+            }
             row.truncate(prefix.len());
             row.extend_from_slice(key);
             if !is_injected(Bug::SnapshotRowLost) || !body.is_empty() {
@@ -122,6 +136,11 @@ impl SnapshotReceiver {
         }
         self.ended = true;
         Ok(())
+    }
+
+    /// Returns the rows so far, for a state that is made here instead of being received.
+    pub(super) fn into_rows(self) -> Received {
+        self.rows
     }
 
     /// Returns the snapshot for openraft, once the last chunk is here.

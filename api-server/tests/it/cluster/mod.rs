@@ -24,6 +24,7 @@ use rowlock_client::transport::Transport;
 use rowlock_client::types::{Booking, BookingId, Change, OrganisationId, ShardId, User, UserId};
 use rowlock_client::{CLUSTER, Client, Config, key, subject};
 use rowlock_core::{RecordKey, State};
+use rowlock_proto::version::ClusterVersion;
 
 use self::node::{ADDRESS, LocalNode};
 pub(crate) use self::transport::{BEHIND_MS, Faults, PANIC};
@@ -59,8 +60,18 @@ fn client(way: Arc<dyn Transport>) -> Client {
 impl Cluster {
     /// Creates an empty inventory whose clock shows the current time.
     pub(crate) fn new() -> Self {
+        Self::at_version(ClusterVersion::NEWEST)
+    }
+
+    /// Creates an empty inventory at a cluster version.
+    pub(crate) fn at_version(version: ClusterVersion) -> Self {
         let now_ms = jiff::Timestamp::now().as_millisecond();
-        Self::on(LocalNode::new(u64::try_from(now_ms).unwrap()))
+        Self::on(LocalNode::new(u64::try_from(now_ms).unwrap(), version))
+    }
+
+    /// Raises the cluster version to the newest.
+    pub(crate) async fn finalize(&self) {
+        self.site.finalize().await;
     }
 
     fn on(site: LocalNode) -> Self {

@@ -11,8 +11,9 @@ use rowlock_client::{CLUSTER, key};
 use rowlock_node::clock::Time;
 use rowlock_node::config::{ClusterId, Config, Peers};
 use rowlock_node::host::LogLength;
-use rowlock_node::simulated::{Node, Reply, Request, SimulatedNetwork, World};
+use rowlock_node::simulated::{Node, Reply, Request, RequiredVersion, SimulatedNetwork, World};
 use rowlock_proto::shard::SLOTS;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::state_machine::StateHandle;
@@ -76,19 +77,20 @@ struct Running {
 pub(super) struct LocalNode {
     engine: MemEngine,
     time: Arc<ManualClock>,
+    initial_version: ClusterVersion,
     /// Clock time of the last command that was sent to advance the log's time.
     ticked_ms: AtomicU64,
     running: OnceCell<Running>,
 }
 
 impl LocalNode {
-    pub(super) fn new(now_ms: u64) -> Self {
-        Self::on(MemEngine::new(), now_ms)
+    pub(super) fn new(now_ms: u64, version: ClusterVersion) -> Self {
+        Self::on(MemEngine::new(), now_ms, version)
     }
 
-    fn on(engine: MemEngine, now_ms: u64) -> Self {
+    fn on(engine: MemEngine, now_ms: u64, initial_version: ClusterVersion) -> Self {
         let (time, ticked_ms) = (Arc::new(ManualClock::new(now_ms)), AtomicU64::new(0));
-        Self { engine, time, ticked_ms, running: OnceCell::new() }
+        Self { engine, time, initial_version, ticked_ms, running: OnceCell::new() }
     }
 
     /// Creates another node, on a copy of the disk.
@@ -97,7 +99,7 @@ impl LocalNode {
             // Flushed, so that the copy has less to replay from the log.
             running.node.flush().unwrap();
         }
-        Self::on(self.engine.copy(), self.clock_ms())
+        Self::on(self.engine.copy(), self.clock_ms(), self.initial_version)
     }
 
     pub(super) fn clock_ms(&self) -> u64 {
@@ -115,8 +117,10 @@ impl LocalNode {
             network: Arc::new(NoPeers),
             log_length: LogLength::default(),
             spares: 0,
+            version_max: ClusterVersion::NEWEST,
+            required: RequiredVersion::default(),
         };
-        let node = Node::open(&config(), given).await.unwrap();
+        let node = Node::open(&config(self.initial_version), given).await.unwrap();
         let (rounds, mut log_writer) = (node.rounds(), JoinSet::new());
         log_writer.spawn(async move {
             loop {
@@ -138,6 +142,10 @@ impl LocalNode {
             node.catch_up().await;
         }
         node
+    }
+
+    pub(super) async fn finalize(&self) {
+        self.node().await.raise_version(SHARD, ClusterVersion::NEWEST).await.unwrap();
     }
 
     /// Returns the state, with everything done that is due by now.
@@ -215,7 +223,7 @@ pub(super) fn map() -> v1::ClusterMap {
     }
 }
 
-fn config() -> Config {
+fn config(initial_version: ClusterVersion) -> Config {
     Config {
         data: "memory".into(),
         node: NODE,
@@ -226,6 +234,7 @@ fn config() -> Config {
         shards: IDENTITY.shards,
         replicas: 1,
         bootstrap: true,
+        initial_version,
         clock_bound: Duration::from_millis(250),
         event_cache_mib: 64,
         feed_pinned_mib: 64,

@@ -295,6 +295,7 @@ functions! { Client:
     async user(it: &Client, user: UserId) -> Answer<UserEntry>;
     async user_by_email(it: &Client, email: &str) -> Answer<UserEntry>;
     async stats(it: &Client, shard: ShardId) -> Answer<ShardStats>;
+    async cluster_version(it: &Client, shard: ShardId) -> Result<rowlock_proto::version::ClusterVersion, Error>;
     async doors(it: &Client, event: EventId) -> Answer<doors::DoorCounts>;
     async open_queue(
         it: &Client, event: EventId, rules: queue::QueueRules, principal: UserId, key: RequestKey,

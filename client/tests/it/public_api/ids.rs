@@ -152,6 +152,7 @@ open_enum! { ErrorCode:
     Malformed, Invalid, TooLarge, NotFound, NotSignedIn, NotAllowed, RateLimited, Overloaded,
     Unavailable, UnknownOutcome, IdempotencyKeyReused, MethodNotAllowed, UnsupportedMediaType,
     Internal, CardNumberRefused, IdempotencyKeyInFlight, NotAcceptable, VenueNotFound,
+    UpgradeNotFinalized,
     EventNotFound, SeatMapNotFound, SeatMapInvalid, EventExists, EventStateConflict,
     PricesInUse, EventLimitReached, ChannelNotFound, ChannelExists, ChannelClosed, CodeExists,
     TermsFull, SeatTaken, SeatUnknown, SeatOfAnotherEvent, SeatRepeated, NoSeats, TooManySeats,

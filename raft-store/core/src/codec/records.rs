@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{OrganisationId, UserId};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::risk::{RiskLimits, RiskNote};
 use rowlock_types::shifts::Till;
 use rowlock_types::{Buyer, User};
@@ -55,6 +56,21 @@ records! {
     TillRecord: &Till => Till, 32;
     /// The cluster's membership record.
     ClusterRow: &ClusterRecord => ClusterRecord, 1_024;
+}
+
+/// The cluster version. Its layout never changes, so that every program can tell that a state is too new for it.
+#[derive(Debug)]
+pub struct VersionRecord;
+
+impl VersionRecord {
+    /// Returns `None` for version 1, whose programs don't know this record.
+    pub fn encode(version: ClusterVersion) -> Option<Vec<u8>> {
+        (version > ClusterVersion::V1).then(|| encode(version.number(), 2))
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<ClusterVersion, Error> {
+        decode(bytes).map(ClusterVersion::of)
+    }
 }
 
 /// Clock, revision, and how many events each slot has numbered.

@@ -50,6 +50,8 @@ pub enum Bug {
     SnapshotKeysLost,
     /// A store that has a replica's ID is accepted as that replica, even if its disk was wiped.
     StrangerTrusted,
+    /// A leader proposes commands that need a later cluster version than the one in force.
+    GateForgotten,
     /// A follower that does not respond counts as having the entries, so replies are sent before a majority has them.
     SilenceCounted,
 }

@@ -6,6 +6,7 @@
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
 use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
@@ -118,6 +119,10 @@ impl State {
             CommandKind::Consumer(consumer) => self.consumers.apply(outbox, consumer),
             CommandKind::SetClusterRecord { epoch, record } => {
                 self.cluster.replace(outbox, *epoch, record)
+            }
+            CommandKind::RaiseVersion { version } => {
+                outbox.raise_version(ClusterVersion::of(*version));
+                Ok(Reply::Done)
             }
             // Replicas hash their state at this index; the command itself changes nothing.
             CommandKind::Checksum { nonce: _ } => Ok(Reply::Done),

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply};
 
 use crate::clock::Config;
@@ -61,6 +62,11 @@ impl State {
         self.outbox.revision
     }
 
+    /// Returns the cluster version, which says which commands, records and rules are in force.
+    pub const fn version(&self) -> ClusterVersion {
+        self.outbox.version
+    }
+
     /// The replicated clock, milliseconds since 1970.
     pub const fn clock_ms(&self) -> u64 {
         self.outbox.clock.now_ms
@@ -76,6 +82,8 @@ impl State {
     }
 
     fn run(&mut self, command: &Command) -> Answer {
+        // Leaders keep such a command out of the log. If one is there anyway, it must still write nothing new.
+        command.kind.check_version(self.version())?;
         self.catch_up(command);
         self.dispatch(command)
     }

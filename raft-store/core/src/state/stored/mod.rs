@@ -23,6 +23,7 @@ use crate::codec::{
     EventRecord, LifecycleRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
     ReceiptNumberRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord, ShardRecord,
     ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord, VenueRecord,
+    VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -71,6 +72,7 @@ impl State {
                 }
                 ClusterRow::encode(&self.cluster)
             }
+            RecordKey::Version => VersionRecord::encode(self.outbox.version)?,
             RecordKey::MapPart(map, part) => {
                 let map = self.venues.maps.get(&map)?;
                 MapPartRecord::encode(map.parts, map.data.get(&part)?)
@@ -220,6 +222,7 @@ impl State {
             RecordKey::Chain(_) => {}
             RecordKey::Consumers => self.consumers = ConsumersRecord::decode(bytes)?,
             RecordKey::Cluster => self.cluster = ClusterRow::decode(bytes)?,
+            RecordKey::Version => self.outbox.version = VersionRecord::decode(bytes)?,
             RecordKey::MapPart(hash, part) => {
                 let record = MapPartRecord::decode(bytes)?;
                 let map = self.venues.maps.entry(hash).or_default();
@@ -421,6 +424,7 @@ impl State {
         self.events.values().for_each(Event::assert_whole);
         assert!(self.archived.is_empty(), "an event in the archive is read back before");
         let mut keys = BTreeSet::from([RecordKey::Shard, RecordKey::Consumers, RecordKey::Cluster]);
+        keys.insert(RecordKey::Version);
         for (&hash, map) in &self.venues.maps {
             keys.extend(map.data.keys().map(|&part| RecordKey::MapPart(hash, part)));
         }

@@ -84,6 +84,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         UnredeemTicket { booking: f.at(1), place: f.at(2) },
         SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer)) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
+        RaiseVersion { version: f.at(1) },
         Queue(command) for command in waiting_room(f),
         Life(command) for command in lifecycle(f),
         Door(command) for command in door(f),

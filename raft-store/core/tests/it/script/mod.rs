@@ -360,6 +360,10 @@ impl Script {
             ["at", at] => self.world.now_ms = seconds(at),
             // The replicated clock only advances when a command is applied.
             ["tick"] => self.apply(SYSTEM, None, CommandKind::Checksum { nonce: 0 }),
+            ["upgrade"] => {
+                let version = rowlock_proto::version::ClusterVersion::NEWEST.number();
+                self.apply(SYSTEM, None, CommandKind::RaiseVersion { version });
+            }
             ["event", rest @ ..] => self.create(rest),
             words if self.try_waitlist(words, key) => {}
             ["publish"] => self.apply(SYSTEM, None, CommandKind::PublishEvent { event }),

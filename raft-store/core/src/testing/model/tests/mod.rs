@@ -84,6 +84,10 @@ impl Harness {
             revision: 0,
             evicting,
         };
+        // The model has the newest rules only. Scripts and recorded logs pin those of earlier versions.
+        let version = rowlock_proto::version::ClusterVersion::NEWEST.number();
+        let raise = CommandKind::RaiseVersion { version };
+        assert_eq!(harness.apply(0, SYSTEM, 0, raise), Ok(Reply::Done));
         let bytes = map();
         let map = SeatMapHash(Sha256::digest(&bytes).into());
         let put = CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data: bytes };
