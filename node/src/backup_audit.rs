@@ -104,24 +104,36 @@ impl Drop for ScratchDir {
     }
 }
 
+/// Opens a store in `scratch`, and installs the state of a backup's file in it.
+pub(crate) async fn load(
+    file: &Path,
+    scratch: &Path,
+    shard: ShardId,
+    tuning: Tuning,
+) -> anyhow::Result<(Store, store::Group)> {
+    let replica = ReplicaId(1);
+    let replicas = BTreeMap::from([(shard, replica)]);
+    let identity = Identity { cluster: [0; 16], node: NodeId(1), replicas };
+    let config = store::Config { dir: scratch.to_owned(), identity, tuning };
+    let store = Store::open(config).context("open a scratch store")?;
+    let mut group = store.group(shard, replica)?;
+    let mut from = BufReader::new(File::open(file)?);
+    let mut receiver = group.state.receive_snapshot();
+    while let Some(chunk) = backup::read_chunk(&mut from)? {
+        receiver.push(&chunk)?;
+    }
+    let (meta, data) = receiver.finish()?;
+    group.machine.install_snapshot(&meta, data).await?;
+    Ok((store, group))
+}
+
 async fn audit(
     file: &Path,
     scratch: &Path,
     references: &mut References,
 ) -> anyhow::Result<FileReport> {
-    let (shard, replica) = (ShardId(0), ReplicaId(1));
-    let replicas = BTreeMap::from([(shard, replica)]);
-    let identity = Identity { cluster: [0; 16], node: NodeId(1), replicas };
-    let config = store::Config { dir: scratch.to_owned(), identity, tuning: Tuning::default() };
-    let store = Store::open(config).context("open a scratch store")?;
-    let store::Group { mut machine, state, log: _ } = store.group(shard, replica)?;
-    let mut from = BufReader::new(File::open(file)?);
-    let mut receiver = state.receive_snapshot();
-    while let Some(chunk) = backup::read_chunk(&mut from)? {
-        receiver.push(&chunk)?;
-    }
-    let (meta, data) = receiver.finish()?;
-    machine.install_snapshot(&meta, data).await?;
+    let (store, store::Group { state, .. }) =
+        load(file, scratch, ShardId(0), Tuning::default()).await?;
     let found = grpc::audit(&state)?;
     state.read(|state| references.collect(state))?;
     store.close()?;

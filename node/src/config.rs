@@ -97,6 +97,10 @@ pub struct Args {
     /// Changes per shard that the change feed keeps for late consumers, unless 64 MiB are full before.
     #[arg(long, default_value_t = Retention::default().changes_max)]
     pub feed_changes: u64,
+    /// Disk space, in MiB per shard, for log entries that `rowctl backup archive` has not copied yet. Past that, the
+    /// oldest are purged, and the archive has a gap until the next backup.
+    #[arg(long, default_value_t = 1_024)]
+    pub archive_pinned_mib: u32,
     /// PEM file with the certificate of the CA that signs the certificates of nodes, API servers and operators.
     /// `rowctl cert` makes all of them. The files are read again when they change.
     #[arg(long, requires_all = ["tls_cert", "tls_key"])]
@@ -226,6 +230,7 @@ pub struct Config {
     pub event_cache_mib: u64,
     pub feed_pinned_mib: u64,
     pub feed_changes: u64,
+    pub archive_pinned_mib: u32,
     /// `None`: there is no TLS.
     pub tls: Option<TlsConfig>,
 }
@@ -299,6 +304,7 @@ impl TryFrom<Args> for Config {
             event_cache_mib: args.event_cache_mib,
             feed_pinned_mib: args.feed_pinned_mib,
             feed_changes: args.feed_changes,
+            archive_pinned_mib: args.archive_pinned_mib,
             tls,
         })
     }

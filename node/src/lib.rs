@@ -20,6 +20,7 @@
 
 mod access;
 pub mod backup_audit;
+pub mod backup_replay;
 pub mod clock;
 pub mod config;
 pub mod fuzz;
@@ -32,6 +33,7 @@ mod last_backup;
 mod leader_rebalance;
 mod leader_transfer;
 pub mod log;
+mod log_archive;
 mod map_sync;
 mod meta;
 mod metrics;

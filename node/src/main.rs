@@ -1,11 +1,11 @@
 //! The `rowlock-node` process: arguments in, exit code out.
 
-use std::io::IsTerminal as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
 use rowlock_node::config::{Args, Config};
-use rowlock_node::{backup_audit, join, log};
+use rowlock_node::{backup_audit, backup_replay, join, log};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -17,6 +17,9 @@ fn main() -> ExitCode {
     }
     if std::env::args_os().nth(1).is_some_and(|first| first == backup_audit::NAME) {
         return audit_backup();
+    }
+    if std::env::args_os().nth(1).is_some_and(|first| first == backup_replay::NAME) {
+        return replay_log();
     }
     let args = Args::parse();
     start_log();
@@ -50,6 +53,17 @@ fn start_log() {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .init();
+}
+
+/// Writes an error as plain text, which rowctl passes on.
+fn replay_log() -> ExitCode {
+    match backup_replay::run(&backup_replay::Args::parse_from(std::env::args_os().skip(1))) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            writeln!(std::io::stderr(), "{error:#}").ok();
+            ExitCode::FAILURE
+        }
+    }
 }
 
 fn audit_backup() -> ExitCode {

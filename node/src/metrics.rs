@@ -22,6 +22,7 @@ use crate::access::Access;
 use crate::clock::Clock;
 use crate::group::{ConsumerLag, Follower, Groups, Retry};
 use crate::last_backup;
+use crate::log_archive;
 use crate::net::snapshot_counts;
 use crate::open_files;
 use crate::panics::{Panics, TaskLabel};
@@ -47,6 +48,11 @@ struct ConsumerLabel {
 struct FollowerLabel {
     shard: u32,
     node: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct LocationLabel {
+    location: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -97,6 +103,8 @@ pub(crate) struct Metrics {
     replicas_missing: Family<ShardLabel, Gauge>,
     snapshots: Family<WhatLabel, Gauge>,
     last_backup: Gauge<f64, AtomicU64>,
+    log_archive_covered: Family<LocationLabel, Gauge>,
+    log_archive_broken: Family<LocationLabel, Gauge>,
     shard_clock_ahead: Family<ShardLabel, Gauge>,
     open_files: Gauge,
     open_files_max: Gauge,
@@ -162,6 +170,8 @@ impl Metrics {
             replicas_missing: Family::default(),
             snapshots: Family::default(),
             last_backup: Gauge::default(),
+            log_archive_covered: Family::default(),
+            log_archive_broken: Family::default(),
             shard_clock_ahead: Family::default(),
             open_files: Gauge::default(),
             open_files_max: Gauge::default(),
@@ -289,6 +299,16 @@ impl Metrics {
             new.last_backup.clone(),
         );
         registry.register(
+            "log_archive_covered_timestamp_seconds",
+            "Time up to which a log archive has the entries of all shards",
+            new.log_archive_covered.clone(),
+        );
+        registry.register(
+            "log_archive_broken",
+            "1 while no backup connects to the end of a log archive",
+            new.log_archive_broken.clone(),
+        );
+        registry.register(
             "shard_clock_ahead_seconds",
             "How far the replicated clock is ahead of this node's: it never goes back after a wrong time",
             new.shard_clock_ahead.clone(),
@@ -394,6 +414,17 @@ impl Metrics {
         self.replicas_missing.get_or_create(&ShardLabel { shard }).set(missing);
     }
 
+    fn set_log_archives(&self, data: &Path) {
+        self.log_archive_covered.clear();
+        self.log_archive_broken.clear();
+        for (location, report) in log_archive::read(data) {
+            let label = LocationLabel { location };
+            let covered = i64::try_from(report.covered_unix_ms / 1_000).unwrap_or(i64::MAX);
+            self.log_archive_covered.get_or_create(&label).set(covered);
+            self.log_archive_broken.get_or_create(&label).set(i64::from(report.is_broken));
+        }
+    }
+
     fn set_snapshots(&self) {
         for (what, count) in snapshot_counts() {
             let gauge = self.snapshots.get_or_create(&WhatLabel { what });
@@ -477,6 +508,7 @@ impl Metrics {
         self.log_sync_waiters.set(i64::try_from(syncs.waiters).unwrap_or(i64::MAX));
         self.log_sync_running.set(syncs.syncing.as_secs_f64());
         self.set_snapshots();
+        self.set_log_archives(data);
         self.set_resources(data);
         let mut text = String::with_capacity(16 << 10);
         if prometheus_client::encoding::text::encode(&mut text, &self.registry).is_err() {

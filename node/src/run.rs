@@ -14,6 +14,7 @@ use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
 use rowlock_proto::v1::backup_server::BackupServer;
 use rowlock_proto::v1::cluster_server::ClusterServer;
+use rowlock_proto::v1::log_archive_server::LogArchiveServer;
 use rowlock_proto::v1::members_server::MembersServer;
 use rowlock_proto::v1::raft_server::RaftServer;
 use rowlock_proto::v1::repair_server::RepairServer;
@@ -33,6 +34,7 @@ use crate::group::{Groups, Sweeper};
 use crate::host::{self, LogLength, Opener};
 use crate::leader_rebalance::rebalance_leaders;
 use crate::leader_transfer::transfer_all;
+use crate::log_archive::Archives;
 use crate::map_sync::MapSync;
 use crate::meta::{self, Layout, Map, claim};
 use crate::metrics::Metrics;
@@ -206,6 +208,15 @@ impl Core {
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
         };
+        let pinned_bytes_max = u64::from(config.archive_pinned_mib) << 20;
+        let log_archive = LogArchiveServer::new(grpc::LogArchive {
+            cluster: config.cluster.0,
+            clock_bound_ms: config.clock_bound_ms(),
+            groups: Arc::clone(&groups),
+            clock: Arc::clone(&clock),
+            archives: Arc::new(Archives::open(&config.data, store.pins(), pinned_bytes_max)),
+            shutdown: shutdown.clone(),
+        });
         opener.open_all().await?;
         let file = Box::new(meta::IdentityFile(config.data.clone()));
         let versions =
@@ -361,6 +372,7 @@ impl Core {
                 .add_service(inventory)
                 .add_service(cluster)
                 .add_service(backup)
+                .add_service(log_archive)
                 .add_service(repair)
                 .add_service(members)
                 .add_service(raft)

@@ -37,7 +37,7 @@ use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
 use crate::feed::{Encoded, Retention, Rows, Tail};
 use crate::keys::{Generation, Meta, Space};
-use crate::log::GroupLog;
+use crate::log::{GroupLog, Pins};
 use crate::log_writer::Syncer;
 use crate::residency::{Cache, load_state};
 use crate::state_machine::{Halted, Progress};
@@ -151,6 +151,7 @@ pub(crate) struct Parts {
     pub(crate) id: ShardId,
     pub(crate) disk: Disk,
     pub(crate) syncer: Syncer,
+    pub(crate) pins: Arc<Pins>,
     pub(crate) config: rowlock_core::Config,
     pub(crate) retention: Retention,
     pub(crate) change_bytes: ChangeBytes,
@@ -196,7 +197,7 @@ impl Group {
     pub(crate) fn open(parts: Parts) -> Result<Arc<Self>, Fault> {
         let Parts { id, disk, syncer, config, retention, .. } = parts;
         let Parts { change_bytes, event_cache_bytes, checked, version_max, waker, .. } = parts;
-        let log = GroupLog::open(id, disk.clone(), syncer.clone())?;
+        let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins)?;
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
             Some(stored) => Applied::decode(&stored)
                 .map_err(|error| disk.raise("open a state", Corruption::from(error)))?,

@@ -8,18 +8,21 @@
 //! - An entry is readable when `append` returns, and durable when its callback says so.
 //! - No operation leaves the group's key range.
 
+mod pins;
 mod tail;
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, ControlFlow, RangeBounds};
+use std::ops::{Bound, ControlFlow, Range, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use futures_util::Stream;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use pins::Sizes;
+pub use pins::{Needed, Pins};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::shard::ShardId;
 use tail::Tail;
@@ -36,6 +39,8 @@ use crate::{checksum, failpoint, keys, raft_bytes};
 const VERSION: u8 = 1;
 /// Size limit of one read from disk. The last entry may exceed it.
 const READ_BYTES_MAX: usize = 2 << 20;
+/// Approximate size of an entry on disk without its commands.
+const STORED_ENTRY_BYTES: usize = 34;
 
 /// Ways in which the log on disk can be corrupt.
 #[derive(Debug, thiserror::Error)]
@@ -68,6 +73,7 @@ struct Memory {
     purged: Option<LogId>,
     last: Option<LogId>,
     tail: Tail,
+    sizes: Sizes,
 }
 
 #[derive(Debug)]
@@ -75,6 +81,7 @@ struct Shared {
     group: ShardId,
     disk: Disk,
     syncer: Syncer,
+    pins: Arc<Pins>,
     memory: Mutex<Memory>,
 }
 
@@ -117,17 +124,25 @@ fn read_meta<T>(
 
 impl GroupLog {
     /// Reads the whole log once, to check that it is complete.
-    pub(crate) fn open(group: ShardId, disk: Disk, syncer: Syncer) -> Result<Self, Fault> {
+    pub(crate) fn open(
+        group: ShardId,
+        disk: Disk,
+        syncer: Syncer,
+        pins: Arc<Pins>,
+    ) -> Result<Self, Fault> {
         let vote = read_meta(&disk, group, Meta::Vote, "vote", raft_bytes::decode_vote)?;
         let purged =
             read_meta(&disk, group, Meta::Purged, "purge mark", raft_bytes::decode_log_id)?;
-        let mut last = purged;
+        let (mut last, mut sizes) = (purged, Sizes::default());
         let mut corruption = None;
         let start = next_index(purged.as_ref());
         disk.scan(Space::Log, &keys::log_range(group, 0, u64::MAX), &mut |key, stored| {
             let checked = check_next(group, start, last, key, stored);
             match checked {
-                Ok(id) => last = Some(id),
+                Ok(id) => {
+                    last = Some(id);
+                    sizes.push(id, stored.len());
+                }
                 Err(found) => {
                     corruption = Some(found);
                     return ControlFlow::Break(());
@@ -138,8 +153,10 @@ impl GroupLog {
         if let Some(corruption) = corruption {
             return Err(disk.raise("open a log", corruption));
         }
-        let memory = Memory { vote, purged, last, tail: Tail::default() };
-        Ok(Self { shared: Arc::new(Shared { group, disk, syncer, memory: Mutex::new(memory) }) })
+        let memory = Memory { vote, purged, last, tail: Tail::default(), sizes };
+        Ok(Self {
+            shared: Arc::new(Shared { group, disk, syncer, pins, memory: Mutex::new(memory) }),
+        })
     }
 
     fn memory(&self) -> MutexGuard<'_, Memory> {
@@ -155,6 +172,27 @@ impl GroupLog {
         self.memory().last
     }
 
+    /// Returns the indexes of the entries that are there.
+    pub(crate) fn indexes(&self) -> Range<u64> {
+        let memory = self.memory();
+        next_index(memory.purged.as_ref())..next_index(memory.last.as_ref())
+    }
+
+    /// Returns the last entry to delete when Raft purges up to `upto`, or `None` if all are pinned.
+    fn purgeable(&self, upto: LogId) -> Option<LogId> {
+        let pin = self.shared.pins.of(self.shared.group);
+        let memory = self.memory();
+        match pin {
+            // Past the log's end, the next append would leave a gap after the pinned entries.
+            Some((archived, bytes_max))
+                if memory.last.is_some_and(|last| last.index >= upto.index) =>
+            {
+                memory.sizes.purgeable(upto, archived, bytes_max)
+            }
+            Some(_) | None => Some(upto),
+        }
+    }
+
     /// Adds to `batch` the changes that purge the log up to `upto`. Once the batch is durable,
     /// [`Self::purged_in_batch`] updates the memory.
     pub(crate) fn purge_in_batch(&self, upto: &LogId, batch: &mut Batch) {
@@ -168,6 +206,7 @@ impl GroupLog {
     pub(crate) fn purged_in_batch(&self, upto: LogId) {
         let mut memory = self.memory();
         memory.tail.drop_until(upto.index + 1);
+        memory.sizes.drop_until(upto.index + 1);
         memory.purged = Some(upto);
         memory.last = memory.last.max(Some(upto));
     }
@@ -414,6 +453,9 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             let mut memory = self.memory();
             memory.last = last;
             for entry in appended {
+                memory
+                    .sizes
+                    .push(entry.log_id, STORED_ENTRY_BYTES + raft_bytes::payload_bytes(&entry));
                 memory.tail.push(entry);
             }
         }
@@ -433,11 +475,13 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         self.shared.disk.write("truncate a log", &batch)?;
         let mut memory = self.memory();
         memory.tail.drop_from(from);
+        memory.sizes.drop_from(from);
         memory.last = memory.last.min(last).max(memory.purged);
         Ok(())
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
+        let Some(upto) = self.purgeable(upto) else { return Ok(()) };
         if self.purged().is_some_and(|purged| purged >= upto) {
             return Ok(());
         }

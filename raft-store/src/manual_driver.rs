@@ -1,5 +1,5 @@
-//! Manual driver: makes Raft's calls to a group's storage, for tests and the fault suite, which run a replica without
-//! Raft.
+//! Manual driver: makes Raft's calls to a group's storage, for tests, the fault suite and the replay of a log
+//! archive, which run a replica without Raft.
 //!
 //! Must not: do anything that openraft would not do, or in another order.
 

@@ -154,6 +154,11 @@ impl StateHandle {
         self.group.log.entries(from, to)
     }
 
+    /// Returns the indexes of the entries that the log has.
+    pub fn log_indexes(&self) -> std::ops::Range<u64> {
+        self.group.log.indexes()
+    }
+
     /// Empties an entry that can't be applied. This must be done on every replica, and each must be restarted
     /// afterwards.
     pub fn empty_entry(&self, index: u64) -> Result<(), repair::Error> {

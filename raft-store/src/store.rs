@@ -21,7 +21,7 @@ use crate::engine::{Batch, Engine};
 use crate::fault::{Disk, Fault};
 use crate::feed::Retention;
 use crate::keys::{KeyRange, Space};
-use crate::log::GroupLog;
+use crate::log::{GroupLog, Pins};
 use crate::log_writer::{LogWriter, Rounds, Totals};
 use crate::runtime::Random;
 use crate::state_machine::{StateHandle, StateMachine};
@@ -134,6 +134,7 @@ pub struct Store {
     identity: Mutex<Identity>,
     incarnation: Incarnation,
     tuning: Tuning,
+    pins: Arc<Pins>,
     disk: Disk,
     // Stopped and dropped in this order: state is flushed, then the last sync covers it.
     write_behind: Mutex<WriteBehind>,
@@ -261,6 +262,7 @@ impl Store {
             identity: Mutex::new(identity),
             incarnation,
             tuning,
+            pins: Arc::default(),
             disk,
             write_behind: Mutex::new(write_behind),
             log_writer,
@@ -285,6 +287,7 @@ impl Store {
             id: shard,
             disk: self.disk.clone(),
             syncer: self.log_writer.syncer(),
+            pins: self.pins(),
             config: self.tuning.inventory,
             retention: self.tuning.feed,
             change_bytes: self.tuning.change_bytes,
@@ -390,6 +393,11 @@ impl Store {
     /// Reports a fault once this node must stop: then end the process, and answer nobody.
     pub fn faults(&self) -> watch::Receiver<Option<Fault>> {
         self.disk.faults()
+    }
+
+    /// Returns the pins that keep log entries for archives.
+    pub fn pins(&self) -> Arc<Pins> {
+        Arc::clone(&self.pins)
     }
 
     pub fn sync_totals(&self) -> Totals {

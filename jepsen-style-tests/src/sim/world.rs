@@ -373,6 +373,7 @@ impl World {
             initial_version: rowlock_proto::version::ClusterVersion::V1,
             clock_bound: CLOCK_BOUND,
             event_cache_mib: 64,
+            archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             tls: None,

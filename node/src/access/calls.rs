@@ -32,6 +32,10 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::SaveShardRequest>("Backup/Save", &[Operator]),
     audited::<v1::RestorePart>("Backup/Restore", &[Operator]),
     audited::<v1::BackupFinished>("Backup/Finished", &[Operator]),
+    audited::<v1::FollowLogRequest>("LogArchive/Follow", &[Operator]),
+    // An archiver reports every few seconds.
+    unaudited("LogArchive/Report", &[Operator]),
+    audited::<v1::ForgetArchiveRequest>("LogArchive/Forget", &[Operator]),
     audited::<v1::ReadLogRequest>("Repair/ReadLog", &[Operator]),
     audited::<v1::EmptyEntryRequest>("Repair/EmptyEntry", &[Operator]),
 ];

@@ -198,6 +198,7 @@ mod tests {
             initial_version: ClusterVersion::NEWEST,
             clock_bound: Duration::from_millis(250),
             event_cache_mib: 64,
+            archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             tls: None,

@@ -78,6 +78,7 @@ impl Cluster {
             initial_version: rowlock_proto::version::ClusterVersion::NEWEST,
             clock_bound: Duration::from_millis(250),
             event_cache_mib: self.event_cache_mib,
+            archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             tls: None,

@@ -237,6 +237,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         initial_version,
         clock_bound: Duration::from_millis(250),
         event_cache_mib: 64,
+        archive_pinned_mib: 64,
         feed_pinned_mib: 64,
         feed_changes: 500_000,
         tls: None,

@@ -7,6 +7,7 @@
 //! - `fault`: failed writes and syncs, damaged rows, a halted group, the directory of another node
 //! - `rocks`: what RocksDB leaves after a power cut
 //! - `write_behind`: when the state is written
+//! - `pins`: entries that are kept for an archive
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
 //! - `audit`: chains of changes, compared and computed again
 //! - `cluster`: three replicas under openraft, losing power in turn and all at once
@@ -18,6 +19,7 @@ mod crash;
 mod fault;
 mod install;
 mod net;
+mod pins;
 mod reopen;
 mod replica;
 mod rocks;

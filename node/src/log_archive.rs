@@ -1,0 +1,87 @@
+//! The progress of the cluster's log archives, which `rowctl backup archive` reports to each node. It pins the logs.
+//! It is stored in the data directory, so that a restart neither purges what an archive needs nor ends its alerts.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use rowlock_proto::ShardId;
+use rowlock_raft_store::log::{Needed, Pins};
+use serde::{Deserialize, Serialize};
+
+const FILE: &str = "log-archives.json";
+pub(crate) const ARCHIVES_MAX: usize = 16;
+
+/// The last report of one archive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Report {
+    /// Last archived index of each shard, by number.
+    pub(crate) archived: Vec<u64>,
+    pub(crate) covered_unix_ms: u64,
+    pub(crate) is_broken: bool,
+}
+
+/// Reports by location.
+pub(crate) type Reports = BTreeMap<String, Report>;
+
+/// Returns the stored reports. A file that a power cut has damaged counts as empty: archivers report again.
+pub(crate) fn read(data: &Path) -> Reports {
+    let text = std::fs::read(data.join(FILE)).unwrap_or_default();
+    serde_json::from_slice(&text).unwrap_or_default()
+}
+
+#[derive(Debug)]
+pub(crate) struct Archives {
+    data: PathBuf,
+    pins: Arc<Pins>,
+    pinned_bytes_max: u64,
+    reports: Mutex<Reports>,
+}
+
+impl Archives {
+    /// Pins the logs as they were before the restart. Call this before any group runs.
+    pub(crate) fn open(data: &Path, pins: Arc<Pins>, pinned_bytes_max: u64) -> Self {
+        let reports = read(data);
+        pins.set(needed(&reports, pinned_bytes_max));
+        Self { data: data.to_owned(), pins, pinned_bytes_max, reports: Mutex::new(reports) }
+    }
+
+    /// Changes the reports. The pins follow even if the file can't be written, as on a full disk.
+    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Reports) -> T) -> std::io::Result<T> {
+        let mut reports = self.reports.lock().unwrap_or_else(PoisonError::into_inner);
+        let result = change(&mut reports);
+        self.pins.set(needed(&reports, self.pinned_bytes_max));
+        let temporary = self.data.join(FILE).with_extension("new");
+        std::fs::write(&temporary, serde_json::to_vec(&*reports)?)?;
+        std::fs::rename(temporary, self.data.join(FILE))?;
+        Ok(result)
+    }
+}
+
+fn needed(reports: &Reports, bytes_max: u64) -> Needed {
+    let mut archived = BTreeMap::new();
+    for (shard, &index) in reports.values().flat_map(|report| (0..).zip(&report.archived)) {
+        let least = archived.entry(ShardId(shard)).or_insert(index);
+        *least = index.min(*least);
+    }
+    Needed { archived, bytes_max }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slowest_archive_pins_each_shard_after_a_restart() {
+        let dir = tempfile::tempdir().unwrap();
+        let archives = Archives::open(dir.path(), Arc::default(), 7);
+        for (location, archived) in [("a", vec![5, 9]), ("b", vec![8, 2])] {
+            let report = Report { archived, covered_unix_ms: 1, is_broken: false };
+            archives.change(|reports| reports.insert(location.to_owned(), report)).unwrap();
+        }
+        let pinned = || needed(&read(dir.path()), 7).archived.into_values().collect::<Vec<_>>();
+        assert_eq!(pinned(), [5, 2]);
+        archives.change(|reports| reports.remove("b")).unwrap();
+        assert_eq!(pinned(), [5, 9]);
+    }
+}
