@@ -8,6 +8,7 @@ use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::inventory_client::InventoryClient;
+use rowlock_proto::v1::log_archive_client::LogArchiveClient;
 use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::repair_client::RepairClient;
 use rowlock_tls::Tls;
@@ -59,6 +60,12 @@ pub async fn node(addr: &str) -> anyhow::Result<ClusterClient<Channel>> {
 /// Client for saving and restoring shards. Each client has a connection of its own.
 pub async fn backup(addr: &str) -> anyhow::Result<BackupClient<Channel>> {
     let client = BackupClient::new(channel(addr, WORK_TIMEOUT).await?);
+    Ok(client.max_decoding_message_size(CHUNK_BYTES_MAX))
+}
+
+/// Client for following logs, and for reporting how far they are archived.
+pub async fn log_archive(addr: &str) -> anyhow::Result<LogArchiveClient<Channel>> {
+    let client = LogArchiveClient::new(channel(addr, WORK_TIMEOUT).await?);
     Ok(client.max_decoding_message_size(CHUNK_BYTES_MAX))
 }
 

@@ -17,6 +17,7 @@ pub mod cmd;
 pub mod crowd;
 pub mod follow;
 pub mod import;
+pub mod location;
 pub mod members;
 pub mod output;
 pub mod playground;

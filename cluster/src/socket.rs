@@ -63,6 +63,7 @@ impl Server {
 }
 
 /// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.
+#[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
 pub(crate) fn install_provider() {
     // An error means that it is installed already.
     drop(ring::default_provider().install_default());

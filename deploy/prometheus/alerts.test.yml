@@ -81,6 +81,30 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: "The last backup is older than two days, or there is none" }
 
+  # The archiver of x died at minute 10. That of y runs, after a gap.
+  - name: log archives that stop or have a gap
+    interval: 1m
+    input_series:
+      - series: 'rowlock_log_archive_covered_timestamp_seconds{instance="a",location="x"}'
+        values: "0+60x10 600x20"
+      - series: 'rowlock_log_archive_covered_timestamp_seconds{instance="a",location="y"}'
+        values: "0+60x30"
+      - series: 'rowlock_log_archive_broken{instance="a",location="y"}'
+        values: "1x30"
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: LogArchiveBehind
+      - eval_time: 25m
+        alertname: LogArchiveBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, location: x }
+            exp_annotations: { summary: "The log archive in x is more than five minutes behind" }
+      - eval_time: 25m
+        alertname: LogArchiveBroken
+        exp_alerts:
+          - exp_labels: { severity: warning, location: "y" }
+            exp_annotations: { summary: "Recent times can't be restored from y until a new backup is made" }
+
   - name: disks that fill up or hang
     interval: 1m
     input_series:

@@ -175,6 +175,25 @@ groups:
         annotations:
           summary: "The last backup is older than two days, or there is none"
 
+      # Nodes keep the archiver's last report, so these fire when it is dead too.
+      - alert: LogArchiveBehind
+        expr: |
+          time() - max by (location) (rowlock_log_archive_covered_timestamp_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The log archive in {{ $labels.location }} is more than five minutes behind"
+
+      - alert: LogArchiveBroken
+        expr: |
+          max by (location) (rowlock_log_archive_broken) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Recent times can't be restored from {{ $labels.location }} until a new backup is made"
+
       # After its end nobody lets the process in.
       - alert: CertificateEndsSoon
         expr: |

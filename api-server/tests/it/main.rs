@@ -94,6 +94,7 @@ mod world;
 use api_testing::stripe_double as psp;
 
 /// Begins a client for plain HTTP. `reqwest` panics unless the process has chosen its cryptography.
+#[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
 fn http() -> reqwest::ClientBuilder {
     // An error means that it is installed already.
     drop(rustls::crypto::ring::default_provider().install_default());

@@ -14,7 +14,6 @@
 //! - A Parquet file depends on its journal alone, so making it again gives the same bytes. It replaces the old one
 //!   atomically.
 
-mod bucket;
 mod journal;
 mod steps;
 mod table;
@@ -30,11 +29,11 @@ use rowlock_client::types::{Change, ShardId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-pub use self::bucket::Bucket;
 use self::journal::Journal;
 use self::steps::Reader;
 use crate::archive::own;
 use crate::follow::{self, Work, follow};
+use crate::location::Location;
 
 /// One step of one booking, or of people in a waiting room. A booking with places of several price categories has a
 /// row for each. All numeric columns can be summed over rows.
@@ -82,7 +81,7 @@ pub struct Plan {
     /// Interval at which the files of today are rewritten.
     pub every: Duration,
     /// Bucket that files are copied to.
-    pub bucket: Option<Bucket>,
+    pub bucket: Option<Location>,
     /// Directory in which API servers count visits.
     pub visits: Option<PathBuf>,
 }

@@ -5,12 +5,12 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use indicatif::ProgressBar;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use super::{MANIFEST, Manifest, SUMS};
+use super::{MANIFEST, Manifest, SUMS, noted_hash};
 use crate::playground::process;
 
 const READ_BYTES: usize = 1 << 20;
@@ -27,20 +27,12 @@ pub struct Files {
 pub fn files(dir: &Path, progress: &ProgressBar) -> anyhow::Result<Files> {
     let text = Manifest::text(dir)?;
     let sums = fs::read_to_string(dir.join(SUMS)).with_context(|| format!("read {SUMS}"))?;
-    let noted = |file: &str| {
-        let mut pairs = sums.lines().filter_map(|line| line.split_once("  "));
-        pairs.find(|(_, name)| *name == file).map(|(hash, _)| hash.to_owned())
-    };
-    ensure!(
-        noted(MANIFEST) == Some(hex::encode(Sha256::digest(&text))),
-        "{MANIFEST} is damaged, or {SUMS} is: the SHA-256 of one is not what the other says"
-    );
-    let (manifest, mut problems) = (Manifest::parse(&text)?, Vec::new());
+    let (manifest, mut problems) = (Manifest::checked(&text, &sums)?, Vec::new());
     progress.set_length(manifest.bytes());
     for shard in &manifest.shards {
         if let Some(reason) = wrong(dir, shard, progress) {
             problems.push((shard.file.clone(), reason));
-        } else if noted(&shard.file).as_deref() != Some(&shard.sha256) {
+        } else if noted_hash(&sums, &shard.file) != Some(&shard.sha256) {
             let reason = format!("it has not the SHA-256 of {} that {MANIFEST} has", shard.file);
             problems.push((SUMS.to_owned(), reason));
         }
@@ -51,17 +43,20 @@ pub fn files(dir: &Path, progress: &ProgressBar) -> anyhow::Result<Files> {
 fn wrong(dir: &Path, shard: &super::Shard, progress: &ProgressBar) -> Option<String> {
     match hash(&dir.join(&shard.file), progress) {
         Err(error) => Some(format!("it can't be read: {error}")),
-        Ok((bytes, _)) if bytes != shard.bytes => {
-            Some(format!("it has {bytes} bytes; {MANIFEST} says {}", shard.bytes))
-        }
-        Ok((_, found)) if found != shard.sha256 => {
-            Some(format!("its SHA-256 is {found}; {MANIFEST} says {}", shard.sha256))
-        }
-        Ok(_) => None,
+        Ok((bytes, found)) => difference(shard, bytes, &found),
     }
 }
 
-fn hash(path: &Path, progress: &ProgressBar) -> std::io::Result<(u64, String)> {
+/// Says how a file with this size and hash differs from the manifest.
+pub(super) fn difference(shard: &super::Shard, bytes: u64, sha256: &str) -> Option<String> {
+    if bytes != shard.bytes {
+        return Some(format!("it has {bytes} bytes; {MANIFEST} says {}", shard.bytes));
+    }
+    (sha256 != shard.sha256)
+        .then(|| format!("its SHA-256 is {sha256}; {MANIFEST} says {}", shard.sha256))
+}
+
+pub(super) fn hash(path: &Path, progress: &ProgressBar) -> std::io::Result<(u64, String)> {
     let (mut file, mut buffer) = (File::open(path)?, vec![0; READ_BYTES]);
     let (mut bytes, mut hash) = (0, Sha256::new());
     loop {

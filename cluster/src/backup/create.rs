@@ -4,26 +4,21 @@
 //! and they are written one after another. The code handles these failures:
 //! - A replica that is asked is behind: it answers when it has applied what its leader had when the backup began.
 //! - A node dies meanwhile: the shard is read again from another, as of a later moment.
-//! - This process dies, or the disk is full: what is there has the name of no backup.
-//! - Power fails afterwards: files and names were synced before the backup got its name.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{BufWriter, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::Context as _;
 use futures_util::future::{join_all, try_join_all};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{backup, v1};
-use sha2::{Digest as _, Sha256};
 use tonic::Streaming;
 
-use super::{FORMAT, MANIFEST, Manifest, SUMS, Shard, file_of};
+use super::destination::{Destination, Stored, Upload};
+use super::{Manifest, Shard};
 use crate::admin;
 
 /// Time after which a node that sends nothing is given up.
@@ -39,14 +34,13 @@ pub struct Plan {
     pub progress: ProgressBar,
 }
 
-/// Makes a backup in `dir`, which must not be there.
+/// Makes a backup.
 pub async fn create(
     client: &Client,
     map: &v1::ClusterMap,
-    dir: &Path,
+    destination: Destination,
     plan: &Plan,
 ) -> anyhow::Result<Manifest> {
-    let partial = Partial::make(dir)?;
     let (began, addresses) = (Timestamp::now(), addresses(map));
     let shards = (0..client.shard_count()).map(ShardId);
     let opening = shards.map(|shard| {
@@ -59,16 +53,10 @@ pub async fn create(
     for (number, source) in (1..).zip(sources) {
         let of = addresses.len();
         plan.progress.set_message(format!("shard {number} of {of}"));
-        saved.push(source.save(&partial.0, &mut pace).await?);
+        saved.push(source.save(&destination, &mut pace).await?);
     }
-    let manifest = Manifest {
-        format: FORMAT,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster: hex::encode(&map.cluster),
-        began,
-        shards: saved,
-    };
-    partial.finish(&manifest, dir)?;
+    let manifest = Manifest::new(hex::encode(&map.cluster), began, saved);
+    let manifest = destination.finish(manifest).await?;
     // Only tells nodes the age of the last backup: a node that is down learns of the next one.
     let began_unix_ms = u64::try_from(began.as_millisecond()).unwrap_or(0);
     let reported = map.nodes.iter().map(|node| async move {
@@ -83,7 +71,7 @@ pub async fn create(
 }
 
 /// Nodes with a replica of each shard: followers first, since the leader has enough to do.
-fn addresses(map: &v1::ClusterMap) -> Vec<Vec<String>> {
+pub(super) fn addresses(map: &v1::ClusterMap) -> Vec<Vec<String>> {
     let of = |shard: &v1::ShardEntry| {
         let mut nodes: Vec<_> = shard.replicas.iter().map(|replica| replica.node).collect();
         nodes.sort_by_key(|&node| node == shard.leader_node);
@@ -91,59 +79,6 @@ fn addresses(map: &v1::ClusterMap) -> Vec<Vec<String>> {
         nodes.into_iter().filter_map(addr).collect()
     };
     map.shards.iter().map(of).collect()
-}
-
-/// Directory of an unfinished backup: renamed at the end, or deleted.
-struct Partial(PathBuf);
-
-impl Partial {
-    fn make(dir: &Path) -> anyhow::Result<Self> {
-        let taken = fs::read_dir(dir).is_ok_and(|mut files| files.next().is_some());
-        ensure!(
-            !taken && !dir.is_file(),
-            "{} is there already; a backup overwrites nothing",
-            dir.display()
-        );
-        let name = dir.file_name().with_context(|| format!("{} has no name", dir.display()))?;
-        let mut partial = name.to_owned();
-        partial.push(".partial");
-        let partial = dir.with_file_name(partial);
-        if partial.exists() {
-            bail!(
-                "{} is there: another backup is being written to it, or one broke off. If none is, \
-                 delete it",
-                partial.display()
-            );
-        }
-        // The backup contains the names, addresses and password hashes of all users.
-        let made = DirBuilder::new().recursive(true).mode(0o700).create(&partial);
-        made.with_context(|| format!("make {}", partial.display()))?;
-        Ok(Self(partial))
-    }
-
-    fn finish(self, manifest: &Manifest, dir: &Path) -> anyhow::Result<()> {
-        let text = serde_json::to_vec_pretty(manifest)?;
-        let mut sums = format!("{}  {MANIFEST}\n", hex::encode(Sha256::digest(&text)));
-        for shard in &manifest.shards {
-            sums += &format!("{}  {}\n", shard.sha256, shard.file);
-        }
-        for (name, text) in [(MANIFEST, &text[..]), (SUMS, sums.as_bytes())] {
-            let mut file = File::create_new(self.0.join(name)).context("write the manifest")?;
-            file.write_all(text).and_then(|()| file.sync_all()).context("write the manifest")?;
-        }
-        File::open(&self.0)?.sync_all()?;
-        fs::rename(&self.0, dir).with_context(|| format!("rename to {}", dir.display()))?;
-        let above = dir.parent().filter(|above| !above.as_os_str().is_empty());
-        File::open(above.unwrap_or(Path::new(".")))?.sync_all()?;
-        Ok(())
-    }
-}
-
-impl Drop for Partial {
-    fn drop(&mut self) {
-        // A finished backup has another name by now.
-        fs::remove_dir_all(&self.0).ok();
-    }
 }
 
 /// Limits the bytes per second, and shows the progress.
@@ -171,7 +106,13 @@ struct Source {
     replicas: Vec<String>,
     /// Log index up to which everything was acknowledged before the backup began.
     min_index: u64,
+    replica: Sending,
+}
+
+/// A replica that sends its state.
+struct Sending {
     moment: v1::SavedMoment,
+    cluster_version: ClusterVersion,
     parts: Streaming<v1::SavedPart>,
 }
 
@@ -179,17 +120,25 @@ impl Source {
     async fn open(client: &Client, shard: ShardId, replicas: Vec<String>) -> anyhow::Result<Self> {
         let at = client.stats(shard).await;
         let min_index = at.with_context(|| format!("ask shard {}", shard.0))?.at.index;
-        let (moment, parts) = ask(&replicas, shard, min_index).await?;
-        Ok(Self { shard, replicas, min_index, moment, parts })
+        let replica = ask(&replicas, shard, min_index).await?;
+        Ok(Self { shard, replicas, min_index, replica })
     }
 
-    async fn save(mut self, dir: &Path, pace: &mut RateLimiter) -> anyhow::Result<Shard> {
+    async fn save(
+        mut self,
+        destination: &Destination,
+        pace: &mut RateLimiter,
+    ) -> anyhow::Result<Shard> {
         let mut attempts = 1;
         loop {
-            let error = match write(&mut self.parts, &dir.join(file_of(self.shard.0)), pace).await {
-                Ok((bytes, sha256)) => return self.saved(bytes, sha256),
-                Err(Broken::Here(error)) => return Err(error),
-                Err(Broken::There(error)) => error,
+            let mut file = destination.file(self.shard.0)?;
+            let Err(broken) = write(&mut self.replica.parts, &mut file, pace).await else {
+                return self.saved(file.finish().await?);
+            };
+            file.abort().await;
+            let error = match broken {
+                Broken::Here(error) => return Err(error),
+                Broken::There(error) => error,
             };
             let what = format!("read shard {}", self.shard.0);
             if attempts == ATTEMPTS_MAX {
@@ -198,24 +147,21 @@ impl Source {
             tracing::warn!(error = format!("{error:#}"), "{what}; begins again at another node");
             attempts += 1;
             self.replicas.rotate_left(1);
-            (self.moment, self.parts) = ask(&self.replicas, self.shard, self.min_index).await?;
+            self.replica = ask(&self.replicas, self.shard, self.min_index).await?;
         }
     }
 
-    fn saved(&self, bytes: u64, sha256: String) -> anyhow::Result<Shard> {
-        let v1::SavedMoment { term, index, revision, clock_ms } = self.moment;
+    fn saved(&self, stored: Stored) -> anyhow::Result<Shard> {
+        let Stored { file, bytes, sha256 } = stored;
+        let v1::SavedMoment { term, index, revision, clock_ms } = self.replica.moment;
         let clock = Timestamp::from_millisecond(i64::try_from(clock_ms)?)?;
-        let (shard, file) = (self.shard.0, file_of(self.shard.0));
-        Ok(Shard { shard, term, index, revision, clock, file, bytes, sha256 })
+        let (shard, cluster_version) = (self.shard.0, self.replica.cluster_version.number());
+        Ok(Shard { shard, term, index, revision, clock, cluster_version, file, bytes, sha256 })
     }
 }
 
 /// Asks one replica after another for the shard's state.
-async fn ask(
-    replicas: &[String],
-    shard: ShardId,
-    min_index: u64,
-) -> anyhow::Result<(v1::SavedMoment, Streaming<v1::SavedPart>)> {
+async fn ask(replicas: &[String], shard: ShardId, min_index: u64) -> anyhow::Result<Sending> {
     let mut last = anyhow::anyhow!("it has no replicas");
     for addr in replicas {
         let asked = async {
@@ -225,7 +171,11 @@ async fn ask(
             let mut parts = node.save(request).await.map_err(admin::status_error)?.into_inner();
             let first = parts.message().await.map_err(admin::status_error)?;
             let moment = first.and_then(|first| first.moment).context("it sent no moment")?;
-            anyhow::Ok((moment, parts))
+            // Asked after the state was fixed: versions only rise, so the manifest never says too little.
+            let status = admin::status(addr).await?;
+            let replica = status.replicas.iter().find(|it| it.shard == shard.0);
+            let version = replica.context("its replica is gone")?.cluster_version;
+            anyhow::Ok(Sending { moment, cluster_version: ClusterVersion::of(version), parts })
         };
         match asked.await {
             Ok(source) => return Ok(source),
@@ -241,31 +191,23 @@ enum Broken {
     Here(anyhow::Error),
 }
 
-/// Writes a stream to a file. Returns its length and its hash.
+/// Writes a stream to a file.
 async fn write(
     parts: &mut Streaming<v1::SavedPart>,
-    path: &Path,
+    file: &mut Upload,
     pace: &mut RateLimiter,
-) -> Result<(u64, String), Broken> {
-    let here = |error: std::io::Error| {
-        Broken::Here(anyhow::Error::new(error).context(format!("write {}", path.display())))
-    };
-    let mut file = BufWriter::new(File::create(path).map_err(here)?);
-    let (mut bytes, mut hash, mut framed) = (0, Sha256::new(), Vec::new());
+) -> Result<(), Broken> {
+    let mut framed = Vec::new();
     loop {
         let next = tokio::time::timeout(CHUNK_WAIT_MAX, parts.message()).await;
         let next = next.map_err(|_| Broken::There(anyhow::anyhow!("the node sends nothing")))?;
         let Some(part) = next.map_err(|status| Broken::There(admin::status_error(status)))? else {
-            break;
+            return Ok(());
         };
         framed.clear();
-        backup::write_chunk(&part.chunk, &mut framed).map_err(here)?;
-        hash.update(&framed);
-        file.write_all(&framed).map_err(here)?;
-        bytes += framed.len() as u64;
+        backup::write_chunk(&part.chunk, &mut framed)
+            .map_err(|error| Broken::Here(error.into()))?;
+        file.write(&framed).await.map_err(Broken::Here)?;
         pace.count(framed.len()).await;
     }
-    let file = file.into_inner().map_err(|error| here(error.into_error()))?;
-    file.sync_all().map_err(here)?;
-    Ok((bytes, hex::encode(hash.finalize())))
 }

@@ -1,28 +1,43 @@
-//! Backups: the state of all shards of a cluster in a directory, and back into a new cluster.
+//! Backups: the state of all shards of a cluster in a directory or a bucket, and back into a new cluster.
 //!
 //! ```text
 //!   DIR/manifest.json          what cluster it is of, and each shard's moment, file and hash
-//!   DIR/shard-0003.snapshot    the state of a shard: see `rowlock_proto::backup`
+//!   DIR/shard-0003.snapshot    the state of a shard: see `rowlock_proto::backup`; with `.age`, encrypted
 //!   DIR/SHA256SUMS             of all files, for `sha256sum -c`
 //! ```
 //!
-//! Owns: the files ([`create`], [`check`]), and the order in which a new cluster gets them ([`restore`]). Invariants:
+//! Owns: the files ([`create`], [`destination`], [`keys`], [`check`]), locations with many backups ([`catalog`],
+//! [`prune`]), the log that continues them ([`log_archive`]), the state at a chosen time ([`source`]), and the order in
+//! which a new cluster gets it ([`restore`]). Invariants:
 //! - What was acknowledged before a backup began is in it.
 //! - A directory with the name of a backup is a backup, complete and on disk.
 //! - Nothing is overwritten: neither a backup, nor a cluster that has ever begun.
 
+pub mod catalog;
 pub mod check;
 pub mod create;
+pub mod destination;
+pub mod keys;
+pub mod log_archive;
+pub mod prune;
 pub mod restore;
+pub mod source;
+#[cfg(test)]
+mod tests;
+pub mod time;
 
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use jiff::Timestamp;
+use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
-/// Version of the manifest and of the files that it names.
-const FORMAT: u32 = 1;
+/// Version of the manifest and of the files that it names, for a backup that every release can read.
+const FORMAT_FIRST: u32 = 1;
+/// Version for a backup that is encrypted, or above cluster version 1. Programs that would misread it refuse this.
+const FORMAT: u32 = 2;
 const MANIFEST: &str = "manifest.json";
 const SUMS: &str = "SHA256SUMS";
 
@@ -32,10 +47,16 @@ pub struct Manifest {
     pub format: u32,
     /// Version of the program that wrote the backup.
     pub version: String,
+    /// Commit of that program; empty if it did not know.
+    #[serde(default)]
+    pub commit: String,
     /// The cluster's id, in hexadecimal digits.
     pub cluster: String,
     /// Start of the backup. Everything that was acknowledged before is in it.
     pub began: Timestamp,
+    /// Short forms of the public keys that the files are encrypted for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recipients: Vec<String>,
     /// By number.
     pub shards: Vec<Shard>,
 }
@@ -49,12 +70,48 @@ pub struct Shard {
     pub revision: u64,
     /// Time by the shard's own clock, which stands still while nobody buys anything.
     pub clock: Timestamp,
+    #[serde(default = "first_cluster_version")]
+    pub cluster_version: u32,
+    /// The file as it is stored, after any encryption.
     pub file: String,
     pub bytes: u64,
     pub sha256: String,
 }
 
+fn first_cluster_version() -> u32 {
+    ClusterVersion::V1.number()
+}
+
 impl Manifest {
+    pub fn new(cluster: String, began: Timestamp, shards: Vec<Shard>) -> Self {
+        let (version, commit) = (crate::BUILD.version.to_owned(), crate::BUILD.commit.to_owned());
+        Self {
+            format: FORMAT_FIRST,
+            version,
+            commit,
+            cluster,
+            began,
+            recipients: Vec::new(),
+            shards,
+        }
+    }
+
+    /// Sets the recipients, and the lowest format that protects older programs from this backup.
+    fn encrypted_for(self, recipients: Vec<String>) -> Self {
+        let is_first = recipients.is_empty() && self.cluster_version() == ClusterVersion::V1;
+        Self { format: if is_first { FORMAT_FIRST } else { FORMAT }, recipients, ..self }
+    }
+
+    /// Returns the contents of the manifest's file, and of the file of hashes.
+    fn texts(&self) -> anyhow::Result<(Vec<u8>, String)> {
+        let text = serde_json::to_vec_pretty(self)?;
+        let mut sums = format!("{}  {MANIFEST}\n", hex::encode(Sha256::digest(&text)));
+        for shard in &self.shards {
+            sums += &format!("{}  {}\n", shard.sha256, shard.file);
+        }
+        Ok((text, sums))
+    }
+
     /// Reads the manifest of a backup. Does not check the other files.
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
         Self::parse(&Self::text(dir)?)
@@ -67,17 +124,46 @@ impl Manifest {
         text.with_context(none)
     }
 
+    /// Parses a manifest that has the hash which `sums` notes.
+    fn checked(text: &[u8], sums: &str) -> anyhow::Result<Self> {
+        ensure!(
+            noted_hash(sums, MANIFEST) == Some(&hex::encode(Sha256::digest(text))),
+            "{MANIFEST} is damaged, or {SUMS} is: the SHA-256 of one is not what the other says"
+        );
+        Self::parse(text)
+    }
+
     fn parse(text: &[u8]) -> anyhow::Result<Self> {
         let damaged = || format!("{MANIFEST} is damaged");
         // The format first: later ones may have other fields.
         let Format { format } = serde_json::from_slice(text).with_context(damaged)?;
-        ensure!(format == FORMAT, "{MANIFEST} has format {format}; this rowctl knows {FORMAT}");
+        ensure!(
+            (FORMAT_FIRST..=FORMAT).contains(&format),
+            "{MANIFEST} has format {format}; this rowctl knows up to {FORMAT}"
+        );
         let manifest: Self = serde_json::from_slice(text).with_context(damaged)?;
         let in_order = (0..).zip(&manifest.shards).all(|(number, it)| it.shard == number);
         // File names become part of paths, so only our own are accepted.
-        let ours = manifest.shards.iter().all(|it| it.file == file_of(it.shard));
+        let ours = manifest
+            .shards
+            .iter()
+            .all(|it| it.file == stored_file_of(it.shard, manifest.is_encrypted()));
         ensure!(in_order && ours && !manifest.shards.is_empty(), damaged());
         Ok(manifest)
+    }
+
+    /// Returns the highest cluster version of any shard.
+    pub fn cluster_version(&self) -> ClusterVersion {
+        ClusterVersion::of(self.shards.iter().map(|shard| shard.cluster_version).max().unwrap_or(0))
+    }
+
+    pub fn is_encrypted(&self) -> bool {
+        !self.recipients.is_empty()
+    }
+
+    /// Returns true if the backup has committed entries only, so that the log archive continues it.
+    pub fn is_committed(&self) -> bool {
+        true
     }
 
     pub fn bytes(&self) -> u64 {
@@ -92,6 +178,16 @@ struct Format {
 
 fn file_of(shard: u32) -> String {
     format!("shard-{shard:04}.snapshot")
+}
+
+fn stored_file_of(shard: u32, is_encrypted: bool) -> String {
+    file_of(shard) + if is_encrypted { keys::SUFFIX } else { "" }
+}
+
+/// Returns the hash that the text of the file of hashes has for `file`.
+fn noted_hash<'a>(sums: &'a str, file: &str) -> Option<&'a str> {
+    let mut pairs = sums.lines().filter_map(|line| line.split_once("  "));
+    pairs.find(|(_, name)| *name == file).map(|(hash, _)| hash)
 }
 
 /// Formats a number of bytes for people.

@@ -224,6 +224,7 @@ mod tests {
             index: 9,
             revision,
             clock: jiff::Timestamp::UNIX_EPOCH,
+            cluster_version: 1,
             file: super::super::file_of(shard),
             bytes: 1,
             sha256: String::new(),
@@ -232,13 +233,11 @@ mod tests {
 
     /// Returns the shards that a node with such indexes and revisions still lacks.
     fn left(replicas: [(u64, u64); 2]) -> anyhow::Result<Vec<u32>> {
-        let manifest = Manifest {
-            format: 1,
-            version: String::new(),
-            cluster: String::new(),
-            began: jiff::Timestamp::UNIX_EPOCH,
-            shards: vec![shard(0, 5), shard(1, 7)],
-        };
+        let manifest = Manifest::new(
+            String::new(),
+            jiff::Timestamp::UNIX_EPOCH,
+            vec![shard(0, 5), shard(1, 7)],
+        );
         let replicas = (0..).zip(replicas).map(|(shard, (applied_index, revision))| {
             v1::ReplicaStatus { shard, applied_index, revision, ..v1::ReplicaStatus::default() }
         });

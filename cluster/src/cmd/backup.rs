@@ -1,4 +1,8 @@
-//! `rowctl backup`: saves a cluster in a directory, and restores it into a new cluster.
+//! `rowctl backup`: saves a cluster in a directory or a bucket, and restores it into a new cluster.
+
+mod archive;
+mod list;
+mod prune;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -8,10 +12,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::Context;
 use crate::admin;
+use crate::backup::catalog::Catalog;
 use crate::backup::check::{self, FileReport};
 use crate::backup::create::{Plan, create};
+use crate::backup::destination::{self, Destination};
 use crate::backup::restore::{Restored, begin};
-use crate::backup::{Manifest, mib};
+use crate::backup::{Manifest, keys, mib, source};
+use crate::location::Location;
 use crate::output::{Output, table};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -25,51 +32,133 @@ enum Action {
     /// Save the state of a running cluster.
     ///
     /// Sales continue meanwhile. Everything that was acknowledged before is in the backup. It contains names,
-    /// addresses and password hashes: protect it like the disks of nodes.
+    /// addresses and password hashes: encrypt it, or protect it like the disks of nodes.
     ///
-    /// Example: rowctl backup create --endpoints 10.0.0.1:6800 /backup/2026-12-21
+    /// For a bucket, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, outside AWS, AWS_ENDPOINT_URL.
+    ///
+    /// Examples: rowctl backup create --endpoints 10.0.0.1:6800 /backup/2026-12-21
+    ///           rowctl backup create --endpoints 10.0.0.1:6800 --recipient backup.key.pub s3://backups/shop
     #[command(verbatim_doc_comment)]
-    Create {
-        /// Directory that does not exist yet.
-        dir: PathBuf,
-        /// Read no faster than this from the cluster.
-        #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
-        mib_per_second: Option<u32>,
-    },
-    /// Check a backup, without a cluster: its files, and every invariant of the state in them.
+    Create(CreateArgs),
+    /// Copy the cluster's log continuously, so that any time after a backup can be restored.
+    ///
+    /// Use the location of the backups. Runs until Ctrl-C, and goes on where it stopped. Two may run at once.
+    ///
+    /// Example: rowctl backup archive --endpoints 10.0.0.1:6800 --recipient backup.key.pub s3://backups/shop
+    #[command(verbatim_doc_comment)]
+    Archive(archive::Args),
+    /// Show the backups in a location, and the times that can be restored. Needs no key.
+    List(list::Args),
+    /// Delete old backups, and the archived log that only they need. The newest backup always stays.
+    Prune(prune::Args),
+    /// Make a key for encrypting backups: the secret key in FILE, and the public key in FILE.pub.
+    Keygen { file: PathBuf },
+    /// Check a backup or a whole location, without a cluster: the files, and every invariant of the state in them.
     Verify {
-        dir: PathBuf,
-        /// Directory for unpacking the state of one shard at a time [default: the directory for temporary files].
-        #[arg(long)]
-        scratch: Option<PathBuf>,
-        /// Only compare the files with their hashes.
+        /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        location: PathBuf,
+        #[command(flatten)]
+        source: source::Args,
+        /// Only compare the files with their hashes, and look for gaps. Needs no key.
         #[arg(long)]
         files_only: bool,
     },
-    /// Begin a new cluster with the state of a backup.
+    /// Begin a new cluster with the state of a backup, or of any time that the log archive covers.
     ///
     /// Start its nodes as usual, but without --bootstrap, with a new cluster id (--cluster) and with as many shards as
     /// the backup has (--shards). Any number of nodes will do.
     ///
-    /// Example: rowctl backup restore --endpoints 10.0.1.1:6800 /backup/2026-12-21
+    /// Examples: rowctl backup restore --endpoints 10.0.1.1:6800 /backup/2026-12-21
+    ///           rowctl backup restore --endpoints 10.0.1.1:6800 --at 2026-12-21T14:02:00Z s3://backups/shop
     #[command(verbatim_doc_comment)]
-    Restore { dir: PathBuf },
+    Restore {
+        /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        location: PathBuf,
+        #[command(flatten)]
+        source: source::Args,
+    },
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct CreateArgs {
+    #[command(flatten)]
+    destination: destination::Args,
+    /// Read no faster than this from the cluster.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    mib_per_second: Option<u32>,
 }
 
 pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     match args.action {
-        Action::Create { dir, mib_per_second } => save(&dir, mib_per_second, context).await,
-        Action::Verify { dir, scratch, files_only } => {
-            let scratch = scratch.unwrap_or_else(std::env::temp_dir);
-            verify(&dir, (!files_only).then_some(&*scratch), context)
+        Action::Create(args) => until_signal(save(&args, context), "there is no backup").await,
+        Action::Archive(args) => Box::pin(archive::run(&args, context)).await,
+        Action::List(args) => list::run(&args, context).await,
+        Action::Prune(args) => prune::run(&args, context).await,
+        Action::Keygen { file } => keygen(&file, context),
+        Action::Verify { location, source, files_only } => {
+            let verified = if source::is_single(&location, &source) {
+                verify_plain(&location, (!files_only).then(|| source.scratch()).as_deref())?
+            } else {
+                let verified = verify(&location, &source, files_only, context.output);
+                until_signal(verified, "the check is incomplete").await?
+            };
+            context.output.show(&verified, text_of_verified)?;
+            Ok(verified.ok)
         }
-        Action::Restore { dir } => {
-            let endpoints = context.endpoints()?;
-            let restored = begin(&endpoints, &dir, context.output).await?;
-            context.output.show(&restored, text_of_restored)?;
-            Ok(true)
+        Action::Restore { location, source } => {
+            until_signal(restore(&location, &source, context), "run the same command again").await
         }
     }
+}
+
+/// Drops `work` at a signal, which removes a partial backup and decrypted files.
+fn until_signal<T>(
+    work: impl Future<Output = anyhow::Result<T>>,
+    outcome: &str,
+) -> impl Future<Output = anyhow::Result<T>> {
+    let work = Box::pin(work);
+    async move {
+        let (mut interrupt, mut terminate) =
+            (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        tokio::select! {
+            result = work => return result,
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+        anyhow::bail!("interrupted; {outcome}")
+    }
+}
+
+async fn restore(
+    location: &Path,
+    source: &source::Args,
+    context: &Context,
+) -> anyhow::Result<bool> {
+    let endpoints = context.endpoints()?;
+    let plain = source::prepare(location, source, context.output).await?;
+    let restored = begin(&endpoints, plain.dir(), context.output).await?;
+    context.output.show(&restored, text_of_restored)?;
+    Ok(true)
+}
+
+#[derive(Serialize)]
+struct Key<'a> {
+    identity_file: &'a Path,
+    recipient_file: PathBuf,
+    recipient: String,
+}
+
+fn keygen(identity_file: &Path, context: &Context) -> anyhow::Result<bool> {
+    let (recipient_file, recipient) = keys::generate(identity_file)?;
+    context.output.show(&Key { identity_file, recipient_file, recipient }, |key| {
+        format!(
+            "Encrypt with --recipient {}, and decrypt with --identity {}.\nKeep copies of the latter away from the \
+             cluster: without it, no backup can be restored.",
+            key.recipient_file.display(),
+            key.identity_file.display()
+        )
+    })?;
+    Ok(true)
 }
 
 #[derive(Serialize)]
@@ -81,22 +170,14 @@ struct Created<'a> {
     manifest: &'a Manifest,
 }
 
-async fn save(dir: &Path, mib_per_second: Option<u32>, context: &Context) -> anyhow::Result<bool> {
-    let (mut interrupt, mut terminate) =
-        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<bool> {
     let began = Instant::now();
     let progress = Output::count_of_bytes();
-    let plan = Plan { mib_per_second, progress: progress.clone() };
-    let work = async {
-        let map = admin::map(&context.endpoints()?).await?;
-        create(&context.connect().await?, &map, dir, &plan).await
-    };
-    // Dropping the work removes the partial backup.
-    let manifest = tokio::select! {
-        manifest = work => manifest?,
-        _ = interrupt.recv() => anyhow::bail!("interrupted; there is no backup"),
-        _ = terminate.recv() => anyhow::bail!("interrupted; there is no backup"),
-    };
+    let plan = Plan { mib_per_second: args.mib_per_second, progress: progress.clone() };
+    let destination = Destination::open(&args.destination).await?;
+    let dir = &destination.name().to_owned();
+    let map = admin::map(&context.endpoints()?).await?;
+    let manifest = create(&context.connect().await?, &map, destination, &plan).await?;
     progress.finish_and_clear();
     let (seconds, bytes) = (began.elapsed().as_secs_f64(), manifest.bytes());
     context.output.show(&Created { dir, seconds, bytes, manifest: &manifest }, text_of_created)?;
@@ -133,10 +214,12 @@ struct Verified {
     missing: Vec<String>,
 }
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct VerifiedShard {
     shard: u32,
     revision: u64,
+    /// Hash of the file that was checked.
+    sha256: String,
     /// `None`: the state was not looked at.
     events: Option<u64>,
     bookings: Option<u64>,
@@ -144,7 +227,40 @@ struct VerifiedShard {
     seats_sold: Option<u64>,
 }
 
-fn verify(dir: &Path, scratch: Option<&Path>, context: &Context) -> anyhow::Result<bool> {
+/// Without a time, checks all files of a location, and the latest state. With one, checks what its restore needs.
+async fn verify(
+    place: &Path,
+    args: &source::Args,
+    files_only: bool,
+    output: Output,
+) -> anyhow::Result<Verified> {
+    let catalog = Catalog::read(&Location::open(place)?).await?;
+    let mut problems = Vec::new();
+    if args.at.is_none() || files_only {
+        problems = [catalog.problems(), source::damaged_files(&catalog).await].concat();
+    }
+    let manifest = match catalog.backups.last() {
+        Some(newest) if !problems.is_empty() => &newest.manifest,
+        Some(_) | None => {
+            let choice = source::choose(&catalog, args)?;
+            if !files_only {
+                let plain = source::build(&catalog, &choice, args, output).await?;
+                return verify_plain(plain.dir(), Some(&args.scratch()));
+            }
+            &choice.reach.backup.manifest
+        }
+    };
+    let shards = manifest.shards.iter().map(|it| VerifiedShard {
+        shard: it.shard,
+        revision: it.revision,
+        sha256: it.sha256.clone(),
+        ..VerifiedShard::default()
+    });
+    let (cluster, began, shards) = (manifest.cluster.clone(), manifest.began, shards.collect());
+    Ok(Verified { ok: problems.is_empty(), cluster, began, shards, problems, missing: Vec::new() })
+}
+
+fn verify_plain(dir: &Path, scratch: Option<&Path>) -> anyhow::Result<Verified> {
     let progress = Output::progress_of_bytes();
     progress.set_message("files");
     let check::Files { manifest, problems } = check::files(dir, &progress)?;
@@ -174,6 +290,7 @@ fn verify(dir: &Path, scratch: Option<&Path>, context: &Context) -> anyhow::Resu
         VerifiedShard {
             shard: shard.shard,
             revision: shard.revision,
+            sha256: shard.sha256.clone(),
             events: sound.map(|found| found.events),
             bookings: sound.map(|found| found.bookings),
             seats_held: sound.map(|found| found.seats_held),
@@ -183,9 +300,7 @@ fn verify(dir: &Path, scratch: Option<&Path>, context: &Context) -> anyhow::Resu
     let shards = shards.collect();
     let ok = problems.is_empty();
     let Manifest { cluster, began, .. } = manifest;
-    let verified = Verified { ok, cluster, began, shards, problems, missing };
-    context.output.show(&verified, text_of_verified)?;
-    Ok(ok)
+    Ok(Verified { ok, cluster, began, shards, problems, missing })
 }
 
 fn text_of_verified(verified: &Verified) -> String {

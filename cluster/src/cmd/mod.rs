@@ -66,7 +66,7 @@ pub enum Command {
     Cert(cert::Args),
     /// Show nodes, shards and replicas.
     Status,
-    /// Back up a cluster, check a backup, and restore it into a new cluster.
+    /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
     Clock(clock::Args),

@@ -9,6 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::Context;
 use crate::Usage;
+use crate::backup::source;
 use crate::output::Output;
 use crate::playground::start::{self, Request};
 use crate::playground::{Directory, state, stop};
@@ -45,9 +46,12 @@ pub struct Args {
     /// Load sample venues and events.
     #[arg(long)]
     sample: bool,
-    /// Begin with a backup of a cluster of any size. The number of shards stays the same.
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["shards", "sample"])]
+    /// Begin with a backup of a cluster of any size, from a directory or s3://bucket/prefix. The number of shards
+    /// stays the same.
+    #[arg(long, value_name = "LOCATION", conflicts_with_all = ["shards", "sample"])]
     restore: Option<PathBuf>,
+    #[command(flatten)]
+    source: source::Args,
     /// Return when the cluster serves.
     #[arg(long)]
     detach: bool,
@@ -123,6 +127,17 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         let reason = format!("{replicas} replicas need as many nodes; there are {}", args.nodes);
         return Err(Usage(reason).into());
     }
+    let plain = match &args.restore {
+        Some(location) => Some(tokio::select! {
+            plain = Box::pin(source::prepare(location, &args.source, context.output)) => plain?,
+            _ = interrupt.recv() => return Ok(false),
+            _ = terminate.recv() => return Ok(false),
+        }),
+        None if args.source.at.is_some() || args.source.from_cluster.is_some() => {
+            return Err(Usage("--at and --from-cluster need --restore".to_owned()).into());
+        }
+        None => None,
+    };
     let request = Request {
         nodes: args.nodes,
         apis: args.apis,
@@ -131,7 +146,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         http_port: args.http_port,
         grpc_port: args.grpc_port,
         rate_limit: args.rate_limit,
-        restore: args.restore,
+        restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
         tls: !args.without_tls,
     };
     context.output.note("starting the cluster");
@@ -140,6 +155,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         _ = interrupt.recv() => return interrupted(context).await,
         _ = terminate.recv() => return interrupted(context).await,
     };
+    drop(plain);
     if args.sample {
         let loaded = tokio::select! {
             loaded = sample(context) => loaded,

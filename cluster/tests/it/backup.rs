@@ -13,7 +13,7 @@ use crate::playground::{Running, client, free_ports, json};
 use crate::{ports, require_servers, rowctl};
 
 /// Every booking of the cluster.
-async fn bookings(client: &Client) -> BTreeMap<BookingId, Booking> {
+pub(crate) async fn bookings(client: &Client) -> BTreeMap<BookingId, Booking> {
     let mut found = BTreeMap::new();
     for shard in (0..client.shard_count()).map(ShardId) {
         for event in client.event_ids_of(shard, None, 1_000).await.unwrap().value.items {
@@ -31,7 +31,7 @@ async fn bookings(client: &Client) -> BTreeMap<BookingId, Booking> {
     found
 }
 
-fn sum(report: &Value, what: &str) -> u64 {
+pub(crate) fn sum(report: &Value, what: &str) -> u64 {
     let shards = report["shards"].as_array().unwrap();
     shards.iter().map(|shard| shard[what].as_u64().unwrap()).sum()
 }

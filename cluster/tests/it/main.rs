@@ -14,6 +14,7 @@ mod members;
 mod money;
 mod package;
 mod playground;
+mod point_in_time;
 #[path = "../../../node/tests/it/ports.rs"]
 mod ports;
 mod publish;

@@ -127,14 +127,18 @@ async fn api(data: &Path, http: u16, grpc: u16, bank: &Bank) -> Child {
 
 /// A signed-in user who calls API servers.
 #[derive(Clone)]
-struct Caller {
+pub(crate) struct Caller {
     http: Client,
     token: String,
 }
 
 impl Caller {
-    fn new(data: &Path, role: &str, subject: &str) -> Self {
-        Self { http: crate::http_client(), token: token(data, role, subject) }
+    pub(crate) fn new(data: &Path, role: &str, subject: &str) -> Self {
+        Self::with_token(token(data, role, subject))
+    }
+
+    pub(crate) fn with_token(token: String) -> Self {
+        Self { http: crate::http_client(), token }
     }
 
     /// Returns `None` if there was no answer.
@@ -158,13 +162,13 @@ impl Caller {
         Some((status, serde_json::from_str(&text).unwrap_or(json!(text))))
     }
 
-    async fn done(&self, method: Method, server: u16, path: &str, body: Value) -> Value {
+    pub(crate) async fn done(&self, method: Method, server: u16, path: &str, body: Value) -> Value {
         let (status, value) = self.call(method, server, path, body).await.expect("an answer");
         assert!(status.is_success(), "{path}: {status} {value}");
         value
     }
 
-    async fn pay(&self, server: u16, booking: &str) -> Option<StatusCode> {
+    pub(crate) async fn pay(&self, server: u16, booking: &str) -> Option<StatusCode> {
         let body = json!({"paymentMethodId": "pm_card_visa", "amount": 160});
         let path = format!("/bookings/{booking}/payment");
         self.call(Method::POST, server, &path, body).await.map(|(status, _)| status)
@@ -172,7 +176,7 @@ impl Caller {
 }
 
 /// Publishes an event with two seats for each customer of a round. Returns its id and its seats.
-async fn event(organiser: &Caller, server: u16) -> (String, Vec<String>) {
+pub(crate) async fn event(organiser: &Caller, server: u16) -> (String, Vec<String>) {
     let seat = |number: usize| {
         json!({"seat_number": number.to_string(), "seat_guid": format!("s{number}"),
             "position": {"x": number * 40, "y": 0}, "category": "Stalls"})

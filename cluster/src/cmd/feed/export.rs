@@ -6,8 +6,9 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-use crate::analytics::{self, Bucket, Exported, Plan};
+use crate::analytics::{self, Exported, Plan};
 use crate::cmd::Context;
+use crate::location::Location;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
@@ -33,7 +34,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     let Args { dir, name, once, every, copy_to, visits } = args;
-    let bucket = copy_to.as_deref().map(Bucket::open).transpose()?;
+    let bucket = copy_to.as_deref().map(Location::bucket).transpose()?;
     let (mut interrupt, mut terminate) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let client = context.connect().await?;

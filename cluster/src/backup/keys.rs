@@ -1,0 +1,258 @@
+//! Encryption of backups and archives in the format of `age`. Writing needs public keys only.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read, Write};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{fmt, mem};
+
+use age::secrecy::ExposeSecret as _;
+use age::stream::StreamWriter;
+use age::{DecryptError, Decryptor, Encryptor, IdentityFile, pq};
+use anyhow::{Context as _, anyhow, bail, ensure};
+
+/// Ending of the names of encrypted files.
+pub const SUFFIX: &str = ".age";
+/// Characters at either end of a public key by which people recognise it.
+const SHOWN_CHARS: usize = 16;
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct RecipientArgs {
+    /// Encrypt for this age public key, or for those in this file, as `rowctl backup keygen` makes it. May be
+    /// repeated: any one of the secret keys can decrypt.
+    #[arg(long, env = "ROWLOCK_BACKUP_RECIPIENT", value_name = "KEY|FILE")]
+    recipient: Vec<String>,
+}
+
+type Recipient = Arc<dyn age::Recipient + Send + Sync>;
+
+/// The public keys to encrypt for, each with its short form. Without any, files are written as they are.
+#[derive(Clone, Default)]
+pub struct Recipients(Vec<(String, Recipient)>);
+
+impl fmt::Debug for Recipients {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.names().fmt(f)
+    }
+}
+
+impl Recipients {
+    pub fn read(args: &RecipientArgs) -> anyhow::Result<Self> {
+        let mut recipients = Vec::new();
+        for given in &args.recipient {
+            let is_key = given.starts_with("age1") || is_secret(given);
+            let text = match is_key && !Path::new(given).is_file() {
+                true => given.clone(),
+                false => fs::read_to_string(given)
+                    .with_context(|| format!("read the public keys in {given:?}"))?,
+            };
+            let before = recipients.len();
+            let lines = text.lines().map(str::trim);
+            for key in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
+                recipients.push((shortened(key), parse(key)?));
+            }
+            ensure!(recipients.len() > before, "{given} has no public key");
+        }
+        let recipients = Self(recipients);
+        // Some kinds of keys can't be combined.
+        recipients.encoder()?;
+        Ok(recipients)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn names(&self) -> Vec<String> {
+        self.0.iter().map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Begins a file.
+    pub fn encoder(&self) -> anyhow::Result<Encoder> {
+        let output = Output::default();
+        if self.is_empty() {
+            return Ok(Encoder { age: None, output });
+        }
+        let recipients = self.0.iter().map(|(_, key)| -> &dyn age::Recipient { &**key });
+        let encryptor = Encryptor::with_recipients(recipients).context("use the recipients")?;
+        Ok(Encoder { age: Some(encryptor.wrap_output(output.clone())?), output })
+    }
+
+    /// Encodes a small file at once.
+    pub fn encode(&self, plain: &[u8]) -> anyhow::Result<Vec<u8>> {
+        let mut encoder = self.encoder()?;
+        Ok([encoder.push(plain)?, encoder.finish()?].concat())
+    }
+}
+
+fn is_secret(key: &str) -> bool {
+    key.starts_with("AGE-SECRET-KEY-")
+}
+
+fn parse(key: &str) -> anyhow::Result<Recipient> {
+    ensure!(!is_secret(key), "--recipient takes a public key (the .pub file), not the secret one");
+    match key.parse::<pq::Recipient>() {
+        Ok(recipient) => Ok(Arc::new(recipient)),
+        Err(_) => bail!(
+            "a recipient is not a post-quantum age key (age1pq1…); `rowctl backup keygen` or `age-keygen -pq` \
+             makes one"
+        ),
+    }
+}
+
+fn shortened(key: &str) -> String {
+    let ends = key.get(..SHOWN_CHARS).zip(key.get(key.len().saturating_sub(SHOWN_CHARS)..));
+    ends.map_or_else(|| key.to_owned(), |(start, end)| format!("{start}…{end}"))
+}
+
+/// Collects what `age` writes. It owns its writer until the end, so the buffer is shared.
+#[derive(Clone, Default)]
+struct Output(Arc<Mutex<Vec<u8>>>);
+
+impl Output {
+    fn take(&self) -> Vec<u8> {
+        mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl Write for Output {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Turns the pieces of a file into those that are stored.
+pub struct Encoder {
+    age: Option<StreamWriter<Output>>,
+    output: Output,
+}
+
+impl fmt::Debug for Encoder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Encoder").finish_non_exhaustive()
+    }
+}
+
+impl Encoder {
+    pub fn push(&mut self, plain: &[u8]) -> io::Result<Vec<u8>> {
+        let Some(age) = &mut self.age else { return Ok(plain.to_vec()) };
+        age.write_all(plain)?;
+        Ok(self.output.take())
+    }
+
+    /// Returns the last piece.
+    pub fn finish(self) -> io::Result<Vec<u8>> {
+        self.age.map(StreamWriter::finish).transpose()?;
+        Ok(self.output.take())
+    }
+}
+
+/// The secret keys to decrypt with. Clones are cheap.
+#[derive(Clone, Default)]
+pub struct Identities {
+    file: Option<PathBuf>,
+    keys: Arc<[Box<dyn age::Identity + Send + Sync>]>,
+}
+
+impl fmt::Debug for Identities {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Identities").field("file", &self.file).finish_non_exhaustive()
+    }
+}
+
+impl Identities {
+    pub fn read(file: Option<&Path>) -> anyhow::Result<Self> {
+        let Some(file) = file else { return Ok(Self::default()) };
+        ensure!(
+            !file.to_str().is_some_and(is_secret),
+            "--identity takes the name of a file, not the key itself"
+        );
+        let what = || format!("read the secret key in {}", file.display());
+        let text = BufReader::new(File::open(file).with_context(what)?);
+        let keys = IdentityFile::from_buffer(text).with_context(what)?.into_identities()?;
+        ensure!(!keys.is_empty(), "{} has no secret key", file.display());
+        Ok(Self { file: Some(file.to_owned()), keys: keys.into() })
+    }
+
+    /// Fails unless there is a key for the encrypted file `name`.
+    pub fn require(&self, name: &str) -> anyhow::Result<&Path> {
+        let none = || format!("{name} is encrypted: give the secret key with --identity FILE");
+        self.file.as_deref().with_context(none)
+    }
+
+    /// Decrypts a file. Check its hash first: a damaged header looks like a wrong key.
+    pub fn decrypt(&self, name: &str, from: impl Read, to: &mut impl Write) -> anyhow::Result<()> {
+        let file = self.require(name)?.display();
+        let keys = self.keys.iter().map(|key| -> &dyn age::Identity { &**key });
+        let plain = Decryptor::new_buffered(BufReader::new(from)).and_then(|it| it.decrypt(keys));
+        let mut plain = plain.map_err(|error| match error {
+            DecryptError::NoMatchingKeys => anyhow!("wrong key: {file} does not decrypt {name}"),
+            error => anyhow!("decrypt {name}: {error}"),
+        })?;
+        io::copy(&mut plain, to).with_context(|| format!("decrypt {name}"))?;
+        Ok(())
+    }
+}
+
+/// Writes a new secret key to `file`, and its public key beside it. Returns the name of the latter, and the public key.
+pub fn generate(file: &Path) -> anyhow::Result<(PathBuf, String)> {
+    let mut public_file = file.as_os_str().to_owned();
+    public_file.push(".pub");
+    let public_file = PathBuf::from(public_file);
+    for path in [file, &public_file] {
+        ensure!(!path.exists(), "{} is there already; a key is never overwritten", path.display());
+    }
+    let identity = pq::Identity::generate();
+    let public = identity.to_public().to_string();
+    let secret = format!("# public key: {public}\n{}\n", identity.to_string().expose_secret());
+    for (path, mode, text) in [(file, 0o600, secret), (&public_file, 0o644, format!("{public}\n"))]
+    {
+        let created = File::options().write(true).create_new(true).mode(mode).open(path);
+        created
+            .and_then(|mut file| file.write_all(text.as_bytes()).and_then(|()| file.sync_all()))
+            .with_context(|| format!("write {}", path.display()))?;
+    }
+    Ok((public_file, public))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_recipient_decrypts() {
+        let dir = tempfile::tempdir().unwrap();
+        let files = ["a", "b", "c"].map(|name| dir.path().join(name));
+        let made = files.each_ref().map(|file| generate(file).unwrap());
+        assert!(generate(&files[0]).unwrap_err().to_string().contains("never overwritten"));
+        let read = |recipient| Recipients::read(&RecipientArgs { recipient });
+        let recipients = read(vec![made[0].0.display().to_string(), made[1].1.clone()]).unwrap();
+
+        // Longer than one chunk of age.
+        let plain = b"a buyer's name ".repeat(5_000);
+        let mut encoder = recipients.encoder().unwrap();
+        let mut stored: Vec<u8> =
+            plain.chunks(7_000).flat_map(|piece| encoder.push(piece).unwrap()).collect();
+        stored.extend(encoder.finish().unwrap());
+        assert!(!stored.windows(5).any(|it| it == b"buyer"));
+
+        let decrypted = |file: Option<&Path>, stored: &[u8]| {
+            let mut plain = Vec::new();
+            let done = Identities::read(file).unwrap().decrypt("f.age", stored, &mut plain);
+            done.map(|()| plain).map_err(|error| error.to_string())
+        };
+        assert_eq!(decrypted(Some(&files[0]), &stored).unwrap(), plain);
+        assert_eq!(decrypted(Some(&files[1]), &stored).unwrap(), plain);
+        assert!(decrypted(Some(&files[2]), &stored).unwrap_err().starts_with("wrong key"));
+        assert!(decrypted(None, &stored).unwrap_err().contains("--identity"));
+        assert!(decrypted(Some(&files[0]), &stored[..stored.len() - 1]).is_err());
+
+        let secret = read(vec![files[0].display().to_string()]).unwrap_err().to_string();
+        assert!(secret.contains("not the secret one"), "{secret}");
+    }
+}

@@ -1,0 +1,477 @@
+//! The archiver: copies the committed entries of all shards into a location.
+//!
+//! The code handles these failures:
+//! - This process dies: it has no state but the archive, and goes on after the last segment.
+//! - A leader changes, or a node stops or hangs: the shard's replicas are asked in turn, the leader first.
+//! - The location fails: the same entries are read again until they are stored. Nodes keep them meanwhile, since they
+//!   are told only of stored ones.
+//! - A replica has purged the next entry: another may have it. If none has, the archive goes on after a gap, which is
+//!   logged and reported to the nodes until a backup is newer than it.
+//! - Segments after the newest backup were lost: they are copied again at the next start, if the nodes have them.
+//! - Another cluster answers at the endpoints, or has taken over the id: the archiver stops, and mixes nothing.
+
+use std::cell::{Cell, RefCell};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, anyhow, bail};
+use futures_util::future::{join_all, try_join_all};
+use jiff::Timestamp;
+use rowlock_proto::v1;
+use serde::Serialize;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+
+use super::{Archive, Covered, Gap, Segment};
+use crate::admin;
+use crate::backup::catalog::Catalog;
+use crate::backup::keys::Recipients;
+use crate::backup::time;
+use crate::location::{self, Location};
+
+/// Time after which a node that does not answer is given up.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// Pause between two parts while the archiver catches up to stop.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(200);
+/// Time that a replica which is down gets to return with entries that the others have purged.
+const GAP_WAIT: Duration = Duration::from_secs(10);
+/// Time without progress after which catching up fails.
+const STUCK_MAX: Duration = Duration::from_secs(15);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval of the search for a backup that heals the archive.
+const HEALED_INTERVAL: Duration = Duration::from_secs(15);
+/// Interval at which a lasting failure is logged again.
+const WARN_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Progress of one shard.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Progress {
+    pub shard: u32,
+    /// Index of the next entry to copy.
+    pub next: u64,
+    /// Entries that this process has copied.
+    pub entries: u64,
+    #[serde(skip)]
+    covered: Covered,
+    /// True if the archive had segments at the start.
+    #[serde(skip)]
+    had_segments: bool,
+    /// A backup must reach this index to connect to the end of the archive.
+    #[serde(skip)]
+    purged: u64,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Summary {
+    pub location: String,
+    pub cluster: String,
+    /// Every shard is archived up to this time.
+    pub covered: Option<Timestamp>,
+    /// Reason why the end of the archive can't be restored.
+    pub problem: Option<String>,
+    pub shards: Vec<Progress>,
+}
+
+/// Reason why a replica sends no more.
+enum Ended {
+    CaughtUp,
+    /// Its log begins at this index.
+    Purged(u64),
+    Failed(anyhow::Error),
+    /// The replica has the entries, but the location did not take them.
+    Unstored(anyhow::Error),
+    /// Trying again would mix two histories.
+    Fatal(anyhow::Error),
+}
+
+/// All futures of an archiver run in one task, so its cells are never borrowed across an await.
+#[derive(Debug)]
+pub struct Archiver {
+    location: Location,
+    /// The cluster's archive within the location.
+    files: Location,
+    recipients: Recipients,
+    endpoints: Vec<String>,
+    cluster: bytes::Bytes,
+    map: RefCell<v1::ClusterMap>,
+    shards: RefCell<Vec<Progress>>,
+    /// Indexes of the cluster's newest backup, by shard.
+    backup: RefCell<Option<Vec<u64>>>,
+    /// True if `covered` is out of date.
+    has_advanced: Cell<bool>,
+    /// Time up to which the stored `covered` has every shard.
+    written_ms: Cell<u64>,
+}
+
+impl Archiver {
+    /// Finds out where each shard goes on.
+    pub async fn open(
+        location: Location,
+        recipients: Recipients,
+        endpoints: Vec<String>,
+    ) -> anyhow::Result<Self> {
+        let map = admin::map(&endpoints).await?;
+        let cluster = hex::encode(&map.cluster);
+        if let Some(dir) = location.dir() {
+            location::make_private(&dir.join(super::FOLDER))?;
+        }
+        let mut catalog = Catalog::of_backups(&location).await?;
+        catalog.archives.insert(cluster.clone(), Archive::read(&location, &cluster).await?);
+        catalog.check_encryption(&recipients)?;
+        let archive = &catalog.archives[&cluster];
+        let (oldest, newest) =
+            (catalog.bases(&cluster).next(), catalog.bases(&cluster).next_back());
+        let shards = (0..u32::try_from(map.shards.len())?).map(|shard| {
+            let archived = archive.of(shard).iter().map(|segment| segment.last).max();
+            let unbroken =
+                newest.and_then(|it| it.index_of(shard)).map(|it| archive.chain(shard, it).last);
+            let last = archived.or_else(|| oldest?.index_of(shard)).unwrap_or(0);
+            let next = unbroken.map_or(last, |unbroken| unbroken.min(last)) + 1;
+            let covered = archive.covered.get(shard as usize).copied().unwrap_or_default();
+            Progress {
+                shard,
+                next,
+                covered,
+                had_segments: archived.is_some(),
+                ..Progress::default()
+            }
+        });
+        let written_ms = archive.covered.iter().map(|it| it.until_ms).min().unwrap_or(0);
+        Ok(Self {
+            written_ms: Cell::new(written_ms),
+            files: archive.files.clone(),
+            shards: RefCell::new(shards.collect()),
+            backup: RefCell::new(newest_indexes(&catalog, &cluster)),
+            location,
+            recipients,
+            endpoints,
+            cluster: map.cluster.clone(),
+            map: RefCell::new(map),
+            has_advanced: Cell::new(false),
+        })
+    }
+
+    /// Archives until it is dropped. Returns only if it must not go on.
+    pub async fn follow(&self, every: Duration) -> anyhow::Result<()> {
+        tokio::select! {
+            result = self.all_shards(Some(every)) => result,
+            () = self.keep_covered(every) => Ok(()),
+            () = self.keep_reporting() => Ok(()),
+        }
+    }
+
+    /// Archives everything that was acknowledged before the call.
+    pub async fn catch_up(&self) -> anyhow::Result<()> {
+        let result = self.all_shards(None).await;
+        // Even if one shard is stuck, the others have advanced.
+        let written = self.write_covered().await;
+        if self.problem().is_some() {
+            self.look_for_backup().await?;
+        }
+        self.report().await;
+        result.and(written)
+    }
+
+    pub fn summary(&self) -> Summary {
+        Summary {
+            location: self.location.to_string(),
+            cluster: hex::encode(&self.cluster),
+            covered: Some(self.written_ms.get()).filter(|&ms| ms > 0).map(time::from_ms),
+            problem: self.problem(),
+            shards: self.shards.borrow().clone(),
+        }
+    }
+
+    /// Returns true if entries are lost that no backup makes up for.
+    pub fn has_gap(&self) -> bool {
+        self.backup.borrow().is_some() && self.problem().is_some()
+    }
+
+    fn problem(&self) -> Option<String> {
+        let (backup, shards) = (self.backup.borrow(), self.shards.borrow());
+        let fault = match &*backup {
+            None => "there is no backup of this cluster to replay the log on".to_owned(),
+            Some(indexes) => {
+                let (shard, _) =
+                    shards.iter().zip(indexes).find(|(it, index)| it.purged > **index)?;
+                format!(
+                    "the log archive of shard {} has a gap after the newest backup",
+                    shard.shard
+                )
+            }
+        };
+        Some(format!("{fault}: run `rowctl backup create {}`", self.location))
+    }
+
+    fn progress<T>(&self, shard: u32, with: impl FnOnce(&mut Progress) -> T) -> T {
+        with(&mut self.shards.borrow_mut()[shard as usize])
+    }
+
+    /// Follows all shards, with `every` between two segments; without it, until they have caught up.
+    async fn all_shards(&self, every: Option<Duration>) -> anyhow::Result<()> {
+        let count = u32::try_from(self.shards.borrow().len())?;
+        let shards = (0..count).map(|shard| async move {
+            self.shard(shard, every).await.with_context(|| format!("archive shard {shard}"))
+        });
+        match every {
+            Some(_) => try_join_all(shards).await.map(drop),
+            None => join_all(shards).await.into_iter().collect(),
+        }
+    }
+
+    async fn shard(&self, shard: u32, every: Option<Duration>) -> anyhow::Result<()> {
+        let position = || self.progress(shard, |it| (it.next, it.covered));
+        let (mut advanced, mut warned) = (Instant::now(), None::<Instant>);
+        loop {
+            let (before, mut purged, mut failures) = (position(), Vec::new(), Vec::new());
+            for addr in self.replicas(shard) {
+                match self.read(&addr, shard, every).await {
+                    Ended::CaughtUp => return Ok(()),
+                    Ended::Purged(first) => purged.push(first),
+                    Ended::Failed(error) => failures.push(format!("{addr}: {error:#}")),
+                    Ended::Unstored(error) => {
+                        (purged, failures) = (Vec::new(), vec![format!("{error:#}")]);
+                        break;
+                    }
+                    Ended::Fatal(error) => return Err(error),
+                }
+            }
+            let (stuck, failure) = (advanced.elapsed(), failures.join("; "));
+            if position() != before {
+                (advanced, warned) = (Instant::now(), None);
+            } else if let Some(&first) = purged.iter().min()
+                && (failures.is_empty() || stuck > GAP_WAIT)
+            {
+                self.skip_to(shard, first);
+                advanced = Instant::now();
+            } else if every.is_none() && stuck > STUCK_MAX {
+                bail!(failure);
+            } else if stuck > ANSWER_WAIT_MAX
+                && warned.is_none_or(|at| at.elapsed() > WARN_INTERVAL)
+            {
+                tracing::warn!(shard, failure, "the archive does not advance; trying on");
+                warned = Some(Instant::now());
+            }
+            sleep(RETRY_PAUSE).await;
+            self.refresh_map().await?;
+        }
+    }
+
+    /// Goes on after entries that no replica has any more.
+    fn skip_to(&self, shard: u32, first: u64) {
+        let (from, had_segments) = self.progress(shard, |it| {
+            it.purged = first - 1;
+            (std::mem::replace(&mut it.next, first), it.had_segments || it.entries > 0)
+        });
+        // A new archive begins wherever the log does.
+        if had_segments || self.has_gap() {
+            let gap =
+                Gap { cluster: hex::encode(&self.cluster), shard, first: from, last: first - 1 };
+            tracing::error!(
+                "{gap}, and the nodes have purged them. Times from then until the next backup can't be restored"
+            );
+        }
+    }
+
+    /// Returns the addresses of a shard's replicas, the leader's first.
+    fn replicas(&self, shard: u32) -> Vec<String> {
+        let mut addresses = crate::backup::create::addresses(&self.map.borrow());
+        let found = addresses.get_mut(shard as usize).map(std::mem::take).unwrap_or_default();
+        found.into_iter().rev().collect()
+    }
+
+    /// Asks for the map. The nodes of the last one are asked too, since the endpoints may have been replaced.
+    async fn refresh_map(&self) -> anyhow::Result<()> {
+        let mut known: Vec<_> = self.map.borrow().nodes.iter().map(|it| it.addr.clone()).collect();
+        known.extend_from_slice(&self.endpoints);
+        // A node that is cut off has an old map, so it must not always be the first.
+        let first = rand::random_range(..known.len());
+        known.rotate_left(first);
+        let Ok(Ok(map)) = timeout(ANSWER_WAIT_MAX, admin::map(&known)).await else { return Ok(()) };
+        if map.cluster != self.cluster {
+            bail!(
+                "cluster {} has taken this one's place; start again to archive it",
+                hex::encode(&map.cluster)
+            );
+        }
+        self.map.replace(map);
+        Ok(())
+    }
+
+    /// Stores what one replica sends.
+    async fn read(&self, addr: &str, shard: u32, every: Option<Duration>) -> Ended {
+        let pause = every.unwrap_or(CATCH_UP_PAUSE);
+        let request = v1::FollowLogRequest {
+            cluster: self.cluster.clone(),
+            shard,
+            from: self.progress(shard, |it| it.next),
+            pause_ms: u32::try_from(pause.as_millis()).unwrap_or(u32::MAX),
+        };
+        let opened = timeout(ANSWER_WAIT_MAX, async {
+            let mut node = admin::log_archive(addr).await.map_err(Ended::Failed)?;
+            node.follow(request).await.map_err(refused)
+        });
+        let silent = || Ended::Failed(anyhow!("the node does not answer"));
+        let mut parts = match opened.await {
+            Ok(Ok(parts)) => parts.into_inner(),
+            Ok(Err(ended)) => return ended,
+            Err(_) => return silent(),
+        };
+        let mut goal_ms = None;
+        loop {
+            let part = match timeout(pause + ANSWER_WAIT_MAX, parts.message()).await {
+                Ok(Ok(Some(part))) => part,
+                Ok(Ok(None)) => return Ended::Failed(anyhow!("the replica has no more entries")),
+                Ok(Err(status)) => return refused(status),
+                Err(_) => return silent(),
+            };
+            let next = self.progress(shard, |it| it.next);
+            if part.first > next {
+                return Ended::Purged(part.first);
+            } else if part.first < next {
+                return Ended::Failed(anyhow!("the replica's log has changed"));
+            }
+            if let Err(error) = self.store(&part).await {
+                return Ended::Unstored(error);
+            }
+            if every.is_none() && part.is_current {
+                // A leader vouches for its time less two clock bounds. This machine's clock plays no part.
+                let goal_ms = *goal_ms.get_or_insert(part.until_ms + 2 * part.clock_bound_ms);
+                if part.until_ms >= goal_ms {
+                    return Ended::CaughtUp;
+                }
+            }
+        }
+    }
+
+    async fn store(&self, part: &v1::LogPart) -> anyhow::Result<()> {
+        let count = part.entries.len() as u64;
+        if count > 0 {
+            let (segment, stored) = Segment::encode(part, &self.recipients)?;
+            self.files.put(&segment.path(), stored).await?;
+        }
+        self.progress(part.shard, |it| {
+            it.next += count;
+            it.entries += count;
+            if part.until_ms > it.covered.until_ms {
+                it.covered = Covered { index: it.next - 1, until_ms: part.until_ms };
+                self.has_advanced.set(true);
+            }
+        });
+        Ok(())
+    }
+
+    async fn write_covered(&self) -> anyhow::Result<()> {
+        let covered: Vec<_> = self.shards.borrow().iter().map(|shard| shard.covered).collect();
+        Archive::write_covered(&self.files, &covered).await?;
+        self.written_ms.set(covered.iter().map(|it| it.until_ms).min().unwrap_or(0));
+        Ok(())
+    }
+
+    async fn keep_covered(&self, every: Duration) {
+        loop {
+            // Gives the shards' parts of one round time to arrive.
+            sleep(RETRY_PAUSE).await;
+            if !self.has_advanced.replace(false) {
+                continue;
+            }
+            if let Err(error) = self.write_covered().await {
+                tracing::warn!(error = format!("{error:#}"), "record the progress");
+                self.has_advanced.set(true);
+                sleep(REPORT_INTERVAL).await;
+            }
+            sleep(every.saturating_sub(RETRY_PAUSE)).await;
+        }
+    }
+
+    async fn keep_reporting(&self) {
+        let (mut looked, mut warned) = (Instant::now(), None::<Instant>);
+        loop {
+            self.report().await;
+            if let Some(problem) = self.problem()
+                && warned.is_none_or(|at| at.elapsed() > WARN_INTERVAL)
+            {
+                tracing::error!("{problem}");
+                warned = Some(Instant::now());
+            }
+            sleep(REPORT_INTERVAL).await;
+            if self.problem().is_some() && looked.elapsed() >= HEALED_INTERVAL {
+                looked = Instant::now();
+                if let Err(error) = self.look_for_backup().await {
+                    tracing::warn!(error = format!("{error:#}"), "look for a new backup");
+                }
+            }
+            // Nodes that were added must pin their logs too. The shards notice another cluster themselves.
+            self.refresh_map().await.ok();
+        }
+    }
+
+    async fn look_for_backup(&self) -> anyhow::Result<()> {
+        let catalog = Catalog::of_backups(&self.location).await?;
+        self.backup.replace(newest_indexes(&catalog, &hex::encode(&self.cluster)));
+        Ok(())
+    }
+
+    /// Tells all nodes how far the archive is. One that is down learns it from a later report.
+    async fn report(&self) {
+        let report = v1::ArchiveReport {
+            location: self.location.to_string(),
+            archived: self.shards.borrow().iter().map(|shard| shard.next - 1).collect(),
+            covered_unix_ms: self.written_ms.get(),
+            is_broken: self.problem().is_some(),
+        };
+        let nodes = self.map.borrow().nodes.clone();
+        let report = &report;
+        let told = nodes.iter().map(|node| {
+            timeout(ANSWER_WAIT_MAX, async move {
+                let Ok(mut client) = admin::log_archive(&node.addr).await else { return };
+                if let Err(status) = client.report(report.clone()).await
+                    && matches!(status.code(), Code::ResourceExhausted | Code::InvalidArgument)
+                {
+                    tracing::warn!(node = node.node, "{}", status.message());
+                }
+            })
+        });
+        join_all(told).await;
+    }
+}
+
+fn newest_indexes(catalog: &Catalog, cluster: &str) -> Option<Vec<u64>> {
+    let newest = catalog.bases(cluster).next_back()?;
+    Some(newest.manifest.shards.iter().map(|shard| shard.index).collect())
+}
+
+fn refused(status: Status) -> Ended {
+    match status.code() {
+        Code::OutOfRange => Ended::Fatal(anyhow!(
+            "{}: the location is of an earlier cluster with the same id. Use another location",
+            status.message()
+        )),
+        Code::Unimplemented => {
+            Ended::Failed(anyhow!("the node's version has no log archive; upgrade it"))
+        }
+        _ => Ended::Failed(admin::status_error(status)),
+    }
+}
+
+/// Tells all nodes to keep no entries for the archive at `location` any more.
+pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<()> {
+    let map = admin::map(endpoints).await?;
+    let asked = map.nodes.iter().map(|node| async move {
+        let request = v1::ForgetArchiveRequest { location: location.to_owned() };
+        match admin::log_archive(&node.addr).await?.forget(request).await {
+            Err(status) if status.code() == Code::Unimplemented => {
+                Ok(v1::ForgetArchiveReply::default())
+            }
+            reply => anyhow::Ok(reply.map_err(admin::status_error)?.into_inner()),
+        }
+    });
+    let replies: anyhow::Result<Vec<_>> = join_all(asked).await.into_iter().collect();
+    let replies = replies.context("not all nodes were told; run this again when all are up")?;
+    if !replies.iter().any(|reply| reply.was_known) {
+        let known: std::collections::BTreeSet<_> =
+            replies.iter().flat_map(|it| &it.others).collect();
+        bail!("no node keeps its log for {location}; the archives that they know: {known:?}");
+    }
+    Ok(())
+}

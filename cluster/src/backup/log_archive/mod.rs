@@ -1,0 +1,270 @@
+//! The log archive: the committed entries of a cluster's shards, which continue its backups to any later time.
+//!
+//! ```text
+//!   log-archive/CLUSTER/0003/FIRST-LAST-UNTIL-HASH.log[.age]   a segment: consecutive entries of shard 3
+//!   log-archive/CLUSTER/covered                                 how far each shard is archived, even if it is idle
+//! ```
+//!
+//! Invariants:
+//! - Every file states a fact that stays true: these are the entries at these indexes, and the log up to this index is
+//!   enough for any time up to that one. So two archivers need no lock: their segments overlap, and agree.
+//! - A segment is never changed. Its name has all that listing, retention and the search for gaps need, and the hash
+//!   of its stored bytes.
+//! - `covered` is written after the segments that it speaks of, and read before they are listed.
+
+pub mod follow;
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use anyhow::{Context as _, ensure};
+use futures_util::TryStreamExt as _;
+use prost::Message as _;
+use rowlock_proto::v1;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::keys::{self, Identities, Recipients};
+use super::time;
+use crate::location::Location;
+
+pub const FOLDER: &str = "log-archive";
+const COVERED: &str = "covered";
+/// First bytes of a segment, with the version of its format. An encoded `LogPart` follows.
+const MAGIC: &[u8] = b"rowlock-log-1\n";
+
+/// A file of entries, as its name describes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Segment {
+    pub shard: u32,
+    pub first: u64,
+    pub last: u64,
+    pub until_ms: u64,
+    /// First half of the SHA-256 of the stored bytes.
+    pub hash: [u8; 16],
+    pub is_encrypted: bool,
+    pub bytes: u64,
+}
+
+fn hash_of(stored: &[u8]) -> [u8; 16] {
+    let hash = Sha256::digest(stored);
+    std::array::from_fn(|at| hash[at])
+}
+
+impl Segment {
+    /// Returns the segment with the entries of `part`, and its stored bytes.
+    pub fn encode(part: &v1::LogPart, recipients: &Recipients) -> anyhow::Result<(Self, Vec<u8>)> {
+        let stored = recipients.encode(&[MAGIC, &part.encode_to_vec()].concat())?;
+        let segment = Self {
+            shard: part.shard,
+            first: part.first,
+            last: part.first + part.entries.len() as u64 - 1,
+            until_ms: part.until_ms,
+            hash: hash_of(&stored),
+            is_encrypted: !recipients.is_empty(),
+            bytes: stored.len() as u64,
+        };
+        Ok((segment, stored))
+    }
+
+    /// Returns the path within the cluster's archive.
+    pub fn path(&self) -> String {
+        let Self { shard, first, last, until_ms, hash, .. } = self;
+        let suffix = if self.is_encrypted { keys::SUFFIX } else { "" };
+        format!("{shard:04}/{first:012}-{last:012}-{until_ms}-{}.log{suffix}", hex::encode(hash))
+    }
+
+    fn parse(path: &str, bytes: u64) -> Option<Self> {
+        let mut fields = path.split(['/', '-', '.']);
+        let segment = Self {
+            shard: fields.next()?.parse().ok()?,
+            first: fields.next()?.parse().ok()?,
+            last: fields.next()?.parse().ok()?,
+            until_ms: fields.next()?.parse().ok()?,
+            hash: hex::decode(fields.next()?).ok()?.try_into().ok()?,
+            is_encrypted: path.ends_with(keys::SUFFIX),
+            bytes,
+        };
+        let is_sane = segment.first <= segment.last && segment.last < u64::MAX;
+        (is_sane && segment.path() == path).then_some(segment)
+    }
+}
+
+/// The log of a shard up to `index` is enough to restore any time up to `until_ms`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Covered {
+    pub index: u64,
+    pub until_ms: u64,
+}
+
+/// Returns the text of `covered`: a line of JSON, and a line with its SHA-256.
+fn covered_text(shards: &[Covered]) -> anyhow::Result<String> {
+    let json = serde_json::to_string(shards)?;
+    Ok(format!("{json}\n{}\n", hex::encode(Sha256::digest(&json))))
+}
+
+fn parse_covered(text: &[u8]) -> Option<Vec<Covered>> {
+    let (json, hash) = str::from_utf8(text).ok()?.trim_end().split_once('\n')?;
+    (hex::encode(Sha256::digest(json)) == hash).then(|| serde_json::from_str(json).ok())?
+}
+
+/// Entries that the archive lacks, although it has later ones or had these.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Gap {
+    pub cluster: String,
+    pub shard: u32,
+    pub first: u64,
+    pub last: u64,
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { cluster, shard, first, last } = self;
+        write!(
+            f,
+            "the log archive has a gap: entries {first} to {last} of shard {shard} are missing in \
+             {FOLDER}/{cluster}/{shard:04}"
+        )
+    }
+}
+
+/// The segments that continue a shard's log from some index, without a gap.
+#[derive(Debug)]
+pub struct Chain<'a> {
+    pub segments: Vec<&'a Segment>,
+    pub last: u64,
+    pub until_ms: u64,
+    /// The gap that ends the chain.
+    pub gap: Option<Gap>,
+}
+
+impl<'a> Chain<'a> {
+    /// Returns the segments that a restore of `at_ms` needs.
+    pub fn needed_for(&self, at_ms: u64) -> &[&'a Segment] {
+        let enough = self.segments.iter().position(|segment| segment.until_ms >= at_ms);
+        &self.segments[..enough.map_or(self.segments.len(), |at| at + 1)]
+    }
+}
+
+/// The archive of one cluster.
+#[derive(Debug)]
+pub struct Archive {
+    pub cluster: String,
+    pub files: Location,
+    /// By shard, each in the order of first indexes.
+    pub segments: BTreeMap<u32, Vec<Segment>>,
+    /// By shard.
+    pub covered: Vec<Covered>,
+    /// Set if `covered` is damaged.
+    pub problem: Option<String>,
+}
+
+impl Archive {
+    pub async fn read(location: &Location, cluster: &str) -> anyhow::Result<Self> {
+        let files = location.folder(FOLDER)?.folder(cluster)?;
+        let covered =
+            files.get(COVERED).await?.map_or(Some(Vec::new()), |text| parse_covered(&text));
+        let problem = covered.is_none().then(|| {
+            format!(
+                "{files}/{COVERED} is damaged, so each shard is covered only up to its last segment"
+            )
+        });
+        let (mut listed, mut segments) = (files.files(), BTreeMap::<u32, Vec<Segment>>::new());
+        while let Some((path, bytes)) = listed.try_next().await? {
+            if let Some(segment) = Segment::parse(&path, bytes) {
+                segments.entry(segment.shard).or_default().push(segment);
+            }
+        }
+        segments.values_mut().for_each(|segments| segments.sort_unstable());
+        let (cluster, covered) = (cluster.to_owned(), covered.unwrap_or_default());
+        Ok(Self { cluster, files, segments, covered, problem })
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Segment> {
+        self.segments.values().flatten()
+    }
+
+    fn of(&self, shard: u32) -> &[Segment] {
+        self.segments.get(&shard).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns true if the last segment of some shard is encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        self.segments.values().filter_map(|it| it.last()).any(|segment| segment.is_encrypted)
+    }
+
+    /// Returns the latest time that the archive knows of.
+    pub fn end_ms(&self) -> u64 {
+        let covered = self.covered.iter().map(|it| it.until_ms);
+        self.all().map(|segment| segment.until_ms).chain(covered).max().unwrap_or(0)
+    }
+
+    /// Follows the log of a shard from the entry after `index`.
+    pub fn chain(&self, shard: u32, index: u64) -> Chain<'_> {
+        let mut chain = Chain { segments: Vec::new(), last: index, until_ms: 0, gap: None };
+        let mut missing_until = None;
+        for segment in self.of(shard) {
+            if segment.first > chain.last + 1 {
+                missing_until = Some(segment.first - 1);
+                break;
+            }
+            if segment.last > chain.last {
+                chain.segments.push(segment);
+                chain.last = segment.last;
+            }
+            chain.until_ms = chain.until_ms.max(segment.until_ms);
+        }
+        let covered = self.covered.get(shard as usize).copied().unwrap_or_default();
+        if covered.index <= chain.last {
+            chain.until_ms = chain.until_ms.max(covered.until_ms);
+        } else {
+            missing_until = missing_until.or(Some(covered.index));
+        }
+        let first = chain.last + 1;
+        chain.gap =
+            missing_until.map(|last| Gap { cluster: self.cluster.clone(), shard, first, last });
+        chain
+    }
+
+    /// Returns the stored bytes of a segment, if they have the hash in its name.
+    pub async fn stored(&self, segment: &Segment) -> anyhow::Result<Vec<u8>> {
+        let (files, path) = (&self.files, segment.path());
+        let stored =
+            files.get(&path).await?.with_context(|| format!("{files}/{path} is missing"))?;
+        ensure!(
+            hash_of(&stored) == segment.hash,
+            "{files}/{path} is damaged: its SHA-256 does not begin as its name says. It has entries {} to {} of \
+             shard {}, from before {}",
+            segment.first,
+            segment.last,
+            segment.shard,
+            time::shown(time::from_ms(segment.until_ms)),
+        );
+        Ok(stored)
+    }
+
+    /// Returns the encoded `LogPart` of a segment.
+    pub async fn part(&self, segment: &Segment, keys: &Identities) -> anyhow::Result<Vec<u8>> {
+        let name = format!("{}/{}", self.files, segment.path());
+        let mut plain = self.stored(segment).await?;
+        if segment.is_encrypted {
+            let stored = std::mem::take(&mut plain);
+            keys.decrypt(&name, &stored[..], &mut plain)?;
+        }
+        let unknown = || format!("{name} has a format that this rowctl does not know");
+        let encoded = plain.strip_prefix(MAGIC).with_context(unknown)?;
+        let part = v1::LogPart::decode(encoded).with_context(unknown)?;
+        let named =
+            (segment.shard, segment.first, segment.last - segment.first + 1, segment.until_ms);
+        ensure!(
+            hex::encode(&part.cluster) == self.cluster
+                && (part.shard, part.first, part.entries.len() as u64, part.until_ms) == named,
+            "{name} does not contain what its name says: it was renamed, or is of another cluster or shard"
+        );
+        Ok(encoded.to_vec())
+    }
+
+    pub async fn write_covered(files: &Location, shards: &[Covered]) -> anyhow::Result<()> {
+        files.put(COVERED, covered_text(shards)?.into_bytes()).await
+    }
+}

@@ -1,0 +1,115 @@
+//! Retention: deletes old backups, and the archived entries that only they needed.
+//!
+//! Invariants:
+//! - The newest backup stays, and so does every entry after a backup that stays.
+//! - Only files that a manifest or the name of a segment describes are deleted, backups that broke off, and the
+//!   archives of clusters that have ended.
+//! - Backups go before their entries, so a run that is interrupted leaves no backup without its log.
+
+use jiff::{SignedDuration, Timestamp};
+use serde::Serialize;
+
+use super::catalog::{self, Backup, Catalog};
+use super::log_archive::{Archive, Segment};
+use super::{MANIFEST, SUMS, time};
+
+/// Age at which an unfinished backup is taken to have broken off.
+const UNFINISHED_AGE: SignedDuration = SignedDuration::from_hours(48);
+
+/// A backup stays if either rule keeps it.
+#[derive(Clone, Copy, Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+pub struct Policy {
+    /// Keep the backups of the last N days.
+    #[arg(long, value_name = "N")]
+    pub keep_days: Option<u16>,
+    /// Keep the newest N backups.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_last: Option<u32>,
+}
+
+/// The files to delete.
+#[derive(Debug)]
+pub struct Plan<'a> {
+    catalog: &'a Catalog,
+    backups: &'a [Backup],
+    unfinished: Vec<&'a String>,
+    /// Each with true if nothing of the archive remains.
+    segments: Vec<(&'a Archive, Vec<&'a Segment>, bool)>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Summary {
+    pub kept: Vec<String>,
+    pub deleted: Vec<String>,
+    pub segments_deleted: usize,
+    pub bytes_deleted: u64,
+}
+
+impl<'a> Plan<'a> {
+    pub fn of(catalog: &'a Catalog, policy: Policy, now: Timestamp) -> Self {
+        let age = |time| now.duration_since(time);
+        let age_max = policy.keep_days.map(|days| SignedDuration::from_hours(24 * i64::from(days)));
+        let is_recent = |time| age_max.is_some_and(|age_max| age(time) <= age_max);
+        let recent = catalog.backups.iter().filter(|it| is_recent(it.manifest.began)).count();
+        let count = recent.max(policy.keep_last.unwrap_or(1) as usize);
+        let (backups, kept) = catalog.backups.split_at(catalog.backups.len().saturating_sub(count));
+
+        // A cluster without a backup may be making its first, which then is newer than all that are kept.
+        let is_over = |until_ms| {
+            let until = time::from_ms(until_ms);
+            let is_before_kept = kept.first().map(|oldest| until < oldest.manifest.began);
+            !is_recent(until) && is_before_kept.unwrap_or_else(|| age(until) > UNFINISHED_AGE)
+        };
+        // A backup whose manifest can't be read may need any entry.
+        let archives = catalog.archives.values().filter(|_| catalog.unreadable.is_empty());
+        let segments = archives.map(|archive| {
+            let own: Vec<_> =
+                kept.iter().filter(|it| it.manifest.cluster == archive.cluster).collect();
+            let is_useless = |segment: &&Segment| match own.is_empty() {
+                true => is_over(segment.until_ms),
+                false => own.iter().all(|it| it.index_of(segment.shard) >= Some(segment.last)),
+            };
+            let is_gone = own.is_empty() && is_over(archive.end_ms());
+            (archive, archive.all().filter(is_useless).collect(), is_gone)
+        });
+        let broke_off =
+            |name: &&String| catalog::time_of(name).is_some_and(|it| age(it) > UNFINISHED_AGE);
+        let unfinished = catalog.unfinished.iter().filter(broke_off).collect();
+        Self { catalog, backups, unfinished, segments: segments.collect() }
+    }
+
+    pub fn summary(&self) -> Summary {
+        let segments = || self.segments.iter().flat_map(|(_, segments, _)| segments);
+        let deleted = self.backups.iter().map(|it| &it.name).chain(self.unfinished.iter().copied());
+        let sizes = self.backups.iter().map(|backup| backup.manifest.bytes());
+        Summary {
+            kept: self.catalog.backups[self.backups.len()..]
+                .iter()
+                .map(|it| it.name.clone())
+                .collect(),
+            deleted: deleted.cloned().collect(),
+            segments_deleted: segments().count(),
+            bytes_deleted: sizes.chain(segments().map(|segment| segment.bytes)).sum(),
+        }
+    }
+
+    pub async fn carry_out(&self) -> anyhow::Result<()> {
+        for Backup { files, manifest, .. } in self.backups {
+            // The manifest goes late: it tells the next run which files are left.
+            files.delete(manifest.shards.iter().map(|shard| shard.file.clone())).await?;
+            files.delete([MANIFEST.to_owned()]).await?;
+            files.delete([SUMS.to_owned()]).await?;
+        }
+        for name in &self.unfinished {
+            self.catalog.location.folder(name)?.delete_all().await?;
+        }
+        for (archive, segments, is_gone) in &self.segments {
+            archive.files.delete(segments.iter().map(|segment| segment.path())).await?;
+            if *is_gone {
+                archive.files.delete_all().await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,381 @@
+//! Turns a location into a plain backup in a local directory, which `restore` and `verify` take: chooses the backup,
+//! downloads and decrypts it, and replays the log archive on it.
+//!
+//! Invariants:
+//! - The result is exactly the time that was asked for, or an error. It is never a nearby time.
+//! - For the same time, the result is the same bytes, so an interrupted restore can be repeated.
+//! - Every file is compared with its hash before it is decrypted, so damage is never taken for a wrong key.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, Permissions};
+use std::io::{BufWriter, Write};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use anyhow::{Context as _, bail, ensure};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use indicatif::ProgressBar;
+use jiff::Timestamp;
+use serde::Deserialize;
+use sha2::{Digest as _, Sha256};
+use tempfile::TempDir;
+
+use super::catalog::{Backup, Catalog, Reach};
+use super::keys::Identities;
+use super::log_archive::{Archive, Segment};
+use super::time::{self, At, shown};
+use super::{MANIFEST, Manifest, SUMS, Shard, check, file_of};
+use crate::location::{self, Location};
+use crate::output::Output;
+use crate::playground::process;
+
+/// Segments that are downloaded at a time.
+const SEGMENTS_IN_FLIGHT: usize = 16;
+
+#[derive(Clone, Debug, Default, clap::Args)]
+#[group(id = "source")]
+pub struct Args {
+    /// Replay the log archive up to this time, which must have a zone: 2026-12-21T14:02:00Z,
+    /// 2026-12-21T15:02:00+01:00 [default: latest, the end of the archive; without an archive, the newest backup].
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<At>,
+    /// File with the age secret key, for an encrypted backup.
+    #[arg(long, env = "ROWLOCK_BACKUP_IDENTITY", value_name = "FILE")]
+    pub identity: Option<PathBuf>,
+    /// Id of the old cluster, or its first digits, if the location has backups of several.
+    #[arg(long, value_name = "ID")]
+    pub from_cluster: Option<String>,
+    /// Directory for the decrypted and replayed backup, and for unpacking one shard at a time [default: the directory
+    /// for temporary files].
+    #[arg(long, value_name = "DIR")]
+    pub scratch: Option<PathBuf>,
+}
+
+impl Args {
+    pub fn scratch(&self) -> PathBuf {
+        self.scratch.clone().unwrap_or_else(std::env::temp_dir)
+    }
+}
+
+/// A plain backup in a local directory.
+#[derive(Debug)]
+pub enum Plain {
+    InPlace(PathBuf),
+    /// Deleted when dropped.
+    Temporary(TempDir),
+}
+
+impl Plain {
+    pub fn dir(&self) -> &Path {
+        match self {
+            Self::InPlace(dir) => dir,
+            Self::Temporary(dir) => dir.path(),
+        }
+    }
+}
+
+/// Returns true if `place` is one plain backup and nothing else, or no directory at all.
+pub fn is_single(place: &Path, args: &Args) -> bool {
+    let is_plain = || {
+        place.join(MANIFEST).exists()
+            && !Manifest::read(place).is_ok_and(|manifest| manifest.is_encrypted())
+            && !super::destination::holds_many(place)
+    };
+    let chooses = args.at.is_some() || args.from_cluster.is_some();
+    location::url(place).is_none() && (!place.is_dir() || (!chooses && is_plain()))
+}
+
+/// Returns the state that `args` ask for.
+pub async fn prepare(place: &Path, args: &Args, output: Output) -> anyhow::Result<Plain> {
+    if is_single(place, args) {
+        Manifest::read(place)?;
+        return Ok(Plain::InPlace(place.to_owned()));
+    }
+    let catalog = Catalog::read(&Location::open(place)?).await?;
+    build(&catalog, &choose(&catalog, args)?, args, output).await
+}
+
+/// A backup, and the time to replay it to.
+#[derive(Debug)]
+pub struct Choice<'a> {
+    pub reach: Reach<'a>,
+    pub at: Option<Timestamp>,
+}
+
+pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a>> {
+    let location = &catalog.location;
+    let prefix = args.from_cluster.as_deref().unwrap_or_default().to_ascii_lowercase();
+    let backups = catalog.backups.iter().filter(|it| it.manifest.cluster.starts_with(&prefix));
+    let backups: Vec<&Backup> = backups.collect();
+    let Some(&newest) = backups.last() else {
+        ensure!(catalog.unreadable.is_empty(), catalog.unreadable.join("; "));
+        ensure!(catalog.backups.is_empty(), "{location} holds no backup of cluster {prefix}");
+        bail!("{location} holds no backup: `rowctl backup create` makes one");
+    };
+    let Some(At::Time(at)) = args.at else { return latest(catalog, newest, &prefix, args.at) };
+    let reaches = backups.iter().map(|backup| catalog.reach(backup));
+    let covers =
+        |reach: &Reach<'_>| reach.window().is_some_and(|it| it.from <= at && at <= it.until);
+    let mut covering: Vec<_> = reaches.filter(covers).collect();
+    let clusters: BTreeSet<_> = covering.iter().map(|it| &it.backup.manifest.cluster).collect();
+    ensure!(
+        clusters.len() <= 1,
+        "several clusters were archived at {}: choose one of {clusters:?} with --from-cluster",
+        shown(at)
+    );
+    if let Some(reach) = covering.pop() {
+        return Ok(Choice { reach, at: Some(at) });
+    }
+    let mut reasons = vec![format!("{} can't be restored", shown(at))];
+    match backups.iter().rfind(|backup| backup.earliest() <= at) {
+        Some(base) => reasons.extend(catalog.reach(base).gaps().map(ToString::to_string)),
+        None => reasons.push("every backup is newer".to_owned()),
+    }
+    reasons.extend(catalog.unreadable.iter().cloned());
+    reasons.extend(catalog.archives.values().filter_map(|archive| archive.problem.clone()));
+    bail!("{}. {}", reasons.join(": "), restorable(catalog))
+}
+
+/// Chooses the newest state, unless something suggests that there was a newer one.
+fn latest<'a>(
+    catalog: &'a Catalog,
+    newest: &'a Backup,
+    prefix: &str,
+    at: Option<At>,
+) -> anyhow::Result<Choice<'a>> {
+    let Manifest { cluster, began, .. } = &newest.manifest;
+    let later = catalog.archives.values().find(|archive| {
+        archive.cluster != *cluster
+            && archive.cluster.starts_with(prefix)
+            && archive.end_ms() > time::to_ms(*began)
+    });
+    if let Some(other) = later {
+        bail!(
+            "the newest backup is of cluster {cluster}, but cluster {} was archived after it: choose with \
+             --from-cluster or --at. {}",
+            other.cluster,
+            restorable(catalog)
+        );
+    }
+    let (reach, archive) = (catalog.reach(newest), catalog.archives.get(cluster));
+    let doubts = reach.gaps().map(ToString::to_string).chain(catalog.unreadable.iter().cloned());
+    let doubts: Vec<_> = doubts.chain(archive.and_then(|it| it.problem.clone())).collect();
+    ensure!(
+        doubts.is_empty(),
+        "{}. So the latest state can't be restored: name a time with --at, or a backup such as {}. {}",
+        doubts.join("; "),
+        newest.files,
+        restorable(catalog)
+    );
+    ensure!(at.is_none() || archive.is_some(), restorable(catalog));
+    Ok(Choice { at: reach.window().map(|window| window.until), reach })
+}
+
+/// Says which times can be restored.
+fn restorable(catalog: &Catalog) -> String {
+    let location = &catalog.location;
+    if catalog.archives.is_empty() {
+        return format!(
+            "{location} has no log archive: name the location that `rowctl backup archive` writes to, or restore a \
+             backup without --at"
+        );
+    }
+    let windows = catalog.windows().into_iter().map(|window| {
+        format!(
+            "from {} to {} (cluster {})",
+            shown(window.from),
+            shown(window.until),
+            window.cluster
+        )
+    });
+    match windows.collect::<Vec<_>>().join(", and ") {
+        none if none.is_empty() => format!("The archive in {location} continues no backup"),
+        windows => format!("The archive covers the times {windows}"),
+    }
+}
+
+/// Downloads, decrypts and replays.
+pub async fn build(
+    catalog: &Catalog,
+    choice: &Choice<'_>,
+    args: &Args,
+    output: Output,
+) -> anyhow::Result<Plain> {
+    let Choice { reach: Reach { backup, chains }, at } = choice;
+    let manifest = &backup.manifest;
+    let keys = Identities::read(args.identity.as_deref())?;
+    if manifest.is_encrypted() {
+        keys.require(&backup.files.to_string())?;
+    }
+    output.note(&match at {
+        Some(at) => {
+            format!("the state of {}: backup {} and the log archive", shown(*at), backup.files)
+        }
+        None => format!("the state of {}: backup {}", shown(manifest.began), backup.files),
+    });
+    if let Some(dir) = backup.files.dir().filter(|_| at.is_none() && !manifest.is_encrypted()) {
+        return Ok(Plain::InPlace(dir.to_owned()));
+    }
+    let needed = |shard: u32| match at.zip(chains.get(shard as usize)) {
+        Some((at, chain)) => chain.needed_for(time::to_ms(at)),
+        None => &[],
+    };
+    let progress = Output::progress_of_bytes();
+    let segments = manifest.shards.iter().flat_map(|shard| needed(shard.shard));
+    progress.set_length(manifest.bytes() + segments.map(|segment| segment.bytes).sum::<u64>());
+    let result = private_dir(&args.scratch())?;
+    let mut shards = Vec::new();
+    for shard in &manifest.shards {
+        progress.set_message(format!("shard {}", shard.shard));
+        let (work, to) = (private_dir(&args.scratch())?, result.path().join(file_of(shard.shard)));
+        let mut state = shard.clone();
+        let base = fetch(backup, shard, &keys, work.path(), &progress).await?;
+        match at.zip(catalog.archives.get(&manifest.cluster)) {
+            Some((at, archive)) => {
+                let log = work.path().join("log");
+                fetch_log(archive, needed(shard.shard), &keys, &log, &progress).await?;
+                progress.set_message(format!("replaying shard {}", shard.shard));
+                let replayed = replay(shard, &base, &log, at, &to).await;
+                state = replayed.with_context(|| format!("replay shard {}", shard.shard))?;
+            }
+            None => fs::rename(base, &to)?,
+        }
+        let (bytes, sha256) = check::hash(&to, &ProgressBar::hidden())?;
+        shards.push(Shard { file: file_of(shard.shard), bytes, sha256, ..state });
+    }
+    progress.finish_and_clear();
+    let plain = Manifest { began: at.unwrap_or(manifest.began), shards, ..manifest.clone() };
+    let (text, sums) = plain.encrypted_for(Vec::new()).texts()?;
+    fs::write(result.path().join(MANIFEST), text)?;
+    fs::write(result.path().join(SUMS), sums)?;
+    Ok(Plain::Temporary(result))
+}
+
+fn private_dir(scratch: &Path) -> anyhow::Result<TempDir> {
+    location::make_private(scratch)?;
+    let mut builder = tempfile::Builder::new();
+    let made = builder.prefix("rowlock-restore-").permissions(Permissions::from_mode(0o700));
+    made.tempdir_in(scratch).with_context(|| format!("make a directory in {}", scratch.display()))
+}
+
+/// Copies a shard's file as it is stored. Fails if it is not what the manifest says.
+async fn download(
+    backup: &Backup,
+    shard: &Shard,
+    to: &mut impl Write,
+    progress: &ProgressBar,
+) -> anyhow::Result<()> {
+    let name = format!("{}/{}", backup.files, shard.file);
+    let pieces = backup.files.stream(&shard.file).await?;
+    let mut pieces = pieces.with_context(|| format!("{name} is missing"))?;
+    let (mut bytes, mut hash) = (0, Sha256::new());
+    while let Some(piece) = pieces.try_next().await? {
+        hash.update(&piece);
+        bytes += piece.len() as u64;
+        to.write_all(&piece).context("write to the scratch directory (--scratch)")?;
+        progress.inc(piece.len() as u64);
+    }
+    match check::difference(shard, bytes, &hex::encode(hash.finalize())) {
+        Some(reason) => bail!("{name} is damaged: {reason}"),
+        None => Ok(()),
+    }
+}
+
+/// Puts the plain file of a shard into `work`, and returns its path.
+async fn fetch(
+    backup: &Backup,
+    shard: &Shard,
+    keys: &Identities,
+    work: &Path,
+    progress: &ProgressBar,
+) -> anyhow::Result<PathBuf> {
+    let (stored, plain) = (work.join(&shard.file), work.join(file_of(shard.shard)));
+    download(backup, shard, &mut File::create(&stored)?, progress).await?;
+    if backup.manifest.is_encrypted() {
+        let (from, mut to) = (File::open(&stored)?, File::create(&plain)?);
+        let (keys, name) = (keys.clone(), format!("{}/{}", backup.files, shard.file));
+        let decrypted = tokio::task::spawn_blocking(move || keys.decrypt(&name, from, &mut to));
+        let recipients = backup.manifest.recipients.join(", ");
+        decrypted.await?.with_context(|| format!("the backup is encrypted for {recipients}"))?;
+        fs::remove_file(stored)?;
+    }
+    Ok(plain)
+}
+
+async fn fetch_log(
+    archive: &Archive,
+    segments: &[&Segment],
+    keys: &Identities,
+    to: &Path,
+    progress: &ProgressBar,
+) -> anyhow::Result<()> {
+    let mut file = BufWriter::new(File::create(to)?);
+    let parts = segments.iter().map(|segment| async move {
+        archive.part(segment, keys).await.inspect(|_| progress.inc(segment.bytes))
+    });
+    let mut parts = stream::iter(parts).buffered(SEGMENTS_IN_FLIGHT);
+    let writing = "write to the scratch directory (--scratch)";
+    while let Some(part) = parts.try_next().await? {
+        rowlock_proto::backup::write_chunk(&part, &mut file).context(writing)?;
+    }
+    file.flush().context(writing)
+}
+
+/// Report of `rowlock-node replay-log`.
+#[derive(Deserialize)]
+struct Replayed {
+    term: u64,
+    index: u64,
+    revision: u64,
+    clock_ms: u64,
+    cluster_version: u32,
+}
+
+/// Writes the state at `at` to the file `to`, and returns its position. `rowlock-node` does the work.
+async fn replay(
+    shard: &Shard,
+    base: &Path,
+    log: &Path,
+    at: Timestamp,
+    to: &Path,
+) -> anyhow::Result<Shard> {
+    let mut command = tokio::process::Command::new(process::beside("rowlock-node")?);
+    command.args(["replay-log", "--shard", &shard.shard.to_string()]);
+    command.args(["--until-ms", &time::to_ms(at).to_string()]);
+    command.arg("--snapshot").arg(base).arg("--log").arg(log).arg("--to").arg(to);
+    command.arg("--scratch").arg(log.with_file_name("store"));
+    let ended = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
+    let ended = ended.context("start rowlock-node")?;
+    let said = String::from_utf8_lossy(&ended.stderr);
+    ensure!(ended.status.success(), "{} (rowlock-node: {})", said.trim(), ended.status);
+    let Replayed { term, index, revision, clock_ms, cluster_version } =
+        serde_json::from_slice(&ended.stdout).context("read what rowlock-node says")?;
+    let clock = time::from_ms(clock_ms);
+    Ok(Shard { term, index, revision, clock, cluster_version, ..shard.clone() })
+}
+
+/// Compares the stored files of all backups and archives with their hashes, and returns the faults.
+pub async fn damaged_files(catalog: &Catalog) -> Vec<String> {
+    let segments =
+        || catalog.archives.values().flat_map(|it| it.all().map(move |segment| (it, segment)));
+    let progress = Output::progress_of_bytes().with_message("files");
+    let sizes = catalog.backups.iter().map(|backup| backup.manifest.bytes());
+    progress.set_length(sizes.chain(segments().map(|(_, segment)| segment.bytes)).sum());
+    let mut errors = Vec::new();
+    for backup in &catalog.backups {
+        for shard in &backup.manifest.shards {
+            errors.extend(download(backup, shard, &mut std::io::sink(), &progress).await.err());
+        }
+    }
+    let checks = segments().map(|(archive, segment)| {
+        progress.inc(segment.bytes);
+        archive.stored(segment)
+    });
+    let mut checks = stream::iter(checks).buffered(SEGMENTS_IN_FLIGHT);
+    while let Some(checked) = checks.next().await {
+        errors.extend(checked.err());
+    }
+    progress.finish_and_clear();
+    errors.iter().map(|error| format!("{error:#}")).collect()
+}

@@ -1,0 +1,74 @@
+//! Points in time to restore. The log counts in milliseconds.
+
+use std::str::FromStr;
+
+use jiff::fmt::temporal::DateTimeParser;
+use jiff::tz::Disambiguation;
+use jiff::{Timestamp, civil};
+
+/// The value of `--at`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum At {
+    /// The end of the archive.
+    Latest,
+    Time(Timestamp),
+}
+
+impl FromStr for At {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text == "latest" {
+            return Ok(Self::Latest);
+        }
+        let parser = DateTimeParser::new().disambiguation(Disambiguation::Reject);
+        match parser.parse_zoned_datetime(text).map(|it| it.timestamp()).or_else(|_| text.parse()) {
+            Ok(time) => Ok(Self::Time(from_ms(to_ms(time)))),
+            Err(_) if text.ends_with(']') => Err(
+                "the zone is unknown, or its clocks show this time twice or never: give the offset from UTC instead",
+            ),
+            Err(_) if text.parse::<civil::DateTime>().is_ok() => Err(
+                "the time zone is missing: write 2026-12-21T14:02:00Z for UTC, 2026-12-21T14:02:00+01:00 or \
+                 2026-12-21T14:02:00[Europe/Berlin]",
+            ),
+            Err(_) => Err("write a time such as 2026-12-21T14:02:00Z, or `latest`"),
+        }
+    }
+}
+
+pub fn to_ms(time: Timestamp) -> u64 {
+    u64::try_from(time.as_millisecond()).unwrap_or(0)
+}
+
+pub fn from_ms(ms: u64) -> Timestamp {
+    let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    time.unwrap_or(Timestamp::MAX)
+}
+
+/// Formats a time so that `--at` takes it.
+pub fn shown(time: Timestamp) -> String {
+    format!("{time:.3}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_needs_a_zone() {
+        let expected = Ok(At::Time("2026-12-21T13:02:00Z".parse().unwrap()));
+        for text in [
+            "2026-12-21T13:02:00.0009Z",
+            "2026-12-21 14:02+01:00",
+            "2026-12-21T14:02[Europe/Berlin]",
+        ] {
+            assert_eq!(text.parse(), expected, "{text}");
+        }
+        for text in ["2026-12-21T14:02:00", "2026-12-21"] {
+            assert!(text.parse::<At>().unwrap_err().contains("time zone is missing"), "{text}");
+        }
+        assert!("2026-10-25T02:30[Europe/Berlin]".parse::<At>().unwrap_err().contains("twice"));
+        assert!("14:02".parse::<At>().is_err());
+        assert_eq!("latest".parse(), Ok(At::Latest));
+    }
+}

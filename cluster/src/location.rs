@@ -1,0 +1,307 @@
+//! A place for files: a directory, or a prefix in an object store that speaks S3.
+//!
+//! Invariants:
+//! - A file appears whole and durable, or not at all.
+//! - Credentials come from the environment, under AWS's names. Without them nothing is tried: left to itself,
+//!   `object_store` would ask the instance metadata service.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, fmt};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use bytes::Bytes;
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use object_store::aws::AmazonS3Builder;
+use object_store::buffered::BufWriter;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path as Key;
+use object_store::{ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
+
+const SCHEME: &str = "s3://";
+/// Size of the parts of a large file. S3 takes 10,000 of them.
+const PART_BYTES: usize = 16 << 20;
+const PARTS_IN_FLIGHT: usize = 2;
+/// Longest silence of a server, which includes the upload of one part. A download as a whole has no limit.
+const SILENCE_MAX: Duration = Duration::from_secs(300);
+const RETRIES_MAX: usize = 6;
+
+/// A folder of a file system or of a bucket. Clones are cheap.
+#[derive(Clone)]
+pub struct Location {
+    store: Arc<dyn ObjectStore>,
+    prefix: Key,
+    /// The URL, or the absolute path.
+    name: String,
+    dir: Option<PathBuf>,
+}
+
+impl fmt::Debug for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
+/// Returns the text if it is a URL rather than a directory.
+pub fn url(place: &Path) -> Option<&str> {
+    place.to_str().filter(|text| text.contains("://"))
+}
+
+/// Returns the name of a place, which is the same from every working directory.
+pub fn name_of(place: &Path) -> anyhow::Result<String> {
+    Ok(match url(place) {
+        Some(url) => url.trim_end_matches('/').to_owned(),
+        None => std::path::absolute(place)?.components().collect::<PathBuf>().display().to_string(),
+    })
+}
+
+/// Creates a directory that only its owner can read.
+pub fn make_private(dir: &Path) -> anyhow::Result<()> {
+    let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    made.with_context(|| format!("make {}", dir.display()))
+}
+
+impl Location {
+    /// Opens `s3://bucket/prefix`, or a directory that exists.
+    pub fn open(place: &Path) -> anyhow::Result<Self> {
+        if let Some(url) = url(place) {
+            return Self::bucket(url);
+        }
+        ensure!(place.is_dir(), "there is no directory {}", place.display());
+        let store = LocalFileSystem::new_with_prefix(place).map_err(described)?;
+        let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
+        let dir = Some(place.to_owned());
+        Ok(Self { store, prefix: Key::default(), name: name_of(place)?, dir })
+    }
+
+    /// Opens a place, and creates it if it is a directory.
+    pub fn create(place: &Path) -> anyhow::Result<Self> {
+        if url(place).is_none() {
+            make_private(place)?;
+        }
+        Self::open(place)
+    }
+
+    /// Opens `s3://bucket/prefix`.
+    pub fn bucket(url: &str) -> anyhow::Result<Self> {
+        Self::bucket_with(url, |name| env::var(name).ok().filter(|value| !value.is_empty()))
+    }
+
+    fn bucket_with(url: &str, named: impl Fn(&str) -> Option<String>) -> anyhow::Result<Self> {
+        let path = url.strip_prefix(SCHEME).context("write s3://bucket or s3://bucket/prefix")?;
+        let path = path.trim_end_matches('/');
+        let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
+        let fits = |it: char| it.is_ascii_alphanumeric() || "-._".contains(it);
+        if bucket.is_empty() || !bucket.chars().all(fits) {
+            bail!("{url} names no bucket");
+        }
+        let prefix = Key::parse(prefix).with_context(|| format!("read {url}"))?;
+        let needed = |name| {
+            let value = named(name).with_context(|| {
+                format!(
+                    "the environment lacks {name}: {url} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and \
+                     outside AWS also AWS_ENDPOINT_URL"
+                )
+            })?;
+            header_safe(name, value)
+        };
+        let region = named("AWS_REGION").or_else(|| named("AWS_DEFAULT_REGION"));
+        let region = region.unwrap_or_else(|| "us-east-1".to_owned());
+        ensure!(region.chars().all(fits), "AWS_REGION names no region");
+        let endpoint = named("AWS_ENDPOINT_URL_S3").or_else(|| named("AWS_ENDPOINT_URL"));
+        let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
+        let uri: hyper::Uri = endpoint.parse().context("read AWS_ENDPOINT_URL")?;
+        let server = uri.authority().context("AWS_ENDPOINT_URL names no server")?;
+        let is_plain = uri.scheme_str() == Some("http");
+        let endpoint = format!("{}://{server}", if is_plain { "http" } else { "https" });
+        reqwest::Url::parse(&endpoint).context("read AWS_ENDPOINT_URL")?;
+        let options = ClientOptions::new()
+            .with_allow_http(is_plain)
+            .with_no_system_certificates(is_plain)
+            .with_timeout_disabled()
+            .with_read_timeout(SILENCE_MAX);
+        let mut builder = AmazonS3Builder::new()
+            .with_bucket_name(bucket)
+            .with_region(region)
+            .with_endpoint(endpoint)
+            .with_access_key_id(needed("AWS_ACCESS_KEY_ID")?)
+            .with_secret_access_key(needed("AWS_SECRET_ACCESS_KEY")?)
+            .with_disable_bulk_delete(
+                named("AWS_DISABLE_BULK_DELETE").is_some_and(|it| it == "true"),
+            )
+            .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
+            .with_client_options(options);
+        if let Some(token) = named("AWS_SESSION_TOKEN") {
+            builder = builder.with_token(header_safe("AWS_SESSION_TOKEN", token)?);
+        }
+        crate::socket::install_provider();
+        let store = Arc::new(builder.build().map_err(described)?);
+        Ok(Self { store, prefix, name: format!("{SCHEME}{path}"), dir: None })
+    }
+
+    /// Returns a folder within this one.
+    pub fn folder(&self, name: &str) -> anyhow::Result<Self> {
+        Ok(Self {
+            store: Arc::clone(&self.store),
+            prefix: self.key(name)?,
+            name: format!("{}/{name}", self.name),
+            dir: self.dir.as_ref().map(|dir| dir.join(name)),
+        })
+    }
+
+    /// Returns the directory, unless this is in a bucket.
+    pub fn dir(&self) -> Option<&Path> {
+        self.dir.as_deref()
+    }
+
+    fn key(&self, name: &str) -> anyhow::Result<Key> {
+        Ok(Key::parse(format!("{}/{name}", self.prefix))?)
+    }
+
+    /// Writes a file whole, or leaves the old one.
+    pub async fn put(&self, name: &str, body: Vec<u8>) -> anyhow::Result<()> {
+        let put = self.store.put(&self.key(name)?, body.into()).await;
+        put.map(drop).map_err(described).with_context(|| format!("write {self}/{name}"))
+    }
+
+    /// Begins a file of any size. It appears when the writer is shut down.
+    pub fn writer(&self, name: &str) -> anyhow::Result<BufWriter> {
+        let writer = BufWriter::with_capacity(Arc::clone(&self.store), self.key(name)?, PART_BYTES);
+        Ok(writer.with_max_concurrency(PARTS_IN_FLIGHT))
+    }
+
+    /// Returns the contents of a file piece by piece; `None` if it is not there.
+    pub async fn stream(
+        &self,
+        name: &str,
+    ) -> anyhow::Result<Option<BoxStream<'static, anyhow::Result<Bytes>>>> {
+        let what = format!("read {self}/{name}");
+        let failed = move |error| described(error).context(what.clone());
+        match self.store.get(&self.key(name)?).await {
+            Ok(found) => Ok(Some(found.into_stream().map_err(failed).boxed())),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    /// Returns the contents of a small file; `None` if it is not there.
+    pub async fn get(&self, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
+        let Some(mut pieces) = self.stream(name).await? else { return Ok(None) };
+        let mut whole = Vec::new();
+        while let Some(piece) = pieces.try_next().await? {
+            whole.extend_from_slice(&piece);
+        }
+        Ok(Some(whole))
+    }
+
+    /// Returns the names of the folders directly in this one.
+    pub async fn folders(&self) -> anyhow::Result<Vec<String>> {
+        let listed = self.store.list_with_delimiter(Some(&self.prefix)).await;
+        let listed = listed.map_err(described).with_context(|| format!("list {self}"))?;
+        Ok(listed.common_prefixes.iter().filter_map(Key::filename).map(str::to_owned).collect())
+    }
+
+    /// Returns the path and size of each file at any depth, in no order.
+    pub fn files(&self) -> BoxStream<'static, anyhow::Result<(String, u64)>> {
+        let (prefix, what) = (self.prefix.to_string(), format!("list {self}"));
+        let files = self.store.list(Some(&self.prefix)).map(move |file| {
+            let file = file.map_err(described).with_context(|| what.clone())?;
+            let key: &str = file.location.as_ref();
+            let path = key.strip_prefix(&prefix).unwrap_or(key).trim_start_matches('/');
+            Ok((path.to_owned(), file.size))
+        });
+        files.boxed()
+    }
+
+    /// Deletes files. One that is not there is no error.
+    pub async fn delete(&self, names: impl IntoIterator<Item = String>) -> anyhow::Result<()> {
+        let keys = names.into_iter().map(|name| self.key(&name));
+        let keys = keys.collect::<anyhow::Result<Vec<_>>>()?;
+        let mut deleted = self.store.delete_stream(stream::iter(keys).map(Ok).boxed());
+        while let Some(result) = deleted.next().await {
+            match result {
+                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(described(error).context(format!("delete in {self}"))),
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes this folder with all that is in it.
+    pub async fn delete_all(&self) -> anyhow::Result<()> {
+        match self.dir() {
+            // A listing hides the temporary files of writers that died.
+            Some(dir) if dir.exists() => {
+                std::fs::remove_dir_all(dir).with_context(|| format!("delete {self}"))
+            }
+            Some(_) => Ok(()),
+            None => {
+                let paths: Vec<_> = self.files().map_ok(|(path, _)| path).try_collect().await?;
+                self.delete(paths).await
+            }
+        }
+    }
+}
+
+/// `object_store` panics on a value that can't stand in an HTTP header.
+fn header_safe(name: &str, value: String) -> anyhow::Result<String> {
+    ensure!(!value.chars().any(char::is_control), "{name} contains a control character");
+    Ok(value)
+}
+
+/// Flattens an error of the store, whose text repeats its causes, except for the last.
+pub fn described(error: impl std::error::Error + 'static) -> anyhow::Error {
+    let root = std::iter::successors(error.source(), |cause| cause.source()).last();
+    let text = error.to_string();
+    match root.map(ToString::to_string).filter(|root| !text.contains(root)) {
+        Some(root) => anyhow!("{text}: {root}"),
+        None => anyhow!(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Opens a bucket, which sends no request, with all settings but those that are overridden.
+    fn open(url: &str, changed: &[(&str, Option<&str>)]) -> anyhow::Result<Location> {
+        let usual = [
+            ("AWS_ACCESS_KEY_ID", Some("id")),
+            ("AWS_SECRET_ACCESS_KEY", Some("secret")),
+            ("AWS_ENDPOINT_URL", Some("http://127.0.0.1:1")),
+        ];
+        Location::bucket_with(url, |name| {
+            changed.iter().chain(&usual).find(|(it, _)| *it == name)?.1.map(str::to_owned)
+        })
+    }
+
+    #[test]
+    fn bucket_without_credentials_or_with_a_bad_name_is_refused() {
+        let refused = |url, changed| format!("{:#}", open(url, changed).unwrap_err());
+        let none = [("AWS_ACCESS_KEY_ID", None), ("AWS_SECRET_ACCESS_KEY", None)];
+        assert!(refused("s3://b", &none).contains("lacks AWS_ACCESS_KEY_ID"));
+        assert!(refused("s3://b", &none[1..]).contains("lacks AWS_SECRET_ACCESS_KEY"));
+        assert!(refused("s3://b", &[("AWS_ACCESS_KEY_ID", Some("id\r"))]).contains("control"));
+        assert!(refused("s3:///p", &[]).contains("names no bucket"));
+        assert!(refused("s3://a b", &[]).contains("names no bucket"));
+        assert!(refused("gs://b", &[]).contains("write s3://bucket"));
+    }
+
+    #[test]
+    fn names_keep_their_characters() {
+        let bucket = open("s3://b/a b/", &[]).unwrap();
+        assert_eq!(bucket.to_string(), "s3://b/a b");
+        assert_eq!(bucket.key("day=1/ä.x").unwrap().to_string(), "a b/day=1/ä.x");
+        assert_eq!(open("s3://b", &[]).unwrap().key("x").unwrap().to_string(), "x");
+    }
+}
