@@ -80,6 +80,7 @@ pub mod audit;
 pub mod blocked;
 mod calls;
 mod capacities;
+mod change_detail;
 mod client;
 mod connection;
 pub mod consume;

@@ -1,17 +1,19 @@
-//! The lifecycle of an event after it is published: paused, resumed, ended; and what a cancelled one owes.
+//! The lifecycle of an event after it is published: paused, resumed, ended, about to be cancelled; and what a cancelled
+//! one owes.
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{EventId, RequestKey, UserId, v1};
 pub use rowlock_types::EventLife;
+pub use rowlock_types::lifecycle::{CANCELLATION_GRACE_MS_MAX, PendingCancellation};
 pub use rowlock_types::money::RefundLine;
 
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
-use crate::types::{Answered, Booking, BookingState};
-use crate::wire::{FromWire, IntoWire, Malformed, case};
+use crate::types::{Answered, Booking, BookingState, Event};
+use crate::wire::{FromWire, IntoWire, Malformed, UNEXPECTED, case, decode};
 
 /// Number of the refund for a payment that came when its seats were gone: its booking has no other refund.
 pub const LATE_REFUND: u32 = 0;
@@ -99,6 +101,47 @@ impl Client {
     ) -> Result<Answered<()>, Error> {
         let times = v1::SetEventTimes { event: event.into_wire(), doors_before_ms, lasts_ms };
         self.write(event.slot(), principal, key, Kind::SetEventTimes(times), done).await
+    }
+
+    /// Stops all sales now, and cancels the event after `grace_ms`, which is at most [`CANCELLATION_GRACE_MS_MAX`].
+    /// Meanwhile a published event reads as paused, and [`Self::cancel_event`] cancels it at once. Needs cluster
+    /// version 2.
+    pub async fn schedule_cancellation(
+        &self,
+        event: EventId,
+        grace_ms: u64,
+        principal: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<()>, Error> {
+        let schedule = v1::ScheduleCancellation { event: event.into_wire(), grace_ms };
+        self.write(event.slot(), principal, key, Kind::ScheduleCancellation(schedule), done).await
+    }
+
+    /// Takes a scheduled cancellation back. Once the event is cancelled, it is refused with `cancellation-final`.
+    pub async fn revoke_cancellation(
+        &self,
+        event: EventId,
+        principal: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<()>, Error> {
+        let kind = Kind::RevokeCancellation(v1::RevokeCancellation { event: event.into_wire() });
+        self.write(event.slot(), principal, key, kind, done).await
+    }
+
+    /// Returns an event, together with its cancellation if that is in its grace period.
+    pub async fn event_with_cancellation(
+        &self,
+        event: EventId,
+    ) -> Result<Answered<(Event, Option<PendingCancellation>)>, Error> {
+        let kind = Query::GetEvent(v1::GetEvent { event: event.into_wire() });
+        self.read(event.slot(), kind, |found| match found {
+            Found::Event(mut event) => {
+                let cancellation = event.cancellation.take().map(decode).transpose()?;
+                Ok((decode(event)?, cancellation))
+            }
+            _ => Err(UNEXPECTED),
+        })
+        .await
     }
 
     /// Refunds of an event by booking, after number `after_seq` (0: from the first): what is owed, or

@@ -14,7 +14,8 @@ use crate::error::Error;
 use crate::exchange;
 use crate::terms::TermsChange;
 use crate::types::{
-    Booking, BookingId, BookingState, Change, ChangeKind, EventId, MoneyChange, SeatsReturned,
+    Booking, BookingId, BookingState, Change, ChangeKind, EventId, EventState, MoneyChange,
+    SeatsReturned,
 };
 
 /// Largest number of cached events. Beyond it the cache is cleared, and fills again as needed.
@@ -66,12 +67,17 @@ fn item(place: u32) -> u8 {
 pub fn of_sale(change: &Change) -> Option<Message> {
     let exchanged = change.command == exchange::COMMAND;
     let (kind, about, data) = match &change.kind {
-        ChangeKind::EventChanged { event, .. } => {
-            let kind = match change.command.as_str() {
-                "publish-event" => "event.published",
-                "pause-sales" => "event.paused",
-                "resume-sales" => "event.resumed",
-                "cancel-event" => "event.cancelled",
+        ChangeKind::EventChanged { event, state } => {
+            let kind = match (change.command.as_str(), state) {
+                ("publish-event", _) => "event.published",
+                // Receivers see a grace period as buyers do: as a pause.
+                ("pause-sales", _) | ("schedule-cancellation", EventState::Paused) => {
+                    "event.paused"
+                }
+                ("resume-sales", _) | ("revoke-cancellation", EventState::Published) => {
+                    "event.resumed"
+                }
+                ("cancel-event", _) => "event.cancelled",
                 _ => return None,
             };
             (kind, About::Event(*event), json!({}))
@@ -287,7 +293,7 @@ fn place(booking: BookingId) -> (u16, u32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{EventState, UserId};
+    use crate::types::UserId;
 
     const EVENT: EventId = EventId(1);
     const BOOKING: BookingId = BookingId(1);

@@ -14,6 +14,7 @@ pub use rowlock_types::{
     User, UserPatch, Venue,
 };
 
+pub use crate::change_detail::ChangeDetail;
 pub use crate::exchange::{ExchangeOrder, Exchanged};
 pub use crate::life::{EventLife, RefundLine, RefundPage};
 pub use crate::money::{
@@ -97,7 +98,7 @@ pub struct EventSpec {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = Event)]
+#[wire(message = Event, except(cancellation))]
 pub struct Event {
     #[wire(name = event)]
     pub id: EventId,

@@ -88,6 +88,10 @@ codes! {
     /// An access code or a promotion with this name exists already, and means something else. `detail` names it.
     CodeExists = 41, "code-exists", 409, "There is another such code";
     TermsFull = 42, "terms-full", 409, "The event has too many of these";
+    /// A cancellation is in its grace period. `limit` says until when, in milliseconds since 1970.
+    CancellationPending = 43, "cancellation-pending", 409, "The event is about to be cancelled";
+    /// The event is cancelled, and that can no longer be taken back.
+    CancellationFinal = 44, "cancellation-final", 409, "The cancellation can't be taken back";
 
     // Holds: 60 to 89.
     /// At least one seat is held or sold. The answer names those.

@@ -219,7 +219,16 @@ pub enum CommandKind {
     /// The waiting room of an event.
     Queue(QueueCommand),
     /// Lifecycle of events: pausing, ending and scheduled work.
-    #[wire(cases(PauseSales, ResumeSales, EndSales, SetSaleEnd, SetEventTimes, TendEvents))]
+    #[wire(cases(
+        PauseSales,
+        ResumeSales,
+        EndSales,
+        SetSaleEnd,
+        SetEventTimes,
+        TendEvents,
+        ScheduleCancellation,
+        RevokeCancellation
+    ))]
     Life(LifeCommand),
     #[wire(cases(VoidTicket, MergeScans))]
     Door(DoorCommand),
@@ -385,6 +394,8 @@ impl CommandKind {
                 | LifeCommand::End { event }
                 | LifeCommand::SetEnd { event, .. }
                 | LifeCommand::SetTimes { event, .. }
+                | LifeCommand::ScheduleCancellation { event, .. }
+                | LifeCommand::RevokeCancellation { event }
                 | LifeCommand::Collect { event, .. },
             ) => Some(Subject::Event(*event)),
             Self::Queue(queue) => Some(Subject::Event(queue.event())),

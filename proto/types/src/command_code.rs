@@ -175,6 +175,8 @@ commands! {
         124 "tend-events" 4 => Tend { max },
         125 "collect" 5 => Collect { event, max },
         207 "set-times" 6 => SetTimes { event, doors_before_ms, lasts_ms },
+        280 "schedule-cancellation" 7 => ScheduleCancellation { event, grace_ms } since V2,
+        281 "revoke-cancellation" 8 => RevokeCancellation { event } since V2,
     }
 
     group 28 => Door(DoorCommand) {

@@ -46,7 +46,7 @@ pub use self::command::*;
 pub use self::command_code::*;
 pub use self::consumers::{ConsumerCommand, ConsumerView};
 pub use self::documents::*;
-pub use self::lifecycle::{COLLECT_MAX, LifeCommand, TEND_MAX};
+pub use self::lifecycle::{COLLECT_MAX, LifeCommand, PendingCancellation, TEND_MAX};
 pub use self::money::{MoneyChange, MoneyCommand, Tender};
 pub use self::organisations::{OrganisationChange, OrganisationCommand, OrganisationView};
 pub use self::reply::*;

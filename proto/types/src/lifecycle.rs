@@ -1,10 +1,10 @@
-//! The lifecycle of a published event: pausing, ending and garbage collection.
+//! The lifecycle of a published event: pausing, ending, cancelling with a grace period, and garbage collection.
 
-use rowlock_proto::ids::EventId;
+use rowlock_proto::ids::{EventId, UserId};
 
 use crate::command::{NAME_BYTES_MAX, invalid, text};
 use crate::reply::Refusal;
-use crate::wire::FromWire;
+use crate::wire::{FromWire, IntoWire};
 
 /// Most steps of one `Tend`, so that it blocks the shard only briefly. A step ends one event's sale, or checks one
 /// booking of a cancelled event.
@@ -14,6 +14,26 @@ pub const TEND_MAX: u32 = 256;
 const LASTS_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1_000;
 /// Most bookings that one `Collect` scans, so that it blocks the shard only briefly.
 pub const COLLECT_MAX: u32 = 4_096;
+/// Longest grace period of a cancellation. Buyers are not told meanwhile, and the event stays in memory.
+pub const CANCELLATION_GRACE_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
+
+/// A cancellation in its grace period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = PendingCancellation)]
+#[non_exhaustive]
+pub struct PendingCancellation {
+    pub requested_by: UserId,
+    pub requested_ms: u64,
+    /// Time at which the event is cancelled, unless the cancellation is revoked before.
+    pub deadline_ms: u64,
+}
+
+impl PendingCancellation {
+    #[doc(hidden)]
+    pub const fn new(requested_by: UserId, requested_ms: u64, deadline_ms: u64) -> Self {
+        Self { requested_by, requested_ms, deadline_ms }
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(oneof = command::Kind, partial)]
@@ -33,6 +53,10 @@ pub enum LifeCommand {
     /// to the event's date.
     #[wire(name = SetEventTimes)]
     SetTimes { event: EventId, doors_before_ms: u64, lasts_ms: u64 },
+    /// Stops all sales now, and cancels the event after `grace_ms`.
+    ScheduleCancellation { event: EventId, grace_ms: u64 },
+    /// Takes a scheduled cancellation back before its deadline.
+    RevokeCancellation { event: EventId },
     /// Ends sales whose end time has passed and refunds the bookings of cancelled events, in at most `max` steps.
     #[wire(name = TendEvents)]
     Tend { max: u32 },
@@ -56,7 +80,14 @@ impl LifeCommand {
             {
                 Err(invalid("an event and the time before it last 90 days at most"))
             }
+            Self::ScheduleCancellation { grace_ms, .. }
+                if !(1..=CANCELLATION_GRACE_MS_MAX).contains(grace_ms) =>
+            {
+                Err(invalid("a grace period lasts from a millisecond to 24 hours"))
+            }
             Self::SetTimes { .. }
+            | Self::ScheduleCancellation { .. }
+            | Self::RevokeCancellation { .. }
             | Self::Resume { .. }
             | Self::End { .. }
             | Self::SetEnd { .. }

@@ -257,6 +257,7 @@ pub struct EventView {
     /// Revision at the last change of the event itself.
     pub revision: u64,
     pub life: EventLife,
+    pub cancellation: Option<crate::PendingCancellation>,
 }
 
 /// Life cycle data of an event besides its state.

@@ -114,8 +114,19 @@ fn field<T: FromWire<W>, W>(name: &'static str, wire: W) -> Result<T, Error> {
 /// Written by hand, since the message lists each area's allocated places together with its other counts.
 impl IntoWire<v1::Event> for EventView {
     fn into_wire(self) -> v1::Event {
-        let Self { event, spec, state, counts, areas, kept, event_no, created_ms, revision, life } =
-            self;
+        let Self {
+            event,
+            spec,
+            state,
+            counts,
+            areas,
+            kept,
+            event_no,
+            created_ms,
+            revision,
+            life,
+            cancellation,
+        } = self;
         let (kept, by_area) = kept.map(|it| (it.total, it.areas)).unzip();
         let by_area = by_area.into_iter().flatten().chain(std::iter::repeat(0));
         let area =
@@ -131,6 +142,7 @@ impl IntoWire<v1::Event> for EventView {
             created_ms,
             revision,
             life: life.into_wire(),
+            cancellation: cancellation.map(IntoWire::into_wire),
         }
     }
 }

@@ -89,6 +89,16 @@ impl Outbox {
         (self.principal, self.key) = asked;
     }
 
+    /// Attributes later changes to another principal, key and command. Returns the previous ones.
+    pub(crate) const fn replace_origin(
+        &mut self,
+        origin: (UserId, RequestKey, CommandCode),
+    ) -> (UserId, RequestKey, CommandCode) {
+        let previous = (self.principal, self.key, self.command);
+        (self.principal, self.key, self.command) = origin;
+        previous
+    }
+
     /// Adds a change to the feed, with the next revision.
     pub(crate) fn note(&mut self, kind: ChangeKind) {
         self.revision += 1;

@@ -39,6 +39,7 @@
 //! 33 organisation:16 key:16             a clerk's shift
 //! 34                                    the cluster's own record; absent: there is none
 //! 35                                    the cluster version; absent: 1
+//! 38 slot:u16 no:u32                    a pending cancellation; absent: none
 //! 40 slot:u16 no:u32 block:u32          0: risk thresholds; n: risk notes on the nth 64 bookings
 //! ```
 
@@ -96,18 +97,19 @@ pub enum RecordKey {
     Shift(OrganisationId, RequestKey),
     Cluster,
     Version,
+    GracePeriod(EventNo),
     Risk(EventNo, u32),
 }
 
 /// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
 /// tag reads an event back.
-pub const EVENT_TAGS: [u8; 22] =
-    [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 40];
+pub const EVENT_TAGS: [u8; 23] =
+    [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 38, 40];
 
 /// Tags of the records that are not in memory while an event is cold. These are all its records except `Event` and
 /// `Retention`.
 pub const BODY_TAGS: &[u8] =
-    &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 40];
+    &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 38, 40];
 
 /// Returns the key prefixes of an event's records, in the order of the keys.
 pub fn event_prefixes((slot, no): EventNo) -> impl Iterator<Item = [u8; 7]> {
@@ -142,6 +144,7 @@ impl RecordKey {
             | Self::Blocked(no)
             | Self::Extras(no, _)
             | Self::Lifecycle(no)
+            | Self::GracePeriod(no)
             | Self::Terms(no)
             | Self::BookingTerms(no, _)
             | Self::Doors(no, _)
@@ -245,6 +248,7 @@ impl RecordKey {
             }
             Self::Blocked(no) => event(&mut out, 8, no),
             Self::Lifecycle(no) => event(&mut out, 10, no),
+            Self::GracePeriod(no) => event(&mut out, 38, no),
             Self::Terms(no) => event(&mut out, 11, no),
             Self::BookingTerms(no, block) => {
                 event(&mut out, 13, no);
@@ -336,6 +340,7 @@ impl RecordKey {
             26 => Self::Organisation(OrganisationId::from_slice(rest)?),
             27 => Self::Memberships(UserId::from_slice(rest)?),
             28 => Self::Requests(event(rest)?),
+            38 => Self::GracePeriod(event(rest)?),
             31 => {
                 let (seller, rest) = rest.split_first_chunk::<16>()?;
                 let (booking, place) = rest.split_first_chunk::<16>()?;

@@ -190,6 +190,15 @@ functions! { Client:
     async set_event_times(
         it: &Client, event: EventId, value: (u64, u64), principal: UserId, key: RequestKey,
     ) -> Answer<()>;
+    async schedule_cancellation(
+        it: &Client, event: EventId, grace_ms: u64, principal: UserId, key: RequestKey,
+    ) -> Answer<()>;
+    async revoke_cancellation(
+        it: &Client, event: EventId, principal: UserId, key: RequestKey,
+    ) -> Answer<()>;
+    async event_with_cancellation(
+        it: &Client, event: EventId,
+    ) -> Answer<(Event, Option<life::PendingCancellation>)>;
     async refunds(
         it: &Client, event: EventId, after_seq: u32, limit: u32, owed_only: bool,
     ) -> Answer<life::RefundPage>;

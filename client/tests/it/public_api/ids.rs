@@ -163,6 +163,7 @@ open_enum! { ErrorCode:
     BookingLimitReached, AmountMismatch, PaymentInProgress, PaymentFenced, CardDeclined,
     PaymentMethodUnknown, PaymentProviderDown, PaymentActionRequired, RefundNotFound,
     PaymentNotCaptured, ChargebackNotFound, ChargebackTooMuch, ChargebackLimitReached,
+    CancellationPending, CancellationFinal,
     ExchangeDearer, ExchangeLimitReached, BookingDisputed, NotReturnable, ReturnTooLate,
     PromotionUnknown, PromotionUsedUp, PromotionNotNow, PromotionDoesNotFit, TicketTypeUnknown,
     TicketTypeLimit, CapacityReached, CapacityInUse, EmailTaken, UserNotFound, WrongCredentials,

@@ -15,6 +15,7 @@
 mod macros;
 
 mod calls;
+mod cancellations;
 mod complete;
 mod connections;
 mod decoded_changes;

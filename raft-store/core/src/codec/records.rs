@@ -14,6 +14,7 @@ use crate::cluster::ClusterRecord;
 use crate::directory::organisations::receipt_numbers::RunningNumber;
 use crate::directory::user_lists::Age;
 use crate::events::event::Remembered;
+use crate::events::grace_period::GracePeriod;
 use crate::events::requests::Requests;
 use crate::events::retention::Retention;
 use crate::events::waiting_room::{Pass, WaitingRoom};
@@ -48,6 +49,8 @@ records! {
     BlockOfWaiters: &[Waiter] => Vec<Waiter>, 6_152;
     /// Fraud thresholds of an event.
     RiskLimitsRecord: RiskLimits => RiskLimits, 12;
+    /// A pending cancellation.
+    GracePeriodRecord: GracePeriod => GracePeriod, 56;
     UserRecord: &User => User, 256;
     /// The organisations that a user may be a member of, each with the revision at which that was recorded.
     MembershipsRecord: &BTreeMap<OrganisationId, u64> => BTreeMap<OrganisationId, u64>, 64;

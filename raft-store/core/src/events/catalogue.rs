@@ -78,6 +78,7 @@ impl Context<'_> {
             EventState::Published | EventState::Paused => Ok(Reply::Done),
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             EventState::Draft => {
+                self.event.check_sale_may_start()?;
                 self.event.state = EventState::Published;
                 self.event_changed();
                 self.schedule_lifecycle();
@@ -88,9 +89,9 @@ impl Context<'_> {
 
     /// Cancels an event, which ends its sale and its holds. Later `Tend` commands refund the sold bookings, and end the
     /// remaining holds if there were too many for this command.
-    pub(crate) fn cancel_event(&mut self) -> Answer {
+    pub(crate) fn cancel_event(&mut self) {
         if self.event.state == EventState::Cancelled {
-            return Ok(Reply::Done);
+            return;
         }
         self.event.state = EventState::Cancelled;
         // Its bookings must be refunded, so the event can't stay archived.
@@ -109,7 +110,6 @@ impl Context<'_> {
         self.close_waiting_room().ok();
         self.event_changed();
         self.schedule_lifecycle();
-        Ok(Reply::Done)
     }
 
     /// Returns the state in which a hold of a cancelled event ends. Returns `None` if the booking is not held.
@@ -128,8 +128,8 @@ impl Context<'_> {
     }
 
     pub(crate) fn event_changed(&mut self) {
-        self.outbox
-            .note(ChangeKind::EventChanged { event: self.event.id, state: self.event.state });
+        let state = self.event.announced_state();
+        self.outbox.note(ChangeKind::EventChanged { event: self.event.id, state });
         self.event.revision = self.outbox.revision;
         self.outbox.touch(RecordKey::Event(self.event.no()));
         self.schedule_collection();

@@ -36,6 +36,8 @@ pub(crate) struct Indexes {
     pub waiting_rooms: BTreeSet<EventId>,
     /// Times at which events have work for `Tend`: see `lifecycle.rs`.
     pub lifecycle_due: BTreeSet<(u64, EventId)>,
+    /// Deadlines of pending cancellations: see `grace_period.rs`.
+    pub cancellations: BTreeSet<(u64, EventId)>,
     /// Times at which waitlists are to be served: see `waitlist/schedule.rs`.
     pub offers_due: BTreeSet<(u64, EventId)>,
     /// Times at which events have data to collect: see `retention.rs`.

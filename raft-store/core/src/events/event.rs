@@ -21,6 +21,7 @@ use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SY
 use super::buyers::Buyers;
 use super::door_log::DoorLog;
 use super::eviction::Residency;
+use super::grace_period::GracePeriod;
 use super::lifecycle::Lifecycle;
 use super::requests::Requests;
 use super::retention::Retention;
@@ -77,6 +78,8 @@ pub struct Event {
     /// The waiting room, if there ever was one.
     pub waiting_room: Option<Box<WaitingRoom>>,
     pub lifecycle: Lifecycle,
+    /// The cancellation that can still be taken back, if there is one.
+    pub grace_period: Option<GracePeriod>,
     pub retention: Retention,
     pub doors: DoorLog,
     /// The waitlist, if there ever was one.
@@ -145,6 +148,7 @@ impl Event {
             requests: Requests::new(),
             waiting_room: None,
             lifecycle: Lifecycle::default(),
+            grace_period: None,
             retention: Retention::default(),
             doors: DoorLog::default(),
             waitlist: None,

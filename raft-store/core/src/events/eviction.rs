@@ -10,7 +10,7 @@
 //!
 //! Invariants:
 //! - An event with timed work is never cold: one with a place held or in payment, an open waiting room, a waitlist to
-//!   be served, or refunds of a cancellation to decide.
+//!   be served, a pending cancellation, or refunds of a cancellation to decide.
 //! - An event with a record that is not on disk is never cold.
 //! - Only the number of an archived event stays in memory. Every request for it reads it back first.
 //! - A cold event is not touched: [`Event`]'s seats and bookings are asserted to be there.
@@ -108,13 +108,14 @@ impl Event {
         sum as u64
     }
 
-    /// Returns true if the event has no holds in areas, waitlist deadlines, refunds to decide, or open waiting room.
+    /// Returns true if the event has no holds in areas, waitlist deadlines, cancellation under way, or open waiting room.
     fn is_idle(&self) -> bool {
         // An open waiting room has timed work, and thousands of users poll their positions.
         let queued = self.waiting_room.as_ref().is_some_and(|queue| queue.phase != Phase::Closed);
         let waited_for = self.waitlist.as_ref().is_some_and(|list| list.is_scheduled());
         !queued
             && !waited_for
+            && self.grace_period.is_none()
             && !self.has_pending_refund_scan()
             && self.areas().iter().all(|area| area.held == 0)
     }

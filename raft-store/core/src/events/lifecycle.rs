@@ -3,7 +3,7 @@
 //! ```text
 //! Draft --publish--> Published <--pause, resume--> Paused
 //!                        '--------end, or its time--------'--> Ended
-//! any of them --cancel--> Cancelled
+//! any of them --cancel, at once or after a grace period (`grace_period.rs`)--> Cancelled
 //! ```
 //!
 //! Owns the event's `Lifecycle` record. Invariants:
@@ -60,8 +60,14 @@ impl Event {
             | EventState::Published
             | EventState::Cancelled
             | EventState::Paused
-            | EventState::Ended => self.state,
+            | EventState::Ended => self.announced_state(),
         }
+    }
+
+    /// The state that the feed reports: the stored one, except that a pending cancellation pauses the sale.
+    pub(crate) fn announced_state(&self) -> EventState {
+        let is_stopped = self.state == EventState::Published && self.grace_period.is_some();
+        if is_stopped { EventState::Paused } else { self.state }
     }
 
     /// Returns true if the event is cancelled, its sale has ended, or its date has passed.
@@ -123,6 +129,7 @@ impl Context<'_> {
                 refuse(ErrorCode::EventStateConflict)
             }
             EventState::Published | EventState::Paused => {
+                self.event.check_sale_may_start()?;
                 self.enter_state(EventState::Published, |lifecycle| lifecycle.pause_reason.clear());
                 Ok(Reply::Done)
             }
@@ -145,8 +152,8 @@ impl Context<'_> {
             // A retry succeeds, even if it arrives after the end time that the original request set.
             _ if same => Ok(Reply::Done),
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
-            state @ (EventState::Draft | EventState::Published | EventState::Paused) => {
-                self.enter_state(state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);
+            EventState::Draft | EventState::Published | EventState::Paused => {
+                self.enter_state(self.event.state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);
                 Ok(Reply::Done)
             }
         }

@@ -15,6 +15,7 @@ pub(crate) mod door_log;
 pub mod event;
 pub mod eviction;
 pub(crate) mod expiry;
+pub(crate) mod grace_period;
 pub(crate) mod lifecycle;
 pub mod requests;
 pub mod retention;

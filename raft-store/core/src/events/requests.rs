@@ -16,7 +16,7 @@
 //! - Requests accumulate: those older than a day are dropped by the next request, or by garbage collection, which
 //!   always runs before archiving.
 //!
-//! Creating, publishing and cancelling an event are not covered. They can't be undone, so a duplicate has no effect.
+//! Creating, publishing and cancelling at once are not covered. They can't be undone, so a duplicate has no effect.
 //!
 //! Invariants: requests are in the order of their times; no user has two with the same key; there are at most
 //! [`REQUESTS_MAX`].

@@ -87,7 +87,9 @@ impl Context<'_> {
             }
         }
         match self.event.state_at(self.outbox.clock.now_ms) {
-            EventState::Draft | EventState::Published | EventState::Paused => {}
+            EventState::Draft | EventState::Published | EventState::Paused => {
+                self.event.check_no_grace_period()?;
+            }
             EventState::Cancelled | EventState::Ended => {
                 return refuse(ErrorCode::SaleClosed);
             }

@@ -76,6 +76,8 @@ impl Context<'_> {
         if self.event.state == EventState::Cancelled {
             return Err(Refusal::of(ErrorCode::EventStateConflict));
         }
+        // The customer would pay a fee for a refund that the cancellation may bring in full.
+        self.event.check_no_grace_period()?;
         if booking.money.as_ref().is_some_and(|money| money.standing_chargebacks() > 0) {
             return Err(Refusal::of(ErrorCode::BookingDisputed));
         }

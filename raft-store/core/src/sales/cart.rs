@@ -294,7 +294,7 @@ impl Buyer<'_> {
                 EventState::Draft
                 | EventState::Published
                 | EventState::Paused
-                | EventState::Ended => Ok(under),
+                | EventState::Ended => event.check_no_grace_period().map(|()| under),
             },
         }
     }

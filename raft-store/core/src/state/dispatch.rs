@@ -81,7 +81,7 @@ impl State {
                 self.event_context(*event)?.apply_once(command, |it| it.update_event(patch))
             }
             CommandKind::PublishEvent { event } => self.event_context(*event)?.publish_event(),
-            CommandKind::CancelEvent { event } => self.event_context(*event)?.cancel_event(),
+            CommandKind::CancelEvent { event } => self.event_context(*event)?.cancel_at_once(),
             CommandKind::BlockSeats { event, seats, reason } => {
                 self.event_context(*event)?.apply_once(command, |it| it.block_seats(seats, reason))
             }
@@ -146,6 +146,12 @@ impl State {
             LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => self
                 .event_context(*event)?
                 .apply_once(command, |it| it.set_times(*doors_before_ms, *lasts_ms)),
+            LifeCommand::ScheduleCancellation { event, grace_ms } => self
+                .event_context(*event)?
+                .apply_once(command, |it| it.schedule_cancellation(*grace_ms)),
+            LifeCommand::RevokeCancellation { event } => {
+                self.event_context(*event)?.apply_once(command, Context::revoke_cancellation)
+            }
             LifeCommand::Tend { max } => Ok(self.process_lifecycle(*max)),
             LifeCommand::Collect { event, max } => {
                 self.event_context(*event)?.collect_garbage(*max)

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
-use rowlock_types::{About, AreaCounts, SeatCounts};
+use rowlock_types::{About, AreaCounts, EventState, SeatCounts};
 
 use super::State;
 use crate::events::deadlines::Deadline;
@@ -104,6 +104,7 @@ impl State {
     pub fn audit_shared(&self) -> Vec<String> {
         let mut found = Vec::new();
         self.audit_lifecycles(&mut found);
+        self.audit_grace_periods(&mut found);
         self.audit_retention(&mut found);
         self.consumers.audit(self.outbox.revision, &mut found);
         self.audit_waitlist_schedule(&mut found);
@@ -153,6 +154,25 @@ impl State {
         let known = self.events.values().filter(|event| event.lifecycle.due_ms.is_some()).count();
         if known != self.indexes.lifecycle_due.len() {
             found.push("something is to be done for an event that has nothing".to_owned());
+        }
+    }
+
+    /// Checks that every pending cancellation can be carried out at its deadline.
+    fn audit_grace_periods(&self, found: &mut Vec<String>) {
+        let mut pending = BTreeSet::new();
+        for (&id, event) in &self.events {
+            let Some(grace) = event.grace_period else { continue };
+            pending.insert((grace.deadline_ms, id));
+            if grace.deadline_ms <= self.outbox.clock.now_ms {
+                found.push(format!("{id}: its cancellation is overdue"));
+            }
+            let is_away = event.residency.is_cold() || event.retention.is_archived();
+            if is_away || event.state == EventState::Cancelled {
+                found.push(format!("{id}: has a grace period, but is cold, archived or cancelled"));
+            }
+        }
+        if pending != self.indexes.cancellations {
+            found.push("the index of pending cancellations disagrees with the events".to_owned());
         }
     }
 

@@ -1,8 +1,8 @@
 //! The state of one shard: applies commands, answers queries, and converts itself to records and back.
 //!
-//! This is the top layer, and the only one that looks events up. [`State::apply`] serves the waitlists, dispatches the
-//! command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in `sweeps.rs`. Only in tests
-//! can an injected bug intercept a command (`fault_injection/`).
+//! This is the top layer, and the only one that looks events up. [`State::apply`] carries out due cancellations, serves
+//! the waitlists, dispatches the command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in
+//! `sweeps.rs`. Only in tests can an injected bug intercept a command (`fault_injection/`).
 
 pub(crate) mod dispatch;
 pub(crate) mod eviction;
@@ -75,6 +75,7 @@ impl State {
     /// Applies one command of the entry at `index`, stamped `stamp_ms`. Can't fail.
     pub fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> Applied {
         self.outbox.begin(stamp_ms, index, command);
+        self.cancel_due_events();
         let answer = self.intercept(command).unwrap_or_else(|| self.run(command));
         // Places that the command gave back go to the waitlist before the next command can take them.
         self.serve_waitlists();

@@ -52,6 +52,16 @@ impl State {
         }
     }
 
+    /// Cancels the events whose grace period has ended. It has no limit, since no command may find one overdue. Each
+    /// costs as much as one `CancelEvent`, and was scheduled by a command of its own.
+    pub(super) fn cancel_due_events(&mut self) {
+        while let Some(id) = first_due(&self.indexes.cancellations, self.outbox.clock.now_ms)
+            && let Some(mut context) = self.context(id)
+        {
+            context.cancel_at_deadline();
+        }
+    }
+
     /// Serves the waitlists of all events in which places were freed, up to a limited number of offers. If there is
     /// nothing to do, this costs only a look at the first element of two ordered sets.
     pub(super) fn serve_waitlists(&mut self) {

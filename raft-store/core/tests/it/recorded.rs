@@ -23,6 +23,7 @@ const SCRIPTS: &[&str] = &[
     "doors.txt",
     "exchange_paid.txt",
     "expiry.txt",
+    "grace_period.txt",
     "late_success.txt",
     "organisations.txt",
     "promotion_refund.txt",

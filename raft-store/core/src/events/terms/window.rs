@@ -79,11 +79,12 @@ pub(crate) fn check_sale(
     check_sale_period_for_code(event, clock_ms, code)
 }
 
-/// Refuses unless the event is on sale. A pause stops online sales only, not those at the desk.
+/// Refuses unless the event is on sale. A pause stops online sales only, not those at the desk. A pending
+/// cancellation stops both.
 pub(crate) fn check_state(event: &Event, clock_ms: u64, desk: bool) -> Result<(), Refusal> {
     match event.state_at(clock_ms) {
         EventState::Published => Ok(()),
-        EventState::Paused if desk => Ok(()),
+        EventState::Paused if desk => event.check_no_grace_period(),
         EventState::Paused => {
             let detail = event.lifecycle.pause_reason.clone();
             reject(Refusal { detail, ..Refusal::of(ErrorCode::SalePaused) })

@@ -103,7 +103,8 @@ impl Context<'_> {
         if self.event.is_over(self.outbox.clock.now_ms) {
             return self.close_waiting_room();
         }
-        self.with_open_waiting_room(|open| open.step())
+        let may_admit = self.event.grace_period.is_none();
+        self.with_open_waiting_room(|open| open.step(may_admit))
     }
 
     pub(crate) fn join_waiting_room(&mut self, user: UserId) -> Answer {
@@ -297,7 +298,7 @@ impl Open<'_> {
     }
 
     /// Advances the draw, ends expired passes and admits users. The work is bounded, so that it can't block the shard.
-    fn step(&mut self) -> Answer {
+    fn step(&mut self, may_admit: bool) -> Answer {
         let now_ms = self.outbox.clock.now_ms;
         let drawing = self.room.phase == Phase::Drawing;
         if drawing && self.room.drawn.seed.is_some() {
@@ -318,7 +319,7 @@ impl Open<'_> {
             .collect();
         self.end_passes(&due, PassEnd::Over);
         let mut admitted = Vec::new();
-        if self.room.phase == Phase::Admitting {
+        if may_admit && self.room.phase == Phase::Admitting {
             self.room.accrue_credit(now_ms);
             self.touch();
             let until_ms = now_ms.saturating_add(self.room.rules.admission.pass_ms);
@@ -337,7 +338,7 @@ impl Open<'_> {
         }
         let (admitted, ended) =
             (waiting_room::count(admitted.len()), waiting_room::count(due.len()));
-        let more = self.room.is_step_due(now_ms, self.grace_ms);
+        let more = self.room.is_step_due(now_ms, self.grace_ms, may_admit);
         Ok(Reply::Queue(QueueReply::Stepped { admitted, ended, more }))
     }
 

@@ -50,7 +50,7 @@ impl WaitingRoom {
     }
 
     /// Returns true if a `Step` command would change the waiting room.
-    pub(crate) fn is_step_due(&self, now_ms: u64, grace_ms: u64) -> bool {
+    pub(crate) fn is_step_due(&self, now_ms: u64, grace_ms: u64, may_admit: bool) -> bool {
         let over = self.ends.first();
         if over.is_some_and(|(until_ms, _)| until_ms.saturating_add(grace_ms) <= now_ms) {
             return true;
@@ -59,7 +59,7 @@ impl WaitingRoom {
             Phase::Entering => now_ms >= self.rules.opens_ms,
             Phase::Drawing => self.drawn.seed.is_some() || now_ms >= self.rules.reveal_by_ms,
             Phase::Admitting => {
-                self.waiting > 0 && self.count_admissible(self.credit_at(now_ms)) > 0
+                may_admit && self.waiting > 0 && self.count_admissible(self.credit_at(now_ms)) > 0
             }
             Phase::Closed => false,
         }

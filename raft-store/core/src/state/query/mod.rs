@@ -57,6 +57,7 @@ impl State {
             created_ms: event.created_ms,
             revision: event.revision,
             life: lifecycle,
+            cancellation: event.grace_period.map(|it| it.view()),
         }
     }
 
@@ -150,11 +151,12 @@ impl State {
         self.indexes.deadlines.first_ms()
     }
 
-    /// Returns when a `Tend` command next has work: a lifecycle step, or a waitlist to serve. Any other command serves
-    /// waitlists too.
+    /// Returns when a `Tend` command next has work: a lifecycle step, a waitlist to serve, or the end of a grace
+    /// period. Any other command does the last two as well.
     pub fn next_lifecycle_due_ms(&self) -> Option<u64> {
-        let first = [self.indexes.lifecycle_due.first(), self.indexes.offers_due.first()];
-        first.into_iter().flatten().map(|&(at_ms, _)| at_ms).min()
+        let indexes = &self.indexes;
+        let due = [&indexes.lifecycle_due, &indexes.offers_due, &indexes.cancellations];
+        due.into_iter().filter_map(|index| index.first()).map(|&(at_ms, _)| at_ms).min()
     }
 
     /// Returns the event that is due for collection first, and when.

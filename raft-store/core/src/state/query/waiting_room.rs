@@ -39,11 +39,11 @@ impl State {
         let grace_ms = self.outbox.clock.grace_ms();
         let due = self.indexes.waiting_rooms.iter().filter(|&id| {
             let Some(event) = self.events.get(id) else { return false };
-            let over = event.is_over(now_ms);
+            let (over, may_admit) = (event.is_over(now_ms), event.grace_period.is_none());
             over || event
                 .waiting_room
                 .as_ref()
-                .is_some_and(|room| room.is_step_due(now_ms, grace_ms))
+                .is_some_and(|room| room.is_step_due(now_ms, grace_ms, may_admit))
         });
         let mut due: Vec<EventId> = due.copied().collect();
         due.sort_by_key(|id| {

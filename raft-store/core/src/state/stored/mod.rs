@@ -20,10 +20,10 @@ use super::State;
 use crate::codec::{
     AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
     BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, ClusterRow, ConsumersRecord, Error,
-    EventRecord, LifecycleRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
-    ReceiptNumberRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord, ShardRecord,
-    ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord, VenueRecord,
-    VersionRecord,
+    EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord, MembershipsRecord,
+    OrganisationRecord, ReceiptNumberRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord,
+    ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord,
+    VenueRecord, VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -148,6 +148,9 @@ impl State {
                 BlockedRecord::encode(blocked)
             }
             RecordKey::Lifecycle(no) => LifecycleRecord::encode(&self.event_at(no)?.lifecycle)?,
+            RecordKey::GracePeriod(no) => {
+                GracePeriodRecord::encode(self.event_at(no)?.grace_period?)
+            }
             RecordKey::Retention(no) => RetentionRecord::encode(&self.event_at(no)?.retention)?,
             RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_event_at(no)?.requests)?,
             RecordKey::Terms(no) => TermsRecord::encode(self.whole_event_at(no)?.terms.as_deref()?),
@@ -305,6 +308,9 @@ impl State {
             RecordKey::Lifecycle(no) => {
                 self.event_being_loaded(no)?.lifecycle = LifecycleRecord::decode(bytes)?
             }
+            RecordKey::GracePeriod(no) => {
+                self.event_being_loaded(no)?.grace_period = Some(GracePeriodRecord::decode(bytes)?);
+            }
             RecordKey::Retention(no) => {
                 self.event_being_loaded(no)?.retention = RetentionRecord::decode(bytes)?;
             }
@@ -380,6 +386,7 @@ impl State {
             context.indexes.booked.insert(id);
         }
         context.rebuild_lifecycle();
+        context.index_grace_period();
         context.event.rebuild_waiting_room()?;
         if context.event.waiting_room.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
             context.indexes.waiting_rooms.insert(id);
@@ -462,6 +469,7 @@ impl State {
             keys.insert(RecordKey::Blocked(no));
             keys.extend(event.waiting_room.iter().flat_map(|queue| waiting_room_keys(no, queue)));
             keys.insert(RecordKey::Lifecycle(no));
+            keys.insert(RecordKey::GracePeriod(no));
             keys.insert(RecordKey::Retention(no));
             keys.insert(RecordKey::Requests(no));
             keys.extend(waitlist_keys(event));

@@ -135,9 +135,13 @@ impl Event {
         let desk = old.cart.desk;
         match self.state {
             EventState::Cancelled => return refused(ErrorCode::SaleClosed, 0),
+            _ if paid && by_organiser && self.grace.is_some() => {
+                return refused(ErrorCode::SalePaused, 0);
+            }
             _ if paid && by_organiser => {}
             EventState::Draft => return refused(ErrorCode::EventStateConflict, 0),
             EventState::Ended => return refused(ErrorCode::SaleClosed, 0),
+            _ if self.grace.is_some() => return refused(ErrorCode::SalePaused, 0),
             EventState::Paused if !desk => return refused(ErrorCode::SalePaused, 0),
             EventState::Paused | EventState::OnSale if now < opens_ms && !desk => {
                 return refused(ErrorCode::SaleNotOpen, opens_ms);

@@ -221,9 +221,9 @@ fn check_hold(
     cart: &Cart,
     quantity: usize,
 ) -> Option<Response> {
-    match event.state {
+    match event.visible_state() {
         EventState::OnSale => {}
-        EventState::Paused if cart.desk => {}
+        EventState::Paused if cart.desk && event.grace.is_none() => {}
         EventState::Draft => return Some(refuse(ErrorCode::EventStateConflict)),
         EventState::Cancelled | EventState::Ended => return Some(refuse(ErrorCode::SaleClosed)),
         EventState::Paused => return Some(refuse(ErrorCode::SalePaused)),

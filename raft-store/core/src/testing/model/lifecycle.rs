@@ -11,6 +11,8 @@ pub enum LifecycleAction {
     Resume,
     End,
     SetEnd { ends_ms: u64 },
+    CancelAfter { grace_ms: u64 },
+    Uncancel,
 }
 
 /// An update of an event. Fields that are `None` stay unchanged.
@@ -29,6 +31,27 @@ impl Event {
         if selling && self.ends_ms != 0 && self.ends_ms <= now_ms {
             self.state = EventState::Ended;
             self.end_unannounced = true;
+        }
+    }
+
+    pub(super) fn cancel(&mut self) {
+        if self.state != EventState::Cancelled {
+            self.retention.archived_ms = 0;
+        }
+        (self.state, self.end_unannounced, self.grace) = (EventState::Cancelled, false, None);
+        for booking in &mut self.bookings {
+            if booking.state == BookingState::Held {
+                booking.state = BookingState::Released;
+            }
+        }
+        self.close_waiting_room();
+    }
+
+    /// Returns the state that readers see.
+    pub fn visible_state(&self) -> EventState {
+        match self.state {
+            EventState::OnSale if self.grace.is_some() => EventState::Paused,
+            state => state,
         }
     }
 
@@ -57,6 +80,9 @@ impl Model {
                 refuse(ErrorCode::EventStateConflict)
             }
             Some(event) if event.state == EventState::Paused => Response::Done,
+            Some(event) if event.state == EventState::Draft && event.grace.is_some() => {
+                refuse(ErrorCode::EventStateConflict)
+            }
             Some(event) => {
                 event.state = EventState::OnSale;
                 event.end_sale_if_due(now_ms);
@@ -110,7 +136,7 @@ impl Model {
                 event.state = EventState::Paused;
                 event.pause_reason.clone_from(reason);
             }
-            LifecycleAction::Resume if selling => {
+            LifecycleAction::Resume if selling && event.grace.is_none() => {
                 event.state = EventState::OnSale;
                 event.pause_reason.clear();
             }
@@ -124,6 +150,19 @@ impl Model {
                 event.ends_ms = *ends_ms;
                 event.end_sale_if_due(now_ms);
             }
+            LifecycleAction::CancelAfter { .. } if event.state == EventState::Cancelled => {}
+            LifecycleAction::CancelAfter { grace_ms } => {
+                let (length_ms, end_ms) =
+                    *event.grace.get_or_insert((*grace_ms, now_ms + grace_ms));
+                if length_ms != *grace_ms {
+                    return Response::Refused(ErrorCode::CancellationPending, Vec::new(), end_ms);
+                }
+                event.retention.archived_ms = 0;
+            }
+            LifecycleAction::Uncancel if event.state == EventState::Cancelled => {
+                return refuse(ErrorCode::CancellationFinal);
+            }
+            LifecycleAction::Uncancel => event.grace = None,
             LifecycleAction::Pause { .. }
             | LifecycleAction::Resume
             | LifecycleAction::End

@@ -103,6 +103,8 @@ pub struct Event {
     pub pause_reason: String,
     pub ends_ms: u64,
     end_unannounced: bool,
+    /// Length and end of the grace period of a pending cancellation.
+    pub grace: Option<(u64, u64)>,
     /// Number of bookings that were processed since the cancellation.
     refund_cursor: usize,
     pub retention: Retention,
@@ -252,6 +254,7 @@ impl Event {
             pause_reason: String::new(),
             ends_ms: 0,
             end_unannounced: false,
+            grace: None,
             refund_cursor: 0,
             retention: Retention::default(),
             refusals: Vec::new(),
@@ -314,6 +317,8 @@ impl Model {
                 booking.state = BookingState::Expired;
             }
         }
+        let is_due = |event: &&mut Event| event.grace.is_some_and(|(_, end_ms)| end_ms <= now);
+        self.events.iter_mut().filter(is_due).for_each(Event::cancel);
         self.serve_waitlists();
     }
 
@@ -335,17 +340,7 @@ impl Model {
             Request::Cancel { event_no } => match self.events.get_mut(*event_no) {
                 None => refuse(ErrorCode::EventNotFound),
                 Some(event) => {
-                    if event.state != EventState::Cancelled {
-                        event.retention.archived_ms = 0;
-                    }
-                    event.state = EventState::Cancelled;
-                    event.end_unannounced = false;
-                    for booking in &mut event.bookings {
-                        if booking.state == BookingState::Held {
-                            booking.state = BookingState::Released;
-                        }
-                    }
-                    event.close_waiting_room();
+                    event.cancel();
                     Response::Done
                 }
             },

@@ -209,6 +209,7 @@ impl Model {
         key: u64,
         amount: u64,
     ) -> Response {
+        let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
         let closed = self.events.get(event_no).map(|event| event.state);
         let closed =
             closed.is_some_and(|it| matches!(it, EventState::Cancelled | EventState::Ended));
@@ -232,6 +233,7 @@ impl Model {
                 return refuse(ErrorCode::BookingStateConflict);
             }
             BookingState::Held if closed => return refuse(ErrorCode::SaleClosed),
+            BookingState::Held if in_grace => return refuse(ErrorCode::SalePaused),
             BookingState::Held if amount != total => {
                 return Response::Refused(ErrorCode::AmountMismatch, Vec::new(), total);
             }
@@ -482,6 +484,7 @@ impl Model {
         (tender, amount, name): (Tender, u64, &str),
     ) -> Response {
         let now = self.clock_ms;
+        let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
         let closed = self.events.get(event_no).map(|event| event.state);
         let closed =
             closed.is_some_and(|it| matches!(it, EventState::Cancelled | EventState::Ended));
@@ -500,6 +503,7 @@ impl Model {
         }
         match booking.state {
             BookingState::Held if closed => return refuse(ErrorCode::SaleClosed),
+            BookingState::Held if in_grace => return refuse(ErrorCode::SalePaused),
             BookingState::Held => {}
             BookingState::Paying | BookingState::Capturing => {
                 return refuse(ErrorCode::PaymentInProgress);

@@ -124,6 +124,7 @@ impl Model {
     ) -> Response {
         let now = self.clock_ms;
         let event = self.events.get(event_no).map(|event| (event.state, event.date_ms));
+        let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
         let Some(booking) = self.find_booking(event_no, number, user) else {
             return refuse(ErrorCode::BookingNotFound);
         };
@@ -141,6 +142,9 @@ impl Model {
         }
         if state == EventState::Cancelled {
             return refuse(ErrorCode::EventStateConflict);
+        }
+        if in_grace {
+            return refuse(ErrorCode::SalePaused);
         }
         if booking.ledger.open_chargebacks() > 0 {
             return refuse(ErrorCode::BookingDisputed);

@@ -45,7 +45,7 @@ impl Event {
                 || booking.refunds.iter().any(|(_, amount, name)| *amount > 0 && name.is_empty())
         });
         let collectable = (0..self.bookings.len()).any(|at| self.is_collectable(at));
-        !open && !collectable && !self.refunding()
+        !open && !collectable && !self.refunding() && self.grace.is_none()
     }
 }
 

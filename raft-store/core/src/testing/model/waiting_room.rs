@@ -185,14 +185,14 @@ impl WaitingRoom {
         room.stage
     }
 
-    fn step(&mut self, now: u64) -> u32 {
+    fn step(&mut self, now: u64, in_grace: bool) -> u32 {
         if self.stage == Stage::Drawing && self.seed.is_none() && now >= self.settings.reveal_ms {
             let seed =
                 sha(&[b"secret not revealed", &self.settings.commitment, &self.public_value]);
             self.seed = Some(seed);
             self.start_admitting(now);
         }
-        if self.stage != Stage::Admitting {
+        if self.stage != Stage::Admitting || in_grace {
             return 0;
         }
         self.accrue_credit(now);
@@ -332,7 +332,7 @@ impl Model {
             return refuse(ErrorCode::QueueClosed);
         }
         room.close_entries_if_due(now);
-        let response = room.apply(now, request);
+        let response = room.apply(now, request, event.grace.is_some());
         match (response, request) {
             (
                 Response::Done,
@@ -346,7 +346,7 @@ impl Model {
 }
 
 impl WaitingRoom {
-    fn apply(&mut self, now: u64, request: &WaitingRoomRequest) -> Response {
+    fn apply(&mut self, now: u64, request: &WaitingRoomRequest, in_grace: bool) -> Response {
         match request {
             WaitingRoomRequest::Open(_) | WaitingRoomRequest::Close => Response::Done,
             WaitingRoomRequest::SetAdmission(admission) => {
@@ -394,7 +394,7 @@ impl WaitingRoom {
                 self.start_admitting(now);
                 Response::Done
             }
-            WaitingRoomRequest::Step => Response::Admitted(self.step(now)),
+            WaitingRoomRequest::Step => Response::Admitted(self.step(now, in_grace)),
         }
     }
 

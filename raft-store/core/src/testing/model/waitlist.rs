@@ -69,7 +69,8 @@ type AreaLines = Vec<(u16, u32, u64)>;
 
 impl Event {
     fn is_selling(&self, now_ms: u64) -> bool {
-        self.state == EventState::OnSale && (self.opens_ms..self.date_ms).contains(&now_ms)
+        self.visible_state() == EventState::OnSale
+            && (self.opens_ms..self.date_ms).contains(&now_ms)
     }
 
     fn sale_has_closed(&self, now_ms: u64) -> bool {

@@ -233,6 +233,8 @@ fn lifecycle(f: Fill) -> Named<LifeCommand> {
         SetTimes { event: f.at(1), doors_before_ms: f.at(2), lasts_ms: f.at(3) },
         Tend { max: f.at(1) },
         Collect { event: f.at(1), max: f.at(2) },
+        ScheduleCancellation { event: f.at(1), grace_ms: f.at(2) },
+        RevokeCancellation { event: f.at(1) },
     }
 }
 

@@ -17,6 +17,7 @@ mod every_change;
 mod every_command;
 mod exchange;
 pub(crate) mod file;
+mod grace_period;
 mod languages;
 mod lifecycle;
 mod money;
@@ -297,7 +298,7 @@ pub(crate) struct Golden {
     pub(crate) kinds: &'static [u8],
 }
 
-const GOLDENS: [Golden; 24] = [
+const GOLDENS: [Golden; 25] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -396,6 +397,13 @@ const GOLDENS: [Golden; 24] = [
         changes: retention::changes,
         world: retention::world,
         kinds: &[0, 1, 4, 6, 25],
+    },
+    Golden {
+        file: "v2-grace-period.txt",
+        commands: grace_period::commands,
+        changes: grace_period::changes,
+        world: grace_period::world,
+        kinds: &[0, 1, 4, 28, 35, 38],
     },
     Golden {
         file: "v1-requests.txt",

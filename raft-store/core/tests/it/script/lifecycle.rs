@@ -1,5 +1,6 @@
 //! Script commands for an event's lifecycle: `pause rain`, `resume`, `end`, `end at 60`, `lasts 30 90` (doors open 30 s
-//! before the event, which lasts 90 s), `tend 10` and `collect 10`. `life` and `refunds` print the current state.
+//! before the event, which lasts 90 s), `cancel in 60`, `uncancel`, `tend 10` and `collect 10`. `life` and `refunds`
+//! print the current state.
 
 use std::fmt::Write as _;
 
@@ -19,6 +20,10 @@ impl Script {
                 let (doors_before_ms, lasts_ms) = (seconds(doors), seconds(lasts));
                 LifeCommand::SetTimes { event, doors_before_ms, lasts_ms }
             }
+            ("cancel", ["in", grace]) => {
+                LifeCommand::ScheduleCancellation { event, grace_ms: seconds(grace) }
+            }
+            ("uncancel", []) => LifeCommand::RevokeCancellation { event },
             ("tend", [max]) => LifeCommand::Tend { max: small(max) },
             ("collect", [max]) => LifeCommand::Collect { event, max: small(max) },
             ("life", []) => return self.show_lifecycle(),
@@ -47,6 +52,9 @@ impl Script {
             if is {
                 write!(text, ", {what}").unwrap();
             }
+        }
+        if let Some(pending) = view.cancellation {
+            write!(text, ", to be cancelled at {}", time(pending.deadline_ms)).unwrap();
         }
         if view.life.archived_ms > 0 {
             write!(text, ", in the archive since {}", time(view.life.archived_ms)).unwrap();

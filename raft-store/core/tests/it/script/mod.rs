@@ -367,7 +367,7 @@ impl Script {
             ["event", rest @ ..] => self.create(rest),
             words if self.try_waitlist(words, key) => {}
             ["publish"] => self.apply(SYSTEM, None, CommandKind::PublishEvent { event }),
-            ["cancel"] => self.apply(SYSTEM, None, CommandKind::CancelEvent { event }),
+            ["cancel"] => self.apply(SYSTEM, key, CommandKind::CancelEvent { event }),
             ["reprice", prices] => {
                 let prices = prices.split(',').map(number).collect();
                 let patch = Box::new(EventPatch { prices, ..EventPatch::default() });
@@ -405,7 +405,7 @@ impl Script {
             }
             [
                 verb @ ("pause" | "resume" | "end" | "lasts" | "tend" | "collect" | "life"
-                | "refunds"),
+                | "refunds" | "cancel" | "uncancel"),
                 rest @ ..,
             ] => {
                 self.lifecycle(verb, rest, key);

@@ -138,7 +138,7 @@ fn evicted_archived_event_is_unchanged_after_reload() {
     check_eviction(150, &retention::retention_history());
 }
 
-fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
+pub(super) fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
     let counted = Cell::new((0, 0));
     let outcome = runner(cases, 0x0051_ee9f).run(history, |history| {
         let (evicting, (evicted, reloaded)) =

@@ -15,7 +15,7 @@ pub(super) fn runner(cases: u32, seed: u64) -> TestRunner {
 }
 
 /// Runs histories until `commands_min` commands were compared. A seed always gives the same histories.
-fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
+pub(super) fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
     let mut commands = 0;
     for round in 0.. {
         let counted = Cell::new(0);

@@ -7,6 +7,7 @@ mod consumers;
 mod doors;
 mod eviction;
 mod exchanges;
+mod grace_periods;
 mod hall;
 mod histories;
 mod idempotency;
@@ -143,7 +144,9 @@ impl Harness {
         let (by, code) = ((principal, u128::from(key)), commands[0].kind.code());
         let named = |it: &Change| {
             let who = (it.principal, it.key.0);
-            it.command == code && (who == by || (who == (SYSTEM, 0) && is_side_effect(&it.kind)))
+            let at_deadline = it.command.name() == "cancel-event" && who == (SYSTEM, 0);
+            let is_own = who == by || (who == (SYSTEM, 0) && is_side_effect(&it.kind));
+            at_deadline || (it.command == code && is_own)
         };
         assert!(changes.iter().all(named), "each change names its command");
         assert_eq!(applied.revision, self.revision);
@@ -499,7 +502,10 @@ impl Harness {
                 RealEventState::Paused => EventState::Paused,
                 RealEventState::Ended => EventState::Ended,
             };
-            assert_eq!((event_state, &view.spec.prices), (event.state, &event.prices));
+            assert_eq!((event_state, &view.spec.prices), (event.visible_state(), &event.prices));
+            let pending =
+                view.cancellation.map(|it| (it.deadline_ms - it.requested_ms, it.deadline_ms));
+            assert_eq!(pending, event.grace);
             let withheld = event.withheld();
             let all = u32::try_from(free).unwrap() + event.areas[0].1 - event.taken(0);
             let all_gone = all == withheld.as_ref().map_or(0, |(total, _)| *total);
@@ -537,6 +543,10 @@ fn lifecycle_command(event_no: usize, action: LifecycleAction) -> LifeCommand {
         LifecycleAction::Resume => LifeCommand::Resume { event },
         LifecycleAction::End => LifeCommand::End { event },
         LifecycleAction::SetEnd { ends_ms } => LifeCommand::SetEnd { event, ends_ms },
+        LifecycleAction::CancelAfter { grace_ms } => {
+            LifeCommand::ScheduleCancellation { event, grace_ms }
+        }
+        LifecycleAction::Uncancel => LifeCommand::RevokeCancellation { event },
     }
 }
 
