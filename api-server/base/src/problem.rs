@@ -204,6 +204,9 @@ impl Problem {
                 problem.with("closedAt", json!(time::rfc3339(limit)))
             }
             ErrorCode::ReturnTooLate => problem.with("until", json!(time::rfc3339(limit))),
+            ErrorCode::CancellationPending => {
+                problem.with("cancelsAt", json!(time::rfc3339(limit)))
+            }
             ErrorCode::TicketNotToday if limit != 0 => {
                 problem.with("validFrom", json!(time::rfc3339(limit)))
             }
@@ -259,6 +262,14 @@ fn default_detail(code: ErrorCode, limit: u64) -> String {
         ErrorCode::QueueNotOpen => format!("users may enter from {}", time::rfc3339(limit)),
         ErrorCode::SaleClosed if limit != 0 => {
             format!("the sale closed at {}", time::rfc3339(limit))
+        }
+        ErrorCode::CancellationPending => format!(
+            "the event will be cancelled at {}; to change the grace period, take the cancellation back first",
+            time::rfc3339(limit)
+        ),
+        ErrorCode::CancellationFinal => {
+            "the event is cancelled and its buyers are being refunded, which can't be taken back"
+                .to_owned()
         }
         ErrorCode::ReturnTooLate => {
             format!("places were taken back until {}", time::rfc3339(limit))

@@ -122,7 +122,8 @@ pub(crate) struct DeskBooking {
             organisation; access-code-unknown"),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "seat-taken, not-enough-seats, not-together, event-state-conflict, \
-            sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, single-seat-left, seat-kept, \
+            sale-paused, sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, \
+            single-seat-left, seat-kept, \
             capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
@@ -175,7 +176,7 @@ pub(crate) async fn hold(
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, \
-            payment-in-progress, sale-closed"),
+            payment-in-progress, sale-paused, sale-closed"),
         (status = 422, description = "amount-mismatch, invalid, idempotency-key-reused")))]
 pub(crate) async fn confirm(
     State(app): State<App>,

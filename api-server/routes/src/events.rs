@@ -22,22 +22,24 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use rowlock_client::life::PendingCancellation;
 use rowlock_client::types::{
     Event, EventId, EventPatch, EventPlace, EventSpec, EventState, Venue, VenueEntry,
 };
-use rowlock_client::{Answered, Error};
+use rowlock_client::{Answered, Client, Error};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::Category;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
+use crate::cancellations::{PendingCancellationView, grace_seconds_max};
 use crate::endpoint::endpoints;
 use crate::fields::{self, parse_time};
 use crate::seat_maps::seat_map_url;
 use crate::values;
 
-endpoints![create, get, update, publish, cancel];
+endpoints![create, get, update, publish];
 
 const DESCRIPTION_BYTES_MAX: usize = 16_384;
 const URL_BYTES_MAX: usize = 1_024;
@@ -150,6 +152,13 @@ pub(crate) struct EventView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Amount>>,
+    /// A cancellation that can still be taken back. Only shown to those who can change the event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pending_cancellation: Option<PendingCancellationView>,
+    /// Longest grace period of a cancellation: 0 until the cluster's upgrade is finalised. Only
+    /// shown to those who can change the event, and not with `maxAge`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_grace_seconds: Option<u64>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -209,6 +218,8 @@ impl EventView {
             created_at: time::rfc3339(event.created_ms),
             organisation_id: spec.organisation.map(|id| id.to_string()),
             prices: None,
+            pending_cancellation: None,
+            max_grace_seconds: None,
         }
     }
 }
@@ -486,25 +497,6 @@ pub(crate) async fn publish(
     event_response(&app, id, StatusCode::OK).await
 }
 
-/// Cancel an event.
-///
-/// Holds are released, and everybody who paid gets a refund.
-#[utoipa::path(post, path = "/events/{eventId}/cancel", tag = "events", security(("bearer" = [])),
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
-    responses((status = 200, description = "The event", body = EventView)))]
-pub(crate) async fn cancel(
-    State(app): State<App>,
-    caller: Caller,
-    key: IdempotencyKey,
-    Path(id): Path<String>,
-) -> Result<Response, Problem> {
-    let id = access::event(&app, &id, &caller, Permission::Manage).await?.value.id;
-    let request = key.request(&caller.subject, "POST /events/cancel");
-    app.inventory.cancel_event(id, caller.user, request.key()).await?;
-    event_response(&app, id, StatusCode::OK).await
-}
-
 /// Get an event.
 #[utoipa::path(get, path = "/events/{eventId}", tag = "events",
     params(("eventId" = String, Path),
@@ -524,8 +516,8 @@ pub(crate) async fn get(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::default_for(caller.is_some()));
-    let found = age.reads(&app, find::event_id(&id)?).visible_event(caller.as_ref()).await?;
-    let mut view = EventView::of(&app, &found.value, current_time_ms(&found));
+    let reads = age.reads(&app, find::event_id(&id)?);
+    let found = reads.visible_event(caller.as_ref()).await?;
     // Only managers can see a draft, so the caller who found one is a manager.
     let is_manager = found.value.state == EventState::Draft
         || match &caller {
@@ -535,11 +527,16 @@ pub(crate) async fn get(
             }
             None => false,
         };
-    if is_manager {
-        view.prices = prices_by_category(&app, &found.value).await?;
-    }
+    let (view, at) = if is_manager {
+        let id = found.value.id;
+        let read = |client: Client| async move { client.event_with_cancellation(id).await };
+        let found = reads.find(read).await?;
+        (manager_view(&app, &found, reads.are_current()).await?, found.at)
+    } else {
+        (EventView::of(&app, &found.value, current_time_ms(&found)), found.at)
+    };
     let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.or_private_if(is_manager));
-    Ok(with_position(reply, found.at))
+    Ok(with_position(reply, at))
 }
 
 /// Builds the response to a request that created or changed the event.
@@ -556,12 +553,31 @@ async fn reload_and_respond(
     id: EventId,
     status: StatusCode,
 ) -> Result<Response, Problem> {
-    let found = app.inventory.event(id).await?;
-    app.events.refresh(&found.value);
-    app.index.put(found.value.clone(), found.at.revision);
-    let mut view = EventView::of(app, &found.value, current_time_ms(&found));
-    view.prices = prices_by_category(app, &found.value).await?;
-    Ok(reply::json_at(status, found.at, &view))
+    let found = app.inventory.event_with_cancellation(id).await?;
+    let (event, _) = &found.value;
+    app.events.refresh(event);
+    app.index.put(event.clone(), found.at.revision);
+    Ok(reply::json_at(status, found.at, &manager_view(app, &found, true).await?))
+}
+
+/// Returns the event with the fields that only its managers see. A stale view has no
+/// `maxGraceSeconds`, since it must not wait for a leader.
+async fn manager_view(
+    app: &App,
+    found: &Answered<(Event, Option<PendingCancellation>)>,
+    is_current: bool,
+) -> Result<EventView, Problem> {
+    let ((event, cancellation), now_ms) = (&found.value, current_time_ms(found));
+    Ok(EventView {
+        prices: prices_by_category(app, event).await?,
+        pending_cancellation: cancellation.map(|it| PendingCancellationView::of(it, now_ms)),
+        max_grace_seconds: if is_current {
+            Some(grace_seconds_max(app, event.id).await?)
+        } else {
+            None
+        },
+        ..EventView::of(app, event, now_ms)
+    })
 }
 
 async fn prices_by_category(

@@ -5,8 +5,8 @@
 use api_app::http::body::parses_as;
 
 use crate::{
-    api_keys, auth, blocked, bookings, buyers, capacities, channels, chargebacks, desk, doors,
-    events, exchanges, holds, imports, lifecycle, messages, organisation_keys,
+    api_keys, auth, blocked, bookings, buyers, cancellations, capacities, channels, chargebacks,
+    desk, doors, events, exchanges, holds, imports, lifecycle, messages, organisation_keys,
     organisation_webhooks, organisations, payments, promotions, refund_policy, refunds, risk,
     scans, seat_ids, shifts, taxes, terms, three_d_secure, ticket_types, tickets, users, venues,
     waiting_room, waitlist,
@@ -27,6 +27,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<bookings::NewBooking>,
     parses_as::<buyers::BookingLinksRequest>,
     parses_as::<buyers::NewBuyer>,
+    parses_as::<cancellations::NewCancellation>,
     parses_as::<capacities::NewCapacities>,
     parses_as::<channels::AccessCodes>,
     parses_as::<channels::NewChannel>,

@@ -10,6 +10,7 @@ mod blocked;
 pub mod booking_view;
 pub mod bookings;
 pub mod buyers;
+mod cancellations;
 mod capacities;
 mod cart;
 mod channels;

@@ -93,7 +93,7 @@ struct PendingPaymentView {
         (status = 403, description = "order-refused: the fraud score is too high; nothing was charged"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, payment-in-progress, \
-            sale-closed"),
+            sale-paused, sale-closed"),
         (status = 503, description = "payment-provider-down: nothing was charged, and the places are still held"),
         (status = 422, description = "amount-mismatch, payment-method-unknown, card-number-refused, \
             idempotency-key-reused; invalid: the payment method can't charge exactly this \

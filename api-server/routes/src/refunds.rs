@@ -59,7 +59,7 @@ pub(crate) struct NewRefund {
         (status = 403, description = "not-allowed: `block` is for organisers"),
         (status = 404, description = "booking-not-found: also if it is another customer's"),
         (status = 409, description = "booking-state-conflict, ticket-redeemed; to customers also not-returnable, \
-            return-too-late, ticket-passed-on, ticket-void, booking-disputed, \
+            return-too-late, ticket-passed-on, ticket-void, booking-disputed, sale-paused, \
             event-state-conflict: the event is cancelled, and everything is refunded anyway"),
         (status = 422, description = "seat-unknown, place-unknown, idempotency-key-reused")))]
 pub(crate) async fn refund(

@@ -8,6 +8,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::blocked::RESOURCE,
     crate::bookings::RESOURCE,
     crate::buyers::RESOURCE,
+    crate::cancellations::RESOURCE,
     crate::capacities::RESOURCE,
     crate::channels::RESOURCE,
     crate::chargebacks::RESOURCE,

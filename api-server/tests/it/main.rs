@@ -11,6 +11,7 @@ mod bad_input;
 mod blocked;
 mod bookings;
 mod browser;
+mod cancellations;
 mod chargebacks;
 mod cluster;
 mod configuration;

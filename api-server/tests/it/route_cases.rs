@@ -302,7 +302,8 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(GET, "/events/{eventId}", All, &[200], none),
         case(PATCH, "/events/{eventId}", Organiser, &[200], |_| json!({"name": "Another"})),
         case(POST, "/events/{eventId}/publish", Organiser, &[200], none),
-        case(POST, "/events/{eventId}/cancel", Organiser, &[200], none),
+        case(POST, "/events/{eventId}/cancel", Organiser, &[200], |_| json!({"graceSeconds": 60})),
+        case(POST, "/events/{eventId}/uncancel", Organiser, &[200], none),
         case(POST, "/events/{eventId}/pause", Organiser, &[200], |_| json!({"reason": "storm"})),
         // The event is not paused. One that is neither a draft nor over is on sale already.
         case(POST, "/events/{eventId}/resume", Organiser, &[200], none),

@@ -22,7 +22,7 @@ use self::fields::{FieldPath, RequestSchema, UNKNOWN_MAX};
 use super::numbers::strip_zero_fractions;
 use super::scan::{Cards, DEPTH_MAX, Found, scan};
 
-pub use self::fields::layer;
+pub use self::fields::{layer, resembles};
 
 pub const BODY_BYTES_MAX: usize = 64 << 10;
 pub const BOOKING_BYTES_MAX: usize = 512 << 10;

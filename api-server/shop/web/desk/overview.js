@@ -6,6 +6,7 @@ import { count, day, money, number } from "../shared/format.js";
 import { follow, hall as read, tally } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, figures, form, say } from "../shared/ui.js";
+import { cancelButton } from "./cancellation.js";
 import { hallMap } from "./hall-map.js";
 import { eventHead, fullness, key, reload } from "./parts.js";
 
@@ -16,6 +17,7 @@ export default async function overview({ event: id, me, signal }) {
   const [event, seats] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/seats`)]);
   const hall = read(await api.get(`/venues/${event.venue.id}/seat-map`), seats);
   const manages = me.manages(event);
+  const isOpen = event.status !== "DRAFT" && !event.pendingCancellation;
   const numbers = el("section.card.stack");
   const sums = el("div.stack");
   const map = hallMap(hall, { label: t("Seats of {0} as they sell", event.name) });
@@ -43,10 +45,10 @@ export default async function overview({ event: id, me, signal }) {
   }
   return el(
     "div.stack.wide",
-    eventHead(event, me, "", event.status !== "DRAFT" && el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets"))),
-    event.status === "DRAFT" && manages && publishCard(event),
+    eventHead(event, me, "", isOpen && el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets"))),
+    event.status === "DRAFT" && !event.pendingCancellation && manages && publishCard(event),
     event.pauseReason && el("div.notice.warn", el("p", el("strong", t("The sale is paused. ")), t("Buyers read: “{0}”", event.pauseReason))),
-    el("div.sides", el("div.stack", numbers, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, manages && event.status !== "DRAFT" && actions(event))),
+    el("div.sides", el("div.stack", numbers, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, manages && isOpen && actions(event))),
   );
 }
 
@@ -129,23 +131,11 @@ function actions(event) {
     await api.post(`/events/${event.id}/end`);
     reload();
   });
-  const cancel = doing(t("Cancel the event"), async () => {
-    const [taken, { events }] = await Promise.all([api.get(`/events/${event.id}/money`), api.get("/reports/sales", { events: event.id })]);
-    const back = taken.provider + taken.cash + taken.card + taken.invoice - taken.refunded - taken.chargedBack;
-    const tickets = t("{0} will stop working.", count(events[0].total.tickets, "ticket"));
-    const owed = back > 0 ? t("{0} Their buyers get {1} back.", tickets, money(back, taken.currency)) : t("{0} Nothing has to be paid back.", tickets);
-    const cash = taken.cash + taken.card + taken.invoice > 0 && t("What was paid at the desk has to be given back there; the list of orders shows to whom.");
-    const sure = await ask(t("Cancel this event?"), [t("{0} Everybody who has tickets gets an email. This can't be undone.", owed), cash].filter(Boolean), { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
-    if (!sure) return;
-    await api.post(`/events/${event.id}/cancel`);
-    say(t("The event is cancelled."));
-    reload();
-  }, "danger");
   const isOver = ["CANCELLED", "ENDED"].includes(event.status);
   return el(
     "section.card.stack",
     el("h2", t("The sale")),
-    el("div.line", !isOver && (event.status === "PAUSED" ? resume : pause), !isOver && end, event.status !== "CANCELLED" && cancel),
+    el("div.line", !isOver && (event.status === "PAUSED" ? resume : pause), !isOver && end, event.status !== "CANCELLED" && cancelButton(event, reload)),
     el("p.small", el("a", { href: `/events/${event.id}`, target: "_blank", rel: "noopener" }, t("See it in the shop"))),
   );
 }

@@ -4,6 +4,7 @@ import { el, svg } from "../shared/dom.js";
 import { count, number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge } from "../shared/ui.js";
+import { graceNotice } from "./cancellation.js";
 
 const STATUS = {
   DRAFT: [t("Draft"), "warn"],
@@ -58,14 +59,16 @@ export const TABS = [
 export function eventHead(event, me, tab, aside) {
   const tabs = TABS.filter(([, , may]) => me[may](event));
   const current = tabs.find(([it]) => it === tab)?.[1];
+  const status = event.pendingCancellation ? badge(t("Being cancelled"), "danger") : eventBadge(event.status);
   return el(
     "div.stack",
     el("a.small", { href: "#/events" }, t("← All events")),
     el(
       "div.line.apart",
-      el("div.stack.tight.grow", el("h1", event.name, tab && el("span.unseen", `: ${current}`)), el("p.line.soft", eventBadge(event.status), `${when(event.date, event.timeZone)} · ${event.venue.name}, ${event.city}`)),
+      el("div.stack.tight.grow", el("h1", event.name, tab && el("span.unseen", `: ${current}`)), el("p.line.soft", status, `${when(event.date, event.timeZone)} · ${event.venue.name}, ${event.city}`)),
       aside,
     ),
+    event.pendingCancellation && graceNotice(event, reload),
     el(
       "nav.tabs",
       { "aria-label": t("This event") },

@@ -1,0 +1,100 @@
+// Cancelling an event, and the notice from which a cancellation is taken back during its grace period.
+
+import * as api from "../shared/api.js";
+import { el } from "../shared/dom.js";
+import { count, minutes, money, when } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+import { ask, doing, field, say, select } from "../shared/ui.js";
+
+/** Grace periods in seconds. The first is the default. */
+const GRACE_PERIODS = [
+  [900, t("15 minutes")],
+  [3_600, t("1 hour")],
+  [86_400, t("24 hours")],
+  [0, t("None: cancel now")],
+];
+/** Seconds between two checks whether a colleague has ended the grace period. */
+const CHECK_SECONDS = 5;
+
+/** Returns the paragraphs that say what a cancellation does to tickets and money. */
+async function consequences(event) {
+  const [taken, { events }] = await Promise.all([api.get(`/events/${event.id}/money`), api.get("/reports/sales", { events: event.id })]);
+  const back = taken.provider + taken.cash + taken.card + taken.invoice - taken.refunded - taken.chargedBack;
+  const tickets = t("{0} will stop working.", count(events[0].total.tickets, "ticket"));
+  const owed = back > 0 ? t("{0} Their buyers get {1} back.", tickets, money(back, taken.currency)) : t("{0} Nothing has to be paid back.", tickets);
+  const cash = taken.cash + taken.card + taken.invoice > 0 && t("What was paid at the desk has to be given back there; the list of orders shows to whom.");
+  return [t("{0} Everybody who has tickets gets an email.", owed), cash].filter(Boolean);
+}
+
+/** Cancels the event, and reports what the server did. */
+async function cancel(event, graceSeconds) {
+  const { pendingCancellation } = await api.post(`/events/${event.id}/cancel`, graceSeconds > 0 ? { graceSeconds } : null);
+  say(pendingCancellation ? t("Sales are stopped. You can still take the cancellation back.") : t("The event is cancelled."));
+}
+
+export const cancelButton = (event, reload) =>
+  doing(t("Cancel the event"), async () => {
+    // The page may have been open since before the cluster's upgrade was finalised.
+    const [lines, { maxGraceSeconds = 0 }] = await Promise.all([consequences(event), api.get(`/events/${event.id}`)]);
+    const grace = select({}, GRACE_PERIODS.filter(([seconds]) => seconds <= maxGraceSeconds));
+    const effect = el("p", { "aria-live": "polite" });
+    const explain = () => {
+      const isFinal = Number(grace.value) === 0;
+      effect.className = isFinal ? "notice danger" : "notice";
+      effect.textContent = isFinal ? t("This is final: it can't be taken back.") : t("Sales stop now. Tickets stay valid, and refunds and emails wait until this time is over.");
+    };
+    grace.addEventListener("change", explain);
+    explain();
+    const choice = maxGraceSeconds > 0 ? [field(t("Time to take it back"), { as: grace }), effect] : [effect, el("p.small.soft", t("Cancellations can be taken back once the operator has finalised the upgrade."))];
+    const sure = await ask(t("Cancel “{0}”?", event.name), [when(event.date, event.timeZone), ...lines, ...choice], { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
+    if (!sure) return;
+    await cancel(event, Number(grace.value));
+    reload();
+  }, "danger");
+
+/** Formats seconds as "14:05", or "23:59:05". */
+const countdown = (seconds) => (seconds < 3_600 ? minutes(seconds) : `${Math.floor(seconds / 3_600)}:${minutes(seconds % 3_600).padStart(5, "0")}`);
+
+/** Counts the grace period down, and reloads the page when it has ended. */
+function timer(event, reload) {
+  const { cancelsAt, timeRemaining } = event.pendingCancellation;
+  // The server counts the seconds, since this device's clock may be wrong.
+  const until = Date.now() + timeRemaining * 1000;
+  const left = () => Math.max(0, Math.round((until - Date.now()) / 1000));
+  const text = () => t("This event will be cancelled in {0}", countdown(left()));
+  const shown = el("strong.countdown", { role: "timer" }, text());
+  let isChecking = false;
+  const clock = setInterval(async () => {
+    if (!shown.isConnected) return clearInterval(clock);
+    shown.textContent = text();
+    if (isChecking || left() % CHECK_SECONDS !== 0) return;
+    isChecking = true;
+    const now = await api.get(`/events/${event.id}`).catch(() => event);
+    isChecking = false;
+    if (!shown.isConnected || now.pendingCancellation?.cancelsAt === cancelsAt) return;
+    clearInterval(clock);
+    reload();
+  }, 1000);
+  return shown;
+}
+
+export function graceNotice(event, reload) {
+  const takeBack = doing(t("Take back"), async () => {
+    await api.post(`/events/${event.id}/uncancel`);
+    say(t("The cancellation is taken back. Buyers were not told of it."));
+    reload();
+  }, "main");
+  const cancelNow = doing(t("Cancel now"), async () => {
+    const lines = [...(await consequences(event)), el("p.notice.danger", t("This is final: it can't be taken back."))];
+    if (!(await ask(t("Cancel “{0}” now?", event.name), lines, { action: t("Cancel the event and refund"), danger: true, keep: t("Keep waiting") }))) return;
+    await cancel(event, 0);
+    reload();
+  }, "danger");
+  return el(
+    "section.notice.danger",
+    { "aria-label": t("Being cancelled") },
+    el("p", timer(event, reload)),
+    el("p", t("Sales are stopped, also at the desk. Until {0} tickets stay valid, and nobody is refunded or told.", when(event.pendingCancellation.cancelsAt, event.timeZone))),
+    el("div.line", takeBack, cancelNow),
+  );
+}

@@ -1,0 +1,284 @@
+//! Cancelling with a grace period, through the API and at the desk.
+
+use api_app::notify::{Notifier, Transport};
+use api_app::tokens::Role;
+use axum::body::Body;
+use axum::http::{Method, Request, header};
+use rowlock_client::audit::{AuditHead, Chain};
+use rowlock_client::consume::Handle as _;
+use rowlock_client::types::{Change, ChangeDetail, ChangeKind, EventId, ShardId};
+use rowlock_client::{messages, subject};
+use rowlock_proto::version::ClusterVersion;
+use serde_json::{Value, json};
+
+use crate::browser::{Browser, Screen};
+use crate::cluster::Cluster;
+use crate::harness::{Reply, Server};
+
+const MINUTE: &str = r#"{"graceSeconds": 60}"#;
+
+/// An event with one paid booking.
+struct Sale {
+    server: Server,
+    event: String,
+    booking: String,
+}
+
+impl Sale {
+    async fn on(server: Server) -> Self {
+        let event = server.event().await;
+        server.add_user("alice").await;
+        let booked = server.book(&event, "alice").await;
+        server.pay(&booked, "alice").await;
+        Self { booking: booked.text_at("/bookingId").to_owned(), server, event }
+    }
+
+    async fn at_version_1() -> Self {
+        Self::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await
+    }
+
+    /// Sends the organiser's `action`. An empty key or body is left out.
+    async fn send(&self, action: &str, key: &str, body: &str) -> Reply {
+        let (path, token) = (format!("/events/{}/{action}", self.event), self.token());
+        let body = (!body.is_empty()).then(|| body.to_owned());
+        self.server.call_with_text(Method::POST, &path, &token, key, body).await
+    }
+
+    fn token(&self) -> String {
+        self.server.token_of("organiser")
+    }
+
+    async fn seen_by(&self, who: &str) -> Value {
+        self.server.get(&format!("/events/{}", self.event), who).await.json
+    }
+
+    async fn booking_status(&self) -> Value {
+        let booking = self.server.get(&format!("/bookings/{}", self.booking), "alice").await;
+        booking.at("/status").clone()
+    }
+
+    /// Sends the emails for the whole feed, and counts those about a cancellation.
+    async fn cancellation_emails(&self) -> usize {
+        let changes = self.server.cluster.changes(0).await;
+        let mut notifier = Notifier::new(self.server.app.clone(), Transport::Email);
+        notifier.changes(ShardId(0), &changes).await.unwrap();
+        self.server.emails().iter().filter(|email| email.contains("Subject: Cancelled")).count()
+    }
+
+    async fn until_search_shows(&self, status: &str) {
+        let shows = |found: &Reply| found.text.contains(&format!(r#""status":"{status}""#));
+        self.server.until("/events/search", shows).await;
+    }
+
+    async fn open_desk(&self, screen: Screen) -> Browser {
+        let url = self.server.serve().await;
+        let mut page = Browser::start(screen).await;
+        let token = self.server.token("organiser", Role::Organiser);
+        page.open(&format!("{url}/desk/#token={token}")).await;
+        page.see("Events").await;
+        page.run(&format!("location.hash = '#/events/{}'", self.event)).await;
+        page
+    }
+}
+
+fn webhook_types(changes: &[Change]) -> Vec<&'static str> {
+    changes.iter().filter_map(messages::of_sale).map(|message| message.kind).collect()
+}
+
+#[tokio::test]
+async fn cancellation_taken_back_leaves_event_and_bookings_as_they_were() {
+    let sale = Sale::on(Server::new()).await;
+    let (server, before) = (&sale.server, sale.seen_by("organiser").await);
+    let revision = server.cluster.revision().await;
+    let cancelled = sale.send("cancel", "", MINUTE).await;
+    assert_eq!(cancelled.at("/status"), "PAUSED", "{}", cancelled.text);
+    assert!(cancelled.at("/pendingCancellation/timeRemaining").as_u64().unwrap() <= 60);
+    assert!(sale.seen_by("organiser").await["pendingCancellation"].is_object());
+    for buyer in ["", "alice"] {
+        let seen = sale.seen_by(buyer).await;
+        assert_eq!(seen["status"], "PAUSED");
+        assert!(!seen.to_string().to_lowercase().contains("cancel"), "{seen}");
+    }
+    sale.until_search_shows("PAUSED").await;
+    let best = json!({"eventId": sale.event, "bestAvailable": {"quantity": 1}});
+    server.post("/bookings", "bob", best.clone()).await.problem(409, "sale-paused");
+    sale.send("resume", "", "").await.problem(409, "event-state-conflict");
+
+    server.cluster.advance(59_000);
+    assert_eq!(sale.send("uncancel", "", "").await.json, before);
+    server.cluster.advance(120_000);
+    sale.until_search_shows("ON_SALE").await;
+    assert_eq!(sale.booking_status().await, "CONFIRMED");
+    assert_eq!((sale.cancellation_emails().await, server.ledger_lines("refund")), (0, 0));
+    let changes = server.cluster.changes(revision).await;
+    assert_eq!(webhook_types(&changes), ["event.paused", "event.resumed"]);
+    let details: Vec<_> = changes.iter().filter_map(Change::detail).collect();
+    assert!(matches!(
+        details[..],
+        [ChangeDetail::CancellationScheduled { .. }, ChangeDetail::CancellationRevoked { .. }]
+    ));
+    assert_eq!(server.post("/bookings", "bob", best).await.status, 201);
+}
+
+#[tokio::test]
+async fn p6_event_is_cancelled_at_the_deadline_after_a_restart() {
+    let mut sale = Sale::on(Server::new()).await;
+    assert_eq!(sale.send("cancel", "", MINUTE).await.status, 200);
+    let revision = sale.server.cluster.revision().await;
+    let ledger = std::fs::read_to_string(sale.server.ledger()).unwrap();
+    sale.server = Server::resumed(sale.server.cluster.copy(), &ledger);
+    sale.server.cluster.advance(60_000);
+    assert_eq!(sale.seen_by("organiser").await["status"], "CANCELLED");
+    sale.send("uncancel", "", "").await.problem(409, "cancellation-final");
+    assert_eq!(sale.booking_status().await, "REFUNDED");
+    assert_eq!(sale.cancellation_emails().await, 1);
+    let changes = sale.server.cluster.changes(revision).await;
+    assert_eq!(webhook_types(&changes), ["event.cancelled", "booking.refunded"]);
+    let cancellation = changes.iter().find(|change| change.command == "cancel-event").unwrap();
+    assert_eq!(cancellation.principal, Some(subject::user_id("organiser")));
+}
+
+/// A released auditor gives up at any change that it reads as `Other`, whichever event it is about.
+#[tokio::test]
+async fn audit_chain_of_grace_periods_verifies_with_released_kinds_of_change() {
+    let sale = Sale::on(Server::new()).await;
+    for (action, body) in [("cancel", MINUTE), ("uncancel", ""), ("cancel", MINUTE)] {
+        assert_eq!(sale.send(action, "", body).await.status, 200);
+    }
+    let (cluster, event): (_, EventId) = (&sale.server.cluster, sale.event.parse().unwrap());
+    cluster.advance(60_000);
+    let (head, event_no) = cluster.audit_head(event).await.unwrap().value;
+    let mut chain = Chain::from(event, event_no, AuditHead::default());
+    let mut watch = cluster.watch(ShardId(0), 0).with_encoded();
+    while chain.head().revision < head.revision {
+        let batch = watch.next().await.unwrap();
+        for change in batch.changes.iter().filter(|change| change.revision <= head.revision) {
+            assert_ne!(change.kind, ChangeKind::Other);
+            chain.take(change).unwrap();
+        }
+    }
+    assert_eq!(chain.head(), head);
+    assert!(head.changes >= 10, "the chain ends before the cancellation: {head:?}");
+}
+
+#[tokio::test]
+async fn p4_repeated_requests_neither_move_the_deadline_nor_undo_later_ones() {
+    let sale = Sale::on(Server::new()).await;
+    let deadline = |reply: Reply| reply.at("/pendingCancellation/cancelsAt").clone();
+    let first = deadline(sale.send("cancel", "a", MINUTE).await);
+    sale.server.cluster.advance(10_000);
+    assert_eq!(deadline(sale.send("cancel", "a", MINUTE).await), first);
+    assert_eq!(deadline(sale.send("cancel", "", MINUTE).await), first);
+    sale.send("cancel", "a", "").await.problem(422, "idempotency-key-reused");
+    let longer = sale.send("cancel", "", r#"{"graceSeconds": 90}"#).await;
+    longer.problem(409, "cancellation-pending");
+    assert_eq!(longer.at("/cancelsAt"), &first);
+
+    assert_eq!(sale.send("uncancel", "b", "").await.at("/status"), "ON_SALE");
+    assert_eq!(sale.send("cancel", "a", MINUTE).await.at("/status"), "ON_SALE");
+    assert_eq!(sale.send("cancel", "c", MINUTE).await.at("/status"), "PAUSED");
+    assert_eq!(sale.send("uncancel", "b", "").await.at("/status"), "PAUSED");
+}
+
+#[tokio::test]
+async fn request_without_a_grace_period_cancels_at_once_whatever_its_body() {
+    let zero = r#"{"graceSeconds": 0}"#;
+    for body in ["", "{}", "null", "not JSON", r#"{"reason": "Grace is ill"}"#, zero] {
+        let sale = Sale::on(Server::new()).await;
+        assert_eq!(sale.send("cancel", "", MINUTE).await.status, 200);
+        let cancelled = sale.send("cancel", "", body).await;
+        assert_eq!(cancelled.at("/status"), "CANCELLED", "{body}: {}", cancelled.text);
+        assert!(cancelled.json.get("pendingCancellation").is_none());
+        assert_eq!(sale.booking_status().await, "REFUNDED");
+    }
+}
+
+#[tokio::test]
+async fn mistaken_request_for_a_grace_period_is_refused_and_cancels_nothing() {
+    let sale = Sale::on(Server::new()).await;
+    for (body, status) in [
+        (r#"{"graceSeconds": 86401}"#, 422),
+        (r#"{"graceSeconds": -1}"#, 400),
+        (r#"{"graceSeconds": 0.5}"#, 400),
+        (r#"{"graceSeconds": "soon"}"#, 400),
+        (r#"{"graceSeconds": 60"#, 400),
+        (r#"[{"graceSeconds": 60}]"#, 400),
+        (r#"{"grace_seconds": 60}"#, 400),
+        (r#"{"gracePeriod": "PT1M"}"#, 400),
+        (r#"{"graseSeconds": 60}"#, 400),
+    ] {
+        let refused = sale.send("cancel", "", body).await;
+        assert_eq!(refused.status, status, "{body}: {}", refused.text);
+    }
+    sale.send("cancel?graceSeconds=60", "", "").await.problem(400, "malformed");
+    let untyped = Request::post(format!("/api/v1/events/{}/cancel", sale.event))
+        .header(header::AUTHORIZATION, format!("Bearer {}", sale.token()));
+    let untyped = untyped.body(Body::from(MINUTE)).unwrap();
+    sale.server.raw(untyped).await.problem(415, "unsupported-media-type");
+    assert_eq!(sale.seen_by("organiser").await["status"], "ON_SALE");
+}
+
+#[tokio::test]
+async fn grace_period_is_refused_until_the_upgrade_is_finalised() {
+    let sale = Sale::at_version_1().await;
+    sale.send("cancel", "", MINUTE).await.problem(409, "upgrade-not-finalized");
+    let seen = sale.seen_by("organiser").await;
+    assert_eq!((&seen["status"], &seen["maxGraceSeconds"]), (&json!("ON_SALE"), &json!(0)));
+    sale.server.cluster.finalize().await;
+    assert_eq!(sale.send("cancel", "", MINUTE).await.at("/status"), "PAUSED");
+}
+
+/// Cancels and takes it back, then cancels for a day and leaves the notice on the screen.
+async fn cancel_twice(sale: &Sale, screen: Screen) -> Browser {
+    let mut page = sale.open_desk(screen).await;
+    page.click("Cancel the event").await;
+    page.see("Sales stop now.").await;
+    page.check("cancel").await;
+    page.click("Cancel the event and refund").await;
+    page.see("This event will be cancelled in 14:").await;
+    page.check("grace-period").await;
+    page.click("Take back").await;
+    page.see("On sale").await;
+    assert_eq!(sale.booking_status().await, "CONFIRMED");
+
+    page.click("Cancel the event").await;
+    page.fill("Time to take it back", "None").await;
+    page.see("This is final").await;
+    page.fill("Time to take it back", "24 hours").await;
+    page.click("Cancel the event and refund").await;
+    page.see("This event will be cancelled in 23:59:").await;
+    page
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_takes_a_cancellation_back_and_cancels_now_by_phone() {
+    let sale = Sale::on(Server::new()).await;
+    let mut page = cancel_twice(&sale, Screen::Phone).await;
+    page.click("Cancel now").await;
+    page.see("This is final").await;
+    page.check("cancel-now").await;
+    page.click("Cancel the event and refund").await;
+    page.see("Cancelled").await;
+    assert_eq!(sale.booking_status().await, "REFUNDED");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_shows_the_end_of_a_grace_period_without_a_reload() {
+    let sale = Sale::on(Server::new()).await;
+    let mut page = cancel_twice(&sale, Screen::Desktop).await;
+    sale.server.cluster.advance(86_400_000);
+    page.see("Cancelled").await;
+    page.check("cancelled").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_before_the_upgrade_is_finalised_says_that_cancelling_is_final() {
+    let sale = Sale::at_version_1().await;
+    let mut page = sale.open_desk(Screen::Desktop).await;
+    page.click("Cancel the event").await;
+    page.see("This is final").await;
+    page.check("cancel-final").await;
+    page.click("Cancel the event and refund").await;
+    page.see("Cancelled").await;
+    assert_eq!(sale.booking_status().await, "REFUNDED");
+}
