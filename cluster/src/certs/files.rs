@@ -58,6 +58,14 @@ fn replace(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
     written().with_context(|| format!("write {}", path.display()))
 }
 
+/// Deletes a file, if it exists.
+pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
+    match std::fs::remove_file(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        removed => removed.with_context(|| format!("delete {}", path.display())),
+    }
+}
+
 /// The first certificate of a file.
 pub(super) fn read(path: &Path) -> anyhow::Result<Certificate> {
     let der = CertificateDer::from_pem_file(path)

@@ -3,6 +3,7 @@
 //! ```text
 //! DIR/ca.crt, ca.key            the CA. ca.crt also lists what was revoked: every process needs it
 //! DIR/node-1.crt, node-1.key    what a process needs beside it
+//! DIR/issued/                   a copy of each certificate that was issued and is not revoked
 //! DIR/revoked/                  certificates that don't count any more
 //! ```
 //!
@@ -12,9 +13,12 @@
 //! - A key is readable by its owner only, from its first byte on.
 //! - While a file is replaced, readers see either the old one or the new one.
 //! - Each step can be repeated after a crash.
+//! - Revoking a name ends all its certificates: those in the folder by their serial numbers, and all others by the
+//!   start of their validity ([`RevokedName`]). A certificate that is issued later begins later.
 
 mod files;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
@@ -23,7 +27,7 @@ use rcgen::{
     DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
     RevokedCertParams, SanType, SerialNumber,
 };
-use rowlock_tls::{Certificate, Identity, Role};
+use rowlock_tls::{Certificate, Identity, RevokedName, Role};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
@@ -38,6 +42,8 @@ const BACKDATED_S: i64 = 60 * 60;
 const SUBJECT: &str = "Rowlock CA ";
 /// In `ca.crt`, the list of revoked certificates begins with this line.
 const REVOKED: &str = "-----BEGIN X509 CRL-----";
+const ISSUED_DIR: &str = "issued";
+const REVOKED_DIR: &str = "revoked";
 
 /// A certificate with the files that it is in.
 #[derive(Clone, Debug)]
@@ -54,6 +60,7 @@ pub struct Issued {
 pub struct Authority {
     dir: PathBuf,
     cluster: String,
+    subject: String,
     expires_unix_s: i64,
     issuer: Issuer<'static, KeyPair>,
 }
@@ -138,7 +145,8 @@ impl Authority {
             .map_err(|error| anyhow::anyhow!("read the CA's key, {}: {error}", path.display()))?;
         let issuer =
             Issuer::new(authority_params(common_name, expires_unix_s)?, KeyPair::try_from(&key)?);
-        Ok(Self { dir: dir.to_owned(), cluster: cluster.to_owned(), expires_unix_s, issuer })
+        let (cluster, subject) = (cluster.to_owned(), certificate.subject.clone());
+        Ok(Self { dir: dir.to_owned(), cluster, subject, expires_unix_s, issuer })
     }
 
     pub fn cluster(&self) -> &str {
@@ -174,7 +182,8 @@ impl Authority {
         Ok(Issued { certificate, identity: identity.clone(), cert, key, is_new: false })
     }
 
-    /// Makes a new key and certificate for somebody who has one. The old certificate stays valid until it expires.
+    /// Makes a new key and certificate for somebody who has one. The old certificate stays valid until it expires,
+    /// or its name is revoked.
     pub fn renew(
         &self,
         identity: &Identity,
@@ -185,6 +194,8 @@ impl Authority {
         let there = files::read(&cert).with_context(|| {
             format!("{identity} has no certificate; `rowctl cert issue` makes one")
         })?;
+        // Earlier versions kept no copy.
+        self.keep(identity, &std::fs::read_to_string(&cert)?, &there)?;
         self.make(identity, hosts.unwrap_or(&there.hosts), days)
     }
 
@@ -192,7 +203,10 @@ impl Authority {
         // RFC 5280 counts the last second as part of a certificate's validity.
         let wanted_s = now_s() + i64::from(days) * DAY_S - 1;
         let until_s = wanted_s.min(self.expires_unix_s);
-        let mut params = params(&identity.to_string(), now_s() - BACKDATED_S, until_s)?;
+        let revoked = self.revoked_names()?.into_iter().find(|name| name.identity == *identity);
+        let earliest_s = i64::try_from(revoked.map_or(0, |name| name.begun_by_unix_s + 1))?;
+        let from_s = earliest_s.max(now_s() - BACKDATED_S);
+        let mut params = params(&identity.to_string(), from_s, until_s)?;
         params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
         params.subject_alt_names.push(SanType::URI(identity.uri().try_into()?));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -203,43 +217,81 @@ impl Authority {
         let pair = KeyPair::generate()?;
         let made = params.signed_by(&pair, &self.issuer)?;
         let (cert, key) = self.paths(identity);
+        let (certificate, pem) =
+            (Certificate::read(made.der())?, files::pem("CERTIFICATE", made.der()));
+        self.keep(identity, &pem, &certificate)?;
         files::write_key(&key, &pair.serialize_der())?;
-        files::write(&cert, &files::pem("CERTIFICATE", made.der()))?;
-        let certificate = files::read(&cert)?;
+        files::write(&cert, &pem)?;
         Ok(Issued { certificate, identity: identity.clone(), cert, key, is_new: true })
     }
 
-    /// Revokes the certificate of `identity` in the folder. Its processes are refused once nodes and API servers have
-    /// the new `ca.crt`.
+    /// Keeps a copy of a certificate, since its own file may be replaced or moved away.
+    fn keep(
+        &self,
+        identity: &Identity,
+        pem: &str,
+        certificate: &Certificate,
+    ) -> anyhow::Result<()> {
+        let dir = self.dir.join(ISSUED_DIR);
+        files::make_dir(&dir)?;
+        files::write(&dir.join(file_of_copy(identity, certificate)), pem)
+    }
+
+    /// Revokes every certificate that was ever issued for `identity`. Its processes are refused once nodes and API
+    /// servers have the new `ca.crt`.
     pub fn revoke(&self, identity: &Identity) -> anyhow::Result<PathBuf> {
-        let (cert, key) = self.paths(identity);
-        let revoked = self.dir.join("revoked");
-        if cert.exists() {
-            let certificate = files::read(&cert)?;
-            files::make_dir(&revoked)?;
-            let name = format!(
-                "{}-{}-{}.crt",
-                identity.role(),
-                identity.name(),
-                hex::encode(certificate.serial)
-            );
-            std::fs::rename(&cert, revoked.join(name)).context("set the certificate aside")?;
-        } else {
-            let before = format!("{}-{}-", identity.role(), identity.name());
-            let was = files::certificates(&revoked)?;
-            let was_revoked = was.iter().any(|(path, _)| {
-                path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&before))
-            });
-            ensure!(was_revoked, "{identity} has no certificate in {}", self.dir.display());
+        let mut own = list(&self.dir)?;
+        own.retain(|it| it.certificate.identity.as_ref() == Ok(identity));
+        ensure!(!own.is_empty(), "{identity} has no certificate in {}", self.dir.display());
+        let (issued, revoked) = (self.dir.join(ISSUED_DIR), self.dir.join(REVOKED_DIR));
+        files::make_dir(&revoked)?;
+        for Listed { certificate, path, .. } in &own {
+            let file = file_of_copy(identity, certificate);
+            std::fs::rename(path, revoked.join(&file)).context("set a certificate aside")?;
+            files::remove(&issued.join(file))?;
         }
-        if key.exists() {
-            std::fs::remove_file(&key).context("delete the key")?;
-        }
-        self.write_revoked(&revoked)?;
+        files::remove(&self.paths(identity).1)?;
+        let mut names = self.revoked_names()?;
+        self.add_name(&mut names, identity, u64::try_from(now_s() - BACKDATED_S)?);
+        self.add_listed_names(&mut names)?;
+        self.write_revoked(&revoked, &names)?;
         Ok(ca_cert(&self.dir))
     }
 
-    fn write_revoked(&self, revoked: &Path) -> anyhow::Result<()> {
+    fn ca_text(&self) -> anyhow::Result<String> {
+        std::fs::read_to_string(ca_cert(&self.dir)).context("read the CA's certificate")
+    }
+
+    fn revoked_names(&self) -> anyhow::Result<Vec<RevokedName>> {
+        RevokedName::all_in(&self.ca_text()?).context("read the CA's certificate")
+    }
+
+    fn add_name(&self, names: &mut Vec<RevokedName>, identity: &Identity, begun_by_unix_s: u64) {
+        match names.iter_mut().find(|name| name.identity == *identity) {
+            Some(name) => name.begun_by_unix_s = name.begun_by_unix_s.max(begun_by_unix_s),
+            None => {
+                let (identity, issuer) = (identity.clone(), self.subject.clone());
+                names.push(RevokedName { identity, begun_by_unix_s, issuer });
+            }
+        }
+    }
+
+    /// Revokes the predecessors of each revoked certificate, which earlier versions left valid.
+    fn add_listed_names(&self, names: &mut Vec<RevokedName>) -> anyhow::Result<()> {
+        let (revoked, valid): (Vec<_>, Vec<_>) =
+            list(&self.dir)?.into_iter().partition(|it| it.state == State::Revoked);
+        for Listed { certificate, .. } in revoked {
+            let Ok(identity) = &certificate.identity else { continue };
+            // An earlier version may have issued a successor within the same second.
+            let successors =
+                valid.iter().filter(|it| it.certificate.identity == certificate.identity);
+            let before = successors.map(|it| it.certificate.begins_unix_s.saturating_sub(1));
+            self.add_name(names, identity, before.fold(certificate.begins_unix_s, u64::min));
+        }
+        Ok(())
+    }
+
+    fn write_revoked(&self, revoked: &Path, names: &[RevokedName]) -> anyhow::Result<()> {
         let now = moment(now_s())?;
         let revoked =
             files::certificates(revoked)?.into_iter().map(|(_, certificate)| RevokedCertParams {
@@ -259,11 +311,18 @@ impl Authority {
             key_identifier_method: KeyIdMethod::Sha256,
         };
         let list = list.signed_by(&self.issuer)?;
-        let path = ca_cert(&self.dir);
-        let text = std::fs::read_to_string(&path).context("read the CA's certificate")?;
-        let authorities = text.split(REVOKED).next().unwrap_or_default();
-        files::write(&path, &format!("{authorities}{}", files::pem("X509 CRL", list.der())))
+        let before = self.ca_text()?;
+        let authorities = before.split(REVOKED).next().unwrap_or_default().lines();
+        let authorities = authorities.filter(|line| !RevokedName::is_line(line)).map(str::to_owned);
+        // The names come before the list: earlier versions keep that part when they replace the list.
+        let lines: Vec<_> = authorities.chain(names.iter().map(RevokedName::to_string)).collect();
+        let text = format!("{}\n{}", lines.join("\n"), files::pem("X509 CRL", list.der()));
+        files::write(&ca_cert(&self.dir), &text)
     }
+}
+
+fn file_of_copy(identity: &Identity, certificate: &Certificate) -> String {
+    format!("{}-{}-{}.crt", identity.role(), identity.name(), hex::encode(&certificate.serial))
 }
 
 /// A certificate that lies in a folder.
@@ -271,17 +330,30 @@ impl Authority {
 pub struct Listed {
     pub certificate: Certificate,
     pub path: PathBuf,
-    pub is_revoked: bool,
+    pub state: State,
 }
 
-/// Every certificate of a folder, the CA's first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum State {
+    Current,
+    /// Renewed or moved away, and valid until it expires.
+    Replaced,
+    Revoked,
+}
+
+/// Every certificate of a folder, once, the CA's first.
 pub fn list(dir: &Path) -> anyhow::Result<Vec<Listed>> {
-    let mut found = Vec::new();
-    for (dir, is_revoked) in [(dir.to_owned(), false), (dir.join("revoked"), true)] {
-        let there = files::certificates(&dir)?.into_iter();
-        found.extend(there.map(|(path, certificate)| Listed { certificate, path, is_revoked }));
+    let (mut found, mut serials) = (Vec::new(), BTreeSet::new());
+    for (below, state) in
+        [("", State::Current), (REVOKED_DIR, State::Revoked), (ISSUED_DIR, State::Replaced)]
+    {
+        for (path, certificate) in files::certificates(&dir.join(below))? {
+            if serials.insert(certificate.serial.clone()) || state != State::Replaced {
+                found.push(Listed { certificate, path, state });
+            }
+        }
     }
-    found.sort_by_key(|it| (it.is_revoked, it.path != ca_cert(dir), it.path.clone()));
+    found.sort_by_key(|it| (it.state, it.path != ca_cert(dir), it.path.clone()));
     Ok(found)
 }
 

@@ -44,8 +44,78 @@ fn issued_certificate_is_valid_until_revoked() {
     let new = authority.issue(&alice, &[], 1).unwrap();
     assert!(open(dir, &stolen).unwrap_err().to_string().contains("revoked"));
     assert!(open(dir, &new).is_ok() && open(dir, &issued).is_ok());
-    let revoked = list(dir).unwrap().into_iter().filter(|it| it.is_revoked).count();
+    let revoked = list(dir).unwrap().into_iter().filter(|it| it.state == State::Revoked).count();
     assert_eq!((revoked, list(dir).unwrap().len()), (1, 4));
+}
+
+/// Copies a certificate and its key, as a thief does.
+fn steal(issued: Issued, to: &Path) -> Issued {
+    let file = |ending| to.join(hex::encode(&issued.certificate.serial)).with_extension(ending);
+    let (cert, key) = (file("crt"), file("key"));
+    std::fs::copy(&issued.cert, &cert).unwrap();
+    std::fs::copy(&issued.key, &key).unwrap();
+    Issued { cert, key, ..issued }
+}
+
+fn is_revoked(dir: &Path, issued: &Issued) -> bool {
+    open(dir, issued).is_err_and(|error| error.to_string().contains("was revoked"))
+}
+
+fn states(dir: &Path, identity: &Identity) -> Vec<State> {
+    let own = list(dir).unwrap().into_iter();
+    own.filter(|it| it.certificate.identity.as_ref() == Ok(identity)).map(|it| it.state).collect()
+}
+
+#[test]
+fn revoking_a_renewed_name_puts_all_its_serial_numbers_on_the_list() {
+    let (dir, thief) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = dir.path();
+    let (authority, _) = Authority::create(dir, CLUSTER, 10).unwrap();
+    let bob = authority.identity(Role::Operator, "bob").unwrap();
+    let first = steal(authority.issue(&bob, &[], 5).unwrap(), thief.path());
+    let second = steal(authority.renew(&bob, None, 5).unwrap(), thief.path());
+    assert_eq!(states(dir, &bob), [State::Current, State::Replaced]);
+    assert!(open(dir, &first).is_ok());
+    authority.revoke(&bob).unwrap();
+    assert_eq!(states(dir, &bob), [State::Revoked; 2]);
+
+    // Earlier versions read only the PEM sections.
+    let text = std::fs::read_to_string(ca_cert(dir)).unwrap();
+    let sections: Vec<_> = text.lines().filter(|line| !RevokedName::is_line(line)).collect();
+    std::fs::write(ca_cert(dir), sections.join("\n")).unwrap();
+    assert!(is_revoked(dir, &first) && is_revoked(dir, &second));
+}
+
+#[test]
+fn revoking_a_name_ends_certificates_whose_serial_numbers_are_unknown() {
+    let (dir, thief) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = dir.path();
+    let (authority, _) = Authority::create(dir, CLUSTER, 10).unwrap();
+    let [bob, other] = ["bob", "bob-2"].map(|it| authority.identity(Role::Operator, it).unwrap());
+    let bystander = authority.issue(&other, &[], 5).unwrap();
+    let mut stolen = Vec::new();
+    // All rounds may fall into one second.
+    for _ in 0..3 {
+        let first = steal(authority.issue(&bob, &[], 5).unwrap(), thief.path());
+        assert!(open(dir, &first).is_ok(), "a certificate that is issued afterwards is valid");
+        stolen.extend([first, steal(authority.renew(&bob, None, 5).unwrap(), thief.path())]);
+        // Earlier versions overwrote a certificate when they renewed it.
+        std::fs::remove_dir_all(dir.join(ISSUED_DIR)).unwrap();
+        authority.revoke(&bob).unwrap();
+        assert!(stolen.iter().all(|it| is_revoked(dir, it)));
+    }
+    assert!(open(dir, &bystander).is_ok());
+    assert_eq!(authority.revoked_names().unwrap().len(), 1);
+}
+
+#[test]
+fn revoking_an_unknown_name_fails_even_if_it_is_the_prefix_of_a_revoked_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let (authority, _) = Authority::create(dir.path(), CLUSTER, 10).unwrap();
+    let [bob, other] = ["bob", "bob-2"].map(|it| authority.identity(Role::Operator, it).unwrap());
+    authority.issue(&other, &[], 5).unwrap();
+    authority.revoke(&other).unwrap();
+    assert!(authority.revoke(&bob).unwrap_err().to_string().contains("has no certificate"));
 }
 
 #[test]
@@ -74,6 +144,11 @@ fn ca_with_revocations_can_be_rotated() {
         let bob = authority.identity(Role::Operator, "bob").unwrap();
         authority.issue(&bob, &[], 5).unwrap();
         authority.revoke(&bob).unwrap();
+        if name == "new" {
+            // The old CA's certificate of this name stays valid.
+            authority.revoke(&authority.identity(Role::Node, "1").unwrap()).unwrap();
+            nodes[1] = authority.issue(&nodes[1].identity, &[], 5).unwrap();
+        }
         authorities += &std::fs::read_to_string(ca_cert(&dir)).unwrap();
     }
     std::fs::write(&both, authorities).unwrap();

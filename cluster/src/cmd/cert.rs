@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Context;
 use crate::Usage;
-use crate::certs::{self, Authority, Issued, Listed};
+use crate::certs::{self, Authority, Issued, Listed, State};
 use crate::output::table;
 
 /// Validity of the CA: ten years.
@@ -16,6 +16,9 @@ const DAYS: u32 = 365;
 const DAYS_MAX: i64 = 3650;
 /// Remaining validity from which `list` says that a certificate expires soon, and the alert fires.
 const SOON_S: i64 = 30 * 24 * 60 * 60;
+
+const RENEWED: &str = "Copy the new files over those that the process uses, under their names. A node that joined with \
+    a token has node.crt and node.key in its data directory.";
 
 const EXAMPLE: &str = "Example, for a cluster of three nodes and an API server:
   rowctl cert create-ca
@@ -62,7 +65,7 @@ Example:
     Issue {
         /// node, api, operator or read-only.
         role: Role,
-        /// A name for logs: a node's number, a host, a person.
+        /// A name for logs: a host or a person. For a node, use its number: the certificate then ends with its removal.
         name: String,
         /// Addresses and names for tools that compare them. Rowlock's own programs know nodes by their role.
         #[arg(long = "host")]
@@ -71,12 +74,15 @@ Example:
         #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX))]
         days: u32,
     },
-    /// Replace a certificate with a new one. The old one stays valid until it expires.
-    #[command(after_help = "Processes read their files again by themselves.
+    /// Replace a certificate with a new one. The old one stays valid until it expires, or its name is revoked.
+    #[command(
+        after_help = "Copy the new files over those that the process uses, under their names: a node that joined with a token has
+node.crt and node.key in its data directory. Processes read their files again by themselves.
 
 Examples:
   rowctl cert renew node 1
-  rowctl cert renew --all")]
+  rowctl cert renew --all"
+    )]
     Renew {
         #[arg(required_unless_present = "all", requires = "name")]
         role: Option<Role>,
@@ -91,10 +97,11 @@ Examples:
         #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX))]
         days: u32,
     },
-    /// Revoke a certificate, for example after a theft.
+    /// Revoke all certificates that were ever issued for a name, for example after a theft.
     #[command(
         after_help = "Then copy ca.crt, which has the list of revoked certificates, to every node and API server. They
-read it by themselves, and end the connections of whoever is on the list.
+read it by themselves, and end the connections of whoever is on the list. A certificate that is issued for the name
+afterwards is valid.
 
 Example:
   rowctl cert revoke operator alice"
@@ -126,11 +133,12 @@ struct Shown {
 }
 
 impl Shown {
-    fn new(certificate: Certificate, path: PathBuf, is_revoked: bool) -> Self {
+    fn new(certificate: Certificate, path: PathBuf, state: State) -> Self {
         let left_s = i64::try_from(certificate.expires_unix_s).unwrap_or(i64::MAX)
             - jiff::Timestamp::now().as_second();
         let state = match left_s {
-            _ if is_revoked => "revoked",
+            _ if state == State::Revoked => "revoked",
+            _ if state == State::Replaced => "replaced",
             ..=0 => "expired",
             1..SOON_S => "ends soon",
             SOON_S.. => "good",
@@ -153,7 +161,7 @@ impl Shown {
 
 impl From<Issued> for Shown {
     fn from(issued: Issued) -> Self {
-        let shown = Self::new(issued.certificate, issued.cert, false);
+        let shown = Self::new(issued.certificate, issued.cert, State::Current);
         Self { key: Some(issued.key), new: Some(issued.is_new), ..shown }
     }
 }
@@ -207,13 +215,15 @@ pub fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
             let hosts = (!hosts.is_empty()).then_some(&hosts[..]);
             let issued = authority.renew(&authority.identity(role, &name)?, hosts, days)?;
             output.show(&Shown::from(issued), describe)?;
+            output.note(RENEWED);
         }
         Action::Renew { days, .. } => {
             let authority = Authority::open(&dir)?;
-            let there = certs::list(&dir)?.into_iter().filter(|it| !it.is_revoked);
+            let there = certs::list(&dir)?.into_iter().filter(|it| it.state == State::Current);
             for identity in there.filter_map(|it| it.certificate.identity.ok()) {
                 output.show(&Shown::from(authority.renew(&identity, None, days)?), describe)?;
             }
+            output.note(RENEWED);
         }
         Action::Revoke { role, name } => {
             let authority = Authority::open(&dir)?;
@@ -221,15 +231,13 @@ pub fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
             let ca = authority.revoke(&identity)?;
             output.show(&Revoked { revoked: identity.to_string(), ca }, |it| {
                 let ca = it.ca.display();
-                format!("{}: revoked. Copy {ca} to every node and API server", it.revoked)
+                format!("{}: revoked, with all its earlier certificates. Copy {ca} to every node and API server", it.revoked)
             })?;
         }
         Action::List => {
             let shown = certs::list(&dir)?.into_iter();
             let shown: Vec<Shown> = shown
-                .map(|Listed { certificate, path, is_revoked }| {
-                    Shown::new(certificate, path, is_revoked)
-                })
+                .map(|Listed { certificate, path, state }| Shown::new(certificate, path, state))
                 .collect();
             let is_clean = shown.iter().all(|it| it.state != "expired");
             output.show(&shown, |shown| {

@@ -105,7 +105,7 @@ impl Identity {
         format!("{SCHEME}{}/{self}", self.cluster)
     }
 
-    fn from_uri(uri: &str) -> Option<Result<Self, Error>> {
+    pub(crate) fn from_uri(uri: &str) -> Option<Result<Self, Error>> {
         let mut parts = uri.strip_prefix(SCHEME)?.splitn(3, '/');
         let (cluster, role, name) = (parts.next()?, parts.next(), parts.next());
         let (Some(role), Some(name)) = (role, name) else { return Some(Err(Error::Missing)) };
@@ -124,7 +124,10 @@ impl fmt::Display for Identity {
 pub struct Certificate {
     pub identity: Result<Identity, Error>,
     pub subject: String,
+    pub issuer: String,
     pub serial: Vec<u8>,
+    /// Start of the certificate's validity.
+    pub begins_unix_s: u64,
     pub expires_unix_s: u64,
     /// The same time as readable text, in UTC.
     pub expires: String,
@@ -158,7 +161,9 @@ impl Certificate {
         Ok(Self {
             identity,
             subject: read.subject.to_string(),
+            issuer: read.issuer.to_string(),
             serial: read.serial_number.as_bytes().to_vec(),
+            begins_unix_s: read.validity.not_before.to_unix_duration().as_secs(),
             expires_unix_s: expires.to_unix_duration().as_secs(),
             expires: expires.to_date_time().to_string(),
             hosts,

@@ -4,9 +4,9 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Waker};
 
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -24,11 +24,14 @@ pub(crate) struct Peer {
     chain: Vec<CertificateDer<'static>>,
     /// True once the certificate is not accepted any more.
     rejected: AtomicBool,
+    /// Wakes the task that waits for data, so that an idle connection ends too.
+    reader: Mutex<Waker>,
 }
 
 impl Peer {
     pub(crate) fn new(identity: Identity, chain: Vec<CertificateDer<'static>>) -> Self {
-        Self { identity, chain, rejected: AtomicBool::new(false) }
+        let reader = Mutex::new(Waker::noop().clone());
+        Self { identity, chain, rejected: AtomicBool::new(false), reader }
     }
 
     pub(crate) fn identity(&self) -> &Identity {
@@ -39,8 +42,12 @@ impl Peer {
         &self.chain
     }
 
-    pub(crate) fn reject(&self) {
-        self.rejected.store(true, Ordering::Relaxed);
+    /// Ends the connection, and logs why.
+    pub(crate) fn reject(&self, why: &str) {
+        if !self.rejected.swap(true, Ordering::Relaxed) {
+            tracing::warn!(who = %self.identity, why, "a connection ends");
+        }
+        self.reader.lock().unwrap_or_else(PoisonError::into_inner).wake_by_ref();
     }
 }
 
@@ -101,8 +108,7 @@ impl Connection {
         Self { _counted: is_plain.then(|| Arc::clone(plain)), ..self }
     }
 
-    /// Fails once the peer's certificate is no longer accepted. Each read and write checks this; an idle connection
-    /// needs no check, since it carries no data.
+    /// Fails once the peer's certificate is no longer accepted. Each read and write checks this.
     fn check(&self) -> io::Result<()> {
         match &self.peer {
             Some(peer) if peer.rejected.load(Ordering::Relaxed) => Err(io::Error::new(
@@ -132,6 +138,10 @@ impl AsyncRead for Connection {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        // The waker is stored before the check, so a rejection is either seen here or wakes this task.
+        if let Some(peer) = &self.peer {
+            peer.reader.lock().unwrap_or_else(PoisonError::into_inner).clone_from(context.waker());
+        }
         self.check()?;
         match &mut self.stream {
             Stream::Plain(tcp) => Pin::new(tcp).poll_read(context, buffer),

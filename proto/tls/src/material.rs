@@ -4,15 +4,16 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::RootCertStore;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, RootCertStore};
 
 use crate::certificate::{self, Certificate, Identity};
+use crate::revoked_name::RevokedName;
 use crate::tls::explain;
 
 /// Files with a process's certificates, all in PEM.
@@ -71,6 +72,7 @@ pub(crate) struct Material {
     pub(crate) provider: Arc<CryptoProvider>,
     /// Verifies chains of both clients and servers: a node uses one certificate in both roles.
     pub(crate) trusted: Arc<dyn ClientCertVerifier>,
+    revoked_names: Vec<RevokedName>,
     pub(crate) own: Arc<CertifiedKey>,
     pub(crate) identity: Identity,
     pub(crate) certificate: Certificate,
@@ -87,6 +89,8 @@ impl Material {
         let bytes = read(ca)?;
         let authorities: Vec<CertificateDer<'static>> = sections(ca, &bytes)?;
         let revoked: Vec<CertificateRevocationListDer<'static>> = sections(ca, &bytes)?;
+        let revoked_names = RevokedName::all_in(&String::from_utf8_lossy(&bytes))
+            .map_err(|why| Error::Ca { ca: ca.clone(), why: why.to_string() })?;
         let mut roots = RootCertStore::empty();
         let mut ca_expires_unix_s = u64::MAX;
         for authority in authorities {
@@ -118,10 +122,8 @@ impl Material {
         if certificate.expires_unix_s < now.as_secs() {
             return Err(Error::Expired { cert: cert.clone(), on: certificate.expires });
         }
-        trusted.verify_client_cert(leaf, intermediates, now).map_err(|why| Error::Stranger {
-            ca: ca.clone(),
-            cert: cert.clone(),
-            why: explain(&why),
+        verify(&*trusted, &revoked_names, leaf, intermediates, now).map_err(|why| {
+            Error::Stranger { ca: ca.clone(), cert: cert.clone(), why: explain(&why) }
         })?;
 
         let private = match PrivateKeyDer::from_pem_slice(&read(key)?) {
@@ -138,8 +140,33 @@ impl Material {
             why: why.to_string(),
         })?;
         let own = Arc::new(own);
-        Ok(Self { provider, trusted, own, identity, certificate, ca_expires_unix_s })
+        Ok(Self { provider, trusted, revoked_names, own, identity, certificate, ca_expires_unix_s })
     }
+
+    /// Fails unless a CA has signed the certificate, and it is neither out of date nor revoked.
+    pub(crate) fn verify(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), rustls::Error> {
+        verify(&*self.trusted, &self.revoked_names, leaf, intermediates, now)
+    }
+}
+
+fn verify(
+    trusted: &dyn ClientCertVerifier,
+    revoked_names: &[RevokedName],
+    leaf: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+    now: UnixTime,
+) -> Result<(), rustls::Error> {
+    trusted.verify_client_cert(leaf, intermediates, now)?;
+    let certificate = Certificate::read(leaf).map_err(|_| CertificateError::BadEncoding)?;
+    if revoked_names.iter().any(|name| name.covers(&certificate)) {
+        return Err(CertificateError::Revoked.into());
+    }
+    Ok(())
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Error> {

@@ -2,12 +2,13 @@
 
 use std::fmt;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::{Duration, SystemTime};
 
 use rustls::client::Resumption;
-use rustls::pki_types::{ServerName, UnixTime};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::SingleCertAndKey;
 use rustls::version::TLS13;
@@ -120,6 +121,13 @@ impl Tls {
             own_unix_s: material.certificate.expires_unix_s,
             ca_unix_s: material.ca_expires_unix_s,
         }
+    }
+
+    /// Ends the open connections of all peers whose identity `is_excluded`.
+    pub fn disconnect(&self, is_excluded: impl Fn(&Identity) -> bool, why: &str) {
+        let peers = self.shared.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let open = peers.iter().filter_map(Weak::upgrade);
+        open.filter(|peer| is_excluded(peer.identity())).for_each(|peer| peer.reject(why));
     }
 
     /// Accepts a new connection, as its server.
@@ -243,10 +251,8 @@ impl Shared {
 /// Ends the connection of a peer whose certificate is not accepted any more.
 fn reverify(material: &Material, peer: &Peer) {
     let Some((leaf, intermediates)) = peer.chain().split_first() else { return };
-    if let Err(error) = material.trusted.verify_client_cert(leaf, intermediates, UnixTime::now()) {
-        let why = explain(&error);
-        tracing::warn!(who = %peer.identity(), why, "a connection ends");
-        peer.reject();
+    if let Err(error) = material.verify(leaf, intermediates, UnixTime::now()) {
+        peer.reject(&explain(&error));
     }
 }
 
@@ -299,7 +305,21 @@ impl FileVersions {
     }
 }
 
+/// Returns a newer certificate that lies beside the one in use under the name that `rowctl cert renew` gave it.
+fn misplaced_renewal(cert: &Path, material: &Material) -> Option<PathBuf> {
+    let Material { identity, certificate, .. } = material;
+    let path = cert.with_file_name(format!("{}-{}.crt", identity.role(), identity.name()));
+    if path == cert {
+        return None;
+    }
+    let found = Certificate::read(&CertificateDer::from_pem_file(&path).ok()?).ok()?;
+    let is_newer =
+        found.serial != certificate.serial && found.begins_unix_s >= certificate.begins_unix_s;
+    is_newer.then_some(path)
+}
+
 fn watch(shared: &Weak<Shared>, mut seen: FileVersions) {
+    let mut reported = None;
     loop {
         std::thread::sleep(POLL_INTERVAL);
         let Some(shared) = shared.upgrade() else { return };
@@ -309,5 +329,12 @@ fn watch(shared: &Weak<Shared>, mut seen: FileVersions) {
             seen = now;
             shared.reload();
         }
+        let Files { cert, key, .. } = &shared.files;
+        let misplaced = misplaced_renewal(cert, &shared.material());
+        if let Some(found) = misplaced.as_ref().filter(|_| misplaced != reported) {
+            let (found, cert, key) = (found.display(), cert.display(), key.display());
+            tracing::warn!(%found, %cert, %key, "a renewed certificate is not used: rename it and its key");
+        }
+        reported = misplaced;
     }
 }

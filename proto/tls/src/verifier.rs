@@ -50,7 +50,7 @@ impl Verifier {
     ) -> Result<Identity, Error> {
         let certificate = Certificate::read(leaf).map_err(Rejection::from)?;
         let certificate = self.seen.get_or_init(|| certificate);
-        self.material.trusted.verify_client_cert(leaf, intermediates, now)?;
+        self.material.verify(leaf, intermediates, now)?;
         let identity = certificate.identity.clone().map_err(Rejection::from)?;
         if identity.cluster() != self.material.identity.cluster() {
             return Err(Rejection::OtherCluster(identity.cluster().to_owned()).into());
