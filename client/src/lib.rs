@@ -92,6 +92,7 @@ mod freshness;
 mod guests;
 pub mod key;
 pub mod life;
+pub mod load_test;
 pub mod messages;
 pub mod money;
 pub mod organisations;

@@ -93,9 +93,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns true if the event belongs in the index, that is, if it is not archived.
-const fn is_listed(event: &Event) -> bool {
-    event.life.archived_ms == 0
+/// Returns true if the event belongs in the index, that is, if it is neither archived nor part of a load test.
+fn is_listed(event: &Event) -> bool {
+    event.life.archived_ms == 0 && !rowlock_client::load_test::is_load_test(&event.spec)
 }
 
 impl Index {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Method, Request, header};
+use rowlock_client::load_test;
 use rowlock_core::ARCHIVE_AFTER_MS;
 use serde_json::{Value, json};
 
@@ -58,6 +59,21 @@ pub(crate) async fn three(server: &Server) -> [String; 3] {
 pub(crate) const BEETHOVEN: &str = "Beethoven evening";
 pub(crate) const WHALES: &str = "Evening of the Whales";
 pub(crate) const BOTH: &str = "Beethoven's whales";
+
+#[tokio::test]
+async fn load_test_events_are_not_found() {
+    let server = Server::new();
+    let mut hall = venue_body();
+    hall["country"] = json!(load_test::COUNTRY);
+    let hall = server.post("/venues", "organiser", hall).await.text_at("/id").to_owned();
+    let loaded = json!({"name": "Load", "category": load_test::CATEGORY});
+    let loaded = server.event_with(&hall, loaded).await;
+    // The index reads the feeds in order, so it has seen both events once it finds the second.
+    server.event_with(&hall, json!({"name": "Concert"})).await;
+    server.until("/events/search?q=Concert", |reply| reply.at("/pagination/total") == 1).await;
+    assert_eq!(names(&server, "").await, ["Concert"]);
+    assert_eq!(server.book(&loaded, "alice").await.status, 201);
+}
 
 #[tokio::test]
 async fn date_filter_uses_venue_time_zone() {

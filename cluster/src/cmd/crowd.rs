@@ -143,6 +143,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let summary = summary(&people, wrong, [&before, &arrived, &over]);
     let summary = Summary { api_servers: running.apis.len(), ..summary };
     context.output.show(&summary, table)?;
+    setup::end(&client, &events).await?;
     Ok(summary.wrong == Wrong::default())
 }
 

@@ -1,5 +1,6 @@
 //! `rowctl workload`: load, measure, read back.
 
+use std::io::IsTerminal as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -8,6 +9,7 @@ use anyhow::Context as _;
 use hdrhistogram::Histogram;
 use rowlock_client::Client;
 use rowlock_client::types::EventId;
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::Context;
 use crate::Usage;
@@ -37,6 +39,8 @@ const TICK: Duration = Duration::from_millis(100);
 /// Timeout for calls that are not measured: reading a sold-out event takes some time, and a shard may just have lost
 /// its leader.
 const UNMEASURED_MAX: Duration = Duration::from_secs(60);
+/// Timeout for ending an event after the load has failed: the cluster may be gone.
+const END_WAIT_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -65,6 +69,12 @@ pub struct Args {
     /// Measure the CPU time of the playground's servers, until they have finished the work that the load left.
     #[arg(long)]
     until_idle: bool,
+    /// Leave the events on sale afterwards.
+    #[arg(long)]
+    keep: bool,
+    /// Don't ask before loading a cluster that is no playground. Without a terminal, nothing is asked anyway.
+    #[arg(long)]
+    yes: bool,
 }
 
 impl Args {
@@ -86,11 +96,72 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
         return Err(Usage("--until-idle needs a playground's --data".to_owned()).into());
     }
     let client = context.connect().await?;
-    let slow_client = client.with_call_timeout(UNMEASURED_MAX);
-    let (source, after, events) = prepare(args, &slow_client).await?;
     let callers = callers(args, context, &client)?;
+    confirm(args, context)?;
+    let client = client.with_call_timeout(UNMEASURED_MAX);
+    let (source, after, mut events) = prepare(args, &client).await?;
+    let (mut interrupt, mut terminate) =
+        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let load = Box::pin(load(args, context, &client, callers, (source, after), &mut events));
+    let outcome = tokio::select! {
+        outcome = load => outcome,
+        _ = interrupt.recv() => Err(anyhow::anyhow!("interrupted")),
+        _ = terminate.recv() => Err(anyhow::anyhow!("interrupted")),
+    };
+    if !args.keep {
+        let client =
+            if outcome.is_ok() { client } else { client.with_call_timeout(END_WAIT_AFTER_FAILURE) };
+        let ended = tokio::select! {
+            ended = setup::end(&client, &events) => ended,
+            _ = interrupt.recv() => Err(anyhow::anyhow!("interrupted")),
+            _ = terminate.recv() => Err(anyhow::anyhow!("interrupted")),
+        };
+        // The measurements are valid all the same.
+        if let Err(error) = ended {
+            context.output.note(&format!("some events of the load are still on sale: {error:#}"));
+        }
+    }
+    outcome
+}
+
+/// Warns before a cluster that is no playground is loaded, and asks if there is a person to answer.
+fn confirm(args: &Args, context: &Context) -> anyhow::Result<()> {
+    if context.endpoints.is_empty() || args.yes {
+        return Ok(());
+    }
+    context.output.note(
+        "This cluster may be selling. The load slows its sales down, and leaves events and bookings in its data.",
+    );
+    let stdin = std::io::stdin();
+    if stdin.is_terminal() && std::io::stdout().is_terminal() && is_in_foreground() {
+        context.output.note("Load it? [y/N]");
+        let mut answer = String::new();
+        stdin.read_line(&mut answer).context("read the answer")?;
+        let agrees = matches!(answer.trim().to_lowercase().as_str(), "y" | "yes");
+        anyhow::ensure!(agrees, "nothing was done; --yes skips the question");
+    }
+    Ok(())
+}
+
+/// Returns false for a job in the background of a shell, which would be stopped if it read from the terminal.
+fn is_in_foreground() -> bool {
+    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    // After the name: state, parent, process group, session, terminal, and the terminal's foreground group.
+    let fields: Vec<_> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
+    matches!(fields[..], [_, _, group, _, _, foreground, ..] if group == foreground)
+}
+
+/// Loads `events`, reads them back and reports. Further events that it makes are added to them.
+async fn load(
+    args: &Args,
+    context: &Context,
+    client: &Client,
+    callers: Vec<Caller>,
+    (source, after): (Source, After),
+    events: &mut Vec<EventId>,
+) -> anyhow::Result<bool> {
     let ends = match args.ending {
-        Some(count) => Some(ending_holds(args, &slow_client, &callers, count).await?),
+        Some(count) => Some(ending_holds(args, client, &callers, count, events).await?),
         None => None,
     };
     let meter = match args.until_idle {
@@ -106,10 +177,10 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let touched = match &source {
         Source::Cursor(cursor) => cursor.touched().to_vec(),
         Source::Best(turn) => turn.touched().to_vec(),
-        Source::Hot { .. } => events,
+        Source::Hot { event, .. } => vec![*event],
     };
     context.output.note("reading everything back");
-    let found = audit::audit(&slow_client, &touched, &measured.seen.kept).await?;
+    let found = audit::audit(client, &touched, &measured.seen.kept).await?;
     let ending = ends.map(|ends| ends.look(std::mem::take(&mut measured.seen.answers)));
     report(args, context, &measured, (found, ending, cost))
 }
@@ -129,6 +200,7 @@ async fn ending_holds(
     client: &Client,
     callers: &[Caller],
     count: u32,
+    made: &mut Vec<EventId>,
 ) -> anyhow::Result<Ends> {
     let ttl_ms = ending::MAKING_MS + args.seconds * 500;
     let progress = Output::progress("making holds that end");
@@ -136,6 +208,7 @@ async fn ending_holds(
         .await
         .context("set up")?;
     let event = *events.first().context("no event was made")?;
+    made.push(event);
     let ends = ending::hold(callers, event, count, Duration::from_millis(ttl_ms)).await?;
     progress.finish_and_clear();
     Ok(ends)

@@ -1,10 +1,10 @@
-//! Events to load, on sale and untouched.
+//! Makes the events to load, on sale and untouched, and ends them afterwards.
 
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use rowlock_client::types::{EventId, EventSpec, Venue};
-use rowlock_client::{Client, key, subject};
+use rowlock_client::{Client, key, load_test, subject};
 
 use crate::import::hall;
 
@@ -45,7 +45,7 @@ pub async fn events_holding(
     let doc = Venue {
         name: name.clone(),
         city: "Loadville".to_owned(),
-        country: "XX".to_owned(),
+        country: load_test::COUNTRY.to_owned(),
         address: String::new(),
         position_e6: None,
         map: hash,
@@ -58,11 +58,11 @@ pub async fn events_holding(
     let spec = EventSpec {
         name: "Workload".to_owned(),
         description: String::new(),
-        category: "Workload".to_owned(),
+        category: load_test::CATEGORY.to_owned(),
         venue,
         venue_name: name,
         city: "Loadville".to_owned(),
-        country: "XX".to_owned(),
+        country: load_test::COUNTRY.to_owned(),
         date_ms: now_ms + 30 * DAY_MS,
         sale_start_ms: now_ms - SALE_BEGAN_MS,
         currency: "USD".to_owned(),
@@ -81,6 +81,16 @@ pub async fn events_holding(
         .buffered(IN_FLIGHT_MAX)
         .try_collect()
         .await
+}
+
+/// Ends the sale of events that were loaded. Their bookings stay.
+pub async fn end(client: &Client, events: &[EventId]) -> anyhow::Result<()> {
+    let principal = subject::user_id(SUBJECT);
+    let ended = stream::iter(events)
+        .map(|&event| client.end_sales(event, principal, key::request_key()))
+        .buffer_unordered(IN_FLIGHT_MAX)
+        .try_for_each(|_| std::future::ready(Ok(())));
+    ended.await.context("end the sale of the load's events")
 }
 
 async fn one(
