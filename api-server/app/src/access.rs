@@ -204,15 +204,16 @@ pub async fn booking_of_ticket(
     permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
     let found = find::booking_of_ticket(app, ticket).await;
-    authorise_resource(
-        app,
-        caller,
-        permission,
-        found,
-        |booking| booking.event,
-        Problem::ticket_not_found(),
-    )
-    .await
+    let missing = match caller.role {
+        // The text is the same whether or not the ticket exists.
+        Role::Door | Role::Organiser => Problem::new(
+            ErrorCode::TicketNotFound,
+            "there is no ticket with this id, or this token is not valid for its event: the events of an \
+             organisation need one of its members, API keys or door links",
+        ),
+        Role::Admin | Role::Customer | Role::Founder => Problem::ticket_not_found(),
+    };
+    authorise_resource(app, caller, permission, found, |booking| booking.event, missing).await
 }
 
 /// Returns the caller's booking with this id or reference. Another user's booking is reported as not found.

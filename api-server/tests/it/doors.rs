@@ -101,6 +101,19 @@ async fn ticket_for_another_event_is_refused_and_stays_valid() {
 }
 
 #[tokio::test]
+async fn door_token_is_told_that_it_does_not_open_an_organisations_event() {
+    let server = Server::new();
+    let club = server.post("/organisations", "organiser", json!({"name": "Club"})).await;
+    let theirs = json!({"organisationId": club.text_at("/id")});
+    let event = server.event_with(&server.venue().await, theirs).await;
+    let paid = server.pay(&server.book(&event, "alice").await, "alice").await;
+    let refused = scan(&server, "door", "", paid.at("/tickets/0")).await;
+    refused.problem(404, "ticket-not-found");
+    assert!(refused.text_at("/detail").contains("the events of an organisation need"));
+    assert_eq!(scan(&server, "organiser", "", paid.at("/tickets/0")).await.status, 200);
+}
+
+#[tokio::test]
 async fn only_door_staff_admit_and_can_undo_for_ten_minutes() {
     let server = Server::new();
     let tickets = tickets(&server).await;
