@@ -409,7 +409,11 @@ async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, Erro
     let channel = rowlock_tls::connect(&endpoint, tls).await;
     let channel = channel.map_err(|error| Error::unavailable(cause(&error)))?;
     let reply = InventoryClient::new(channel).get_map(v1::GetMapRequest {}).await;
-    Ok(reply.map_err(|status| Error::unavailable(status.message()))?.into_inner())
+    let why = |status: tonic::Status| match std::error::Error::source(&status) {
+        Some(source) => cause(source),
+        None => status.message().to_owned(),
+    };
+    Ok(reply.map_err(|status| Error::unavailable(why(status)))?.into_inner())
 }
 
 /// The innermost cause: "connection refused" says more than "transport error".

@@ -1,9 +1,12 @@
 //! Calls to single nodes for administration, which a routing client must not make.
 
+use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use futures_util::future::join_all;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
 use rowlock_proto::v1::cluster_client::ClusterClient;
@@ -22,6 +25,8 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 /// cluster's record.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const CHANGE_WAIT: Duration = Duration::from_secs(15);
+/// A change is given up after this time if the shard that keeps the record has no majority.
+const CHANGE_WAIT_WITHOUT_MAJORITY: Duration = Duration::from_secs(3);
 const CHANGE_PAUSE: Duration = Duration::from_millis(250);
 /// For calls that read a whole replica, which may be large. Pings notice a hanging node sooner.
 const WORK_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -75,9 +80,10 @@ pub async fn repair(addr: &str) -> anyhow::Result<RepairClient<Channel>> {
     Ok(client.max_decoding_message_size(CHUNK_BYTES_MAX))
 }
 
-/// A node's message, without the terms of the protocol.
+/// A node's message, or the innermost cause of a failed connection, without the terms of the protocol.
 pub fn status_error(status: Status) -> anyhow::Error {
-    let text = status.message().to_owned();
+    let cause = std::iter::successors(status.source(), |&error| error.source()).last();
+    let text = cause.map_or_else(|| status.message().to_owned(), ToString::to_string);
     if text.is_empty() { status.into() } else { anyhow::Error::msg(text) }
 }
 
@@ -88,7 +94,7 @@ pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
         let map = async {
             let mut client = InventoryClient::new(channel(addr, ASK_TIMEOUT).await?);
             let reply = client.get_map(v1::GetMapRequest {}).await;
-            Ok(reply.with_context(|| asked(addr, "the map"))?.into_inner())
+            Ok(reply.map_err(status_error).with_context(|| asked(addr, "the map"))?.into_inner())
         };
         match map.await {
             Ok(map) => return Ok(map),
@@ -101,7 +107,19 @@ pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
 pub async fn status(addr: &str) -> anyhow::Result<v1::StatusReply> {
     let mut node = ClusterClient::new(channel(addr, ASK_TIMEOUT).await?);
     let reply = node.status(v1::StatusRequest {}).await;
-    Ok(reply.with_context(|| asked(addr, "its status"))?.into_inner())
+    Ok(reply.map_err(status_error).with_context(|| asked(addr, "its status"))?.into_inner())
+}
+
+/// Returns the ends of a node's logs. The inner error is the node's own.
+pub async fn survey(addr: &str) -> anyhow::Result<Result<v1::SurveyReply, Status>> {
+    let mut node = BackupClient::new(channel(addr, CHANGE_TIMEOUT).await?);
+    Ok(node.survey(v1::SurveyRequest {}).await.map(tonic::Response::into_inner))
+}
+
+/// Returns the status of every node of the map, or `None` for one that does not answer.
+pub async fn statuses(map: &v1::ClusterMap) -> BTreeMap<u64, Option<v1::StatusReply>> {
+    let asked = map.nodes.iter().map(|node| async { (node.node, status(&node.addr).await.ok()) });
+    join_all(asked).await.into_iter().collect()
 }
 
 fn hint() -> &'static str {
@@ -116,7 +134,7 @@ fn asked(addr: &str, what: &str) -> String {
 pub async fn look(addr: &str) -> anyhow::Result<v1::LookReply> {
     let mut node = MembersClient::new(channel(addr, ASK_TIMEOUT).await?);
     let reply = node.look(v1::LookRequest { epoch: None }).await;
-    Ok(reply.with_context(|| asked(addr, "its cluster"))?.into_inner())
+    Ok(reply.map_err(status_error).with_context(|| asked(addr, "its cluster"))?.into_inner())
 }
 
 /// Changes the cluster's own record, by the first node that can. Waits while the shard that keeps it elects a leader.
@@ -124,7 +142,7 @@ pub async fn change(
     endpoints: &[String],
     change: v1::change_request::Change,
 ) -> anyhow::Result<v1::ChangeReply> {
-    let deadline = Instant::now() + CHANGE_WAIT;
+    let began = Instant::now();
     loop {
         let mut last = anyhow::anyhow!("no endpoints");
         for addr in endpoints {
@@ -140,11 +158,13 @@ pub async fn change(
                     last = anyhow::anyhow!("{addr}: {}", status.message());
                 }
                 // The reason is for the caller, and any other node would say the same.
-                Ok(Err(status)) => anyhow::bail!("{}", status.message()),
+                Ok(Err(status)) => return Err(status_error(status)),
                 Err(error) => last = error,
             }
         }
-        if Instant::now() > deadline {
+        let is_hopeless = began.elapsed() > CHANGE_WAIT_WITHOUT_MAJORITY
+            && crate::majority::find(endpoints).await.iter().any(|lost| lost.shard == 0);
+        if is_hopeless || began.elapsed() > CHANGE_WAIT {
             return Err(last);
         }
         tokio::time::sleep(CHANGE_PAUSE).await;

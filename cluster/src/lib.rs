@@ -18,6 +18,7 @@ pub mod crowd;
 pub mod follow;
 pub mod import;
 pub mod location;
+pub mod majority;
 pub mod members;
 pub mod output;
 pub mod playground;

@@ -1,15 +1,18 @@
 //! The cluster as its nodes describe it: its members, and how far the replicas are from where they should be.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use rowlock_proto::v1;
 
 use crate::admin;
+use crate::majority::{self, Lost};
 use crate::output::Output;
 
 const PAUSE: Duration = Duration::from_millis(500);
+/// A wait says what it is waiting for after this time, and again when that changes, but not more often.
+const NOTE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// View of the cluster, from all nodes that answer.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +25,10 @@ pub struct View {
     /// The leader of each shard, and the shard's members as its leader sees them. Missing if there is no leader, or
     /// while the members are being changed.
     pub shards: BTreeMap<u32, (u64, v1::ShardMembers)>,
+    /// Shards without a majority.
+    pub lost: Vec<Lost>,
+    /// Nodes that have data of each shard whose members no leader reports.
+    pub leaderless: BTreeMap<u32, BTreeSet<u64>>,
 }
 
 /// State of the replicas of one shard.
@@ -62,7 +69,33 @@ impl View {
                 }
             }
         }
+        if view.all().any(|shard| !view.shards.contains_key(&shard)) {
+            let known = admin::statuses(&map).await;
+            view.lost = majority::lost(&map, &known);
+            for (node, status) in known {
+                let replicas = status.into_iter().flat_map(|status| status.replicas);
+                for replica in replicas.filter(majority::has_begun) {
+                    if !view.shards.contains_key(&replica.shard) {
+                        view.leaderless.entry(replica.shard).or_default().insert(node);
+                    }
+                }
+            }
+        }
         Ok(view)
+    }
+
+    /// Says why these shards are not where they should be.
+    fn obstacle(&self, shards: &[u32]) -> String {
+        if let Some(advice) = majority::advice(&self.lost) {
+            return advice;
+        }
+        let wanted = shards.iter().flat_map(|&shard| self.wanted(shard));
+        let down: Vec<_> = wanted.filter(|node| !self.up.contains(node)).collect();
+        let waiting = format!("waiting for {}", majority::named("shard", shards));
+        match down.is_empty() {
+            true => waiting,
+            false => format!("{waiting}: no answer from {}", majority::named("node", down)),
+        }
     }
 
     /// Every shard, by number.
@@ -99,24 +132,33 @@ impl View {
     }
 }
 
-/// Waits until `is_done` holds for every shard, and shows how many are left.
+/// Waits until `is_done` holds for every shard, and shows how many are left and why.
 pub async fn wait(
     endpoints: &[String],
     what: &'static str,
     is_done: impl Fn(&View, u32) -> bool,
 ) -> anyhow::Result<View> {
     let bar = Output::progress(what);
+    let (mut noted, mut noted_at) = (String::new(), Instant::now());
     loop {
-        // A node that was asked may have gone meanwhile: the next try asks the others.
-        if let Ok(view) = View::read(endpoints).await {
-            let left = view.all().filter(|&shard| !is_done(&view, shard)).count();
-            let all = view.all().count();
-            bar.set_length(all as u64);
-            bar.set_position((all - left) as u64);
-            if left == 0 {
-                bar.finish_and_clear();
-                return Ok(view);
+        let note = match View::read(endpoints).await {
+            Ok(view) => {
+                let left: Vec<u32> = view.all().filter(|&shard| !is_done(&view, shard)).collect();
+                let all = view.all().count();
+                bar.set_length(all as u64);
+                bar.set_position((all - left.len()) as u64);
+                if left.is_empty() {
+                    bar.finish_and_clear();
+                    return Ok(view);
+                }
+                view.obstacle(&left)
             }
+            // A node that was asked may have gone meanwhile: the next try asks the others.
+            Err(error) => format!("waiting for the cluster: {error:#}"),
+        };
+        if note != noted && noted_at.elapsed() >= NOTE_INTERVAL {
+            bar.suspend(|| Output::Table.note(&note));
+            (noted, noted_at) = (note, Instant::now());
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -144,6 +186,7 @@ pub(crate) mod tests {
             },
             up: [1, 2, 3, 4].into(),
             shards: [(0, (1, led(0, voters()))), (1, (2, led(1, moving)))].into(),
+            ..View::default()
         }
     }
 
@@ -157,6 +200,7 @@ pub(crate) mod tests {
         assert_eq!([0, 1].map(|it| view.is_on(it, 4)), [false, true]);
         view.up.remove(&4);
         assert_eq!(view.standing(1), Standing::NodeDown(4));
+        assert_eq!(view.obstacle(&[1]), "waiting for shard 1: no answer from node 4");
         view.shards.remove(&0);
         assert_eq!(view.standing(0), Standing::NoLeader);
         assert!(view.is_on(0, 4), "who can't be asked may have it");

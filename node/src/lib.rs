@@ -41,8 +41,10 @@ mod moves;
 mod net;
 mod open_files;
 mod panics;
+mod restored_from;
 pub mod run;
 pub mod simulated;
+pub mod survivor;
 pub mod version;
 
 /// The version and commit of this program.

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
 use rowlock_node::config::{Args, Config};
-use rowlock_node::{backup_audit, backup_replay, join, log};
+use rowlock_node::{backup_audit, backup_replay, join, log, survivor};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -20,6 +20,9 @@ fn main() -> ExitCode {
     }
     if std::env::args_os().nth(1).is_some_and(|first| first == backup_replay::NAME) {
         return replay_log();
+    }
+    if std::env::args_os().nth(1).is_some_and(|first| first == survivor::NAME) {
+        return read_survivor();
     }
     let args = Args::parse();
     start_log();
@@ -76,4 +79,12 @@ fn audit_backup() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Writes an error as plain text, since `rowctl` passes it on.
+fn read_survivor() -> ExitCode {
+    let args = survivor::Args::parse_from(std::env::args_os().skip(1));
+    let Err(error) = survivor::run(&args) else { return ExitCode::SUCCESS };
+    writeln!(std::io::stderr(), "{error:#}").ok();
+    ExitCode::FAILURE
 }

@@ -16,6 +16,7 @@ use rowlock_proto::{NodeId, ShardId, v1};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::access::is_removal_of;
 use crate::group::Groups;
 use crate::meta::{self, Map};
 use crate::moves::committed_members;
@@ -45,12 +46,16 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
     let cluster = &before.layout.cluster.0[..];
     let asked = peers.all_members().into_iter().map(|(id, mut node)| async move {
         let asked = node.look(v1::LookRequest { epoch });
-        let reply = tokio::time::timeout(RESPONSE_TIMEOUT, asked).await.ok()?.ok()?.into_inner();
-        // The address may belong to another cluster by now, whose record must not enter this map.
-        (reply.cluster == cluster && reply.node == id.0).then_some(reply)
+        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, asked).await.ok()?;
+        Some((id, answer.map(tonic::Response::into_inner)))
     });
-    for reply in join_all(asked).await.into_iter().flatten() {
-        now.learn(reply.record, &reply.led);
+    for (id, answer) in join_all(asked).await.into_iter().flatten() {
+        match answer {
+            // The address may belong to another cluster by now, whose record must not enter this map.
+            Ok(reply) if reply.cluster != cluster || reply.node != id.0 => {}
+            Ok(reply) => now.learn(reply.record, &reply.led),
+            Err(status) => now.is_shut_out |= is_removal_of(&status, peers.here()),
+        }
     }
     let led: Vec<v1::ShardMembers> =
         groups.iter().filter_map(|group| committed_members(&group)).collect();
@@ -97,11 +102,12 @@ impl MapSync {
                 return;
             }
             self.peers.update(&now);
-            if now.addr(self.here).is_none() {
-                tracing::warn!(
-                    "this node is not part of the cluster any more: stop it, and delete its data"
-                );
-            }
+        }
+        let is_removed = |map: &Map| map.is_shut_out || map.addr(self.here).is_none();
+        if is_removed(&now) && (now.record.epoch > epoch || now.is_shut_out != before.is_shut_out) {
+            tracing::warn!(
+                "this node is not part of the cluster any more: stop it, and delete its data"
+            );
         }
         self.map.send_replace(Arc::new(now));
     }

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
-use crate::access::{Access, AuthorizeLayer, incoming};
+use crate::access::{Access, AuthorizeLayer, disconnect_removed, incoming};
 use crate::clock::{Checker, Clock, Remote, saved};
 use crate::config::Config;
 use crate::group::{Groups, Sweeper};
@@ -42,7 +42,7 @@ use crate::moves::{Mover, Replicas};
 use crate::net::{self, LocalNode, Peers, Transports};
 use crate::panics::Panics;
 use crate::version::Versions;
-use crate::{grpc, http, open_files};
+use crate::{grpc, http, open_files, survivor};
 
 /// Timeouts of the shutdown steps.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -95,6 +95,7 @@ impl Node {
         let changed =
             meta::load_record(&config.data).context("read the cluster's record")?.is_some();
         claim(&config, changed).context("claim the data directory")?;
+        survivor::delete_checkpoint(&config.data);
         let metrics_port = TcpListener::bind(config.metrics_listen)
             .with_context(|| format!("listen on {}", config.metrics_listen))?;
         let (grpc_addr, metrics_addr) = (grpc.local_addr()?, metrics_port.local_addr()?);
@@ -271,6 +272,13 @@ impl Core {
             let (map_sync, stopped) = (Arc::clone(&map_sync), stopped.clone());
             async move { map_sync.run(stopped).await }
         });
+        if let Some(tls) = access.tls.clone() {
+            let (disconnect, stopped) =
+                (disconnect_removed(tls, current.clone()), shutdown.clone());
+            tasks.spawn(async move {
+                stopped.run_until_cancelled(disconnect).await;
+            });
+        }
         let replicas = Arc::new(Replicas::new(opener));
         let mover = Arc::new(Mover {
             here: config.node,
@@ -341,6 +349,8 @@ impl Core {
             bootstrap: config.bootstrap,
             data: config.data.as_path().into(),
             restoring: Arc::default(),
+            store: Arc::clone(&store),
+            checkpointing: Arc::default(),
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
@@ -353,6 +363,7 @@ impl Core {
             replicas,
             peers,
         });
+        let authorize = AuthorizeLayer::new(current.clone());
         let raft = RaftServer::new(net::Service {
             map: current,
             here,
@@ -368,7 +379,7 @@ impl Core {
                 .tcp_nodelay(true)
                 .initial_stream_window_size(net::WINDOW_BYTES)
                 .initial_connection_window_size(net::WINDOW_BYTES)
-                .layer(AuthorizeLayer)
+                .layer(authorize)
                 .add_service(inventory)
                 .add_service(cluster)
                 .add_service(backup)

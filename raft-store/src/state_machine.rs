@@ -144,6 +144,11 @@ impl StateHandle {
         self.progress().applied.map(|applied| applied.index)
     }
 
+    /// Returns the id of the last entry in the log, applied or not.
+    pub fn last_log_id(&self) -> Option<LogId> {
+        self.group.log.last()
+    }
+
     /// Returns the last log index that the state on disk includes.
     pub fn persisted_index(&self) -> Option<u64> {
         self.group.persisted()

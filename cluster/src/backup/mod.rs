@@ -9,7 +9,7 @@
 //! Owns: the files ([`create`], [`destination`], [`keys`], [`check`]), locations with many backups ([`catalog`],
 //! [`prune`]), the log that continues them ([`log_archive`]), the state at a chosen time ([`source`]), and the order in
 //! which a new cluster gets it ([`restore`]). Invariants:
-//! - What was acknowledged before a backup began is in it.
+//! - What was acknowledged before a backup began is in it, unless its manifest says that it is from a [`survivor`].
 //! - A directory with the name of a backup is a backup, complete and on disk.
 //! - Nothing is overwritten: neither a backup, nor a cluster that has ever begun.
 
@@ -19,9 +19,11 @@ pub mod create;
 pub mod destination;
 pub mod keys;
 pub mod log_archive;
+mod origin;
 pub mod prune;
 pub mod restore;
 pub mod source;
+pub mod survivor;
 #[cfg(test)]
 mod tests;
 pub mod time;
@@ -57,6 +59,9 @@ pub struct Manifest {
     /// Short forms of the public keys that the files are encrypted for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<String>,
+    /// Set if the backup was made without a majority. It may then lack writes from before `began`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub survivor: Option<survivor::Report>,
     /// By number.
     pub shards: Vec<Shard>,
 }
@@ -92,6 +97,7 @@ impl Manifest {
             cluster,
             began,
             recipients: Vec::new(),
+            survivor: None,
             shards,
         }
     }
@@ -163,7 +169,13 @@ impl Manifest {
 
     /// Returns true if the backup has committed entries only, so that the log archive continues it.
     pub fn is_committed(&self) -> bool {
-        true
+        self.survivor.is_none()
+    }
+
+    /// Returns the time before which every acknowledged write to a shard is in the backup.
+    pub fn moment_of(&self, shard: u32) -> Timestamp {
+        let report = self.survivor.as_ref().and_then(|report| report.shards.get(shard as usize));
+        report.map_or(self.began, |report| report.missing_after)
     }
 
     pub fn bytes(&self) -> u64 {

@@ -7,6 +7,7 @@ mod prune;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use anyhow::Context as _;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -17,7 +18,7 @@ use crate::backup::check::{self, FileReport};
 use crate::backup::create::{Plan, create};
 use crate::backup::destination::{self, Destination};
 use crate::backup::restore::{Restored, begin};
-use crate::backup::{Manifest, keys, mib, source};
+use crate::backup::{Manifest, keys, mib, source, survivor};
 use crate::location::Location;
 use crate::output::{Output, table};
 
@@ -84,8 +85,10 @@ struct CreateArgs {
     #[command(flatten)]
     destination: destination::Args,
     /// Read no faster than this from the cluster.
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "from_survivor")]
     mib_per_second: Option<u32>,
+    #[command(flatten)]
+    survivor: survivor::Args,
 }
 
 pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
@@ -176,11 +179,25 @@ async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<bool> {
     let plan = Plan { mib_per_second: args.mib_per_second, progress: progress.clone() };
     let destination = Destination::open(&args.destination).await?;
     let dir = &destination.name().to_owned();
-    let map = admin::map(&context.endpoints()?).await?;
-    let manifest = create(&context.connect().await?, &map, destination, &plan).await?;
+    let manifest = if args.survivor.from_survivor {
+        // A stopped node's directory needs no cluster, and the default playground is not meant.
+        let is_named = context.data.is_some() || !context.endpoints.is_empty();
+        let endpoints = match (args.survivor.node_data.is_empty(), is_named) {
+            (true, _) => context.endpoints().context("for a stopped node, say --node-data DIR")?,
+            (false, true) => context.endpoints().unwrap_or_default(),
+            (false, false) => Vec::new(),
+        };
+        survivor::create(&args.survivor, &endpoints, destination, &progress, context.output).await?
+    } else {
+        let map = admin::map(&context.endpoints()?).await?;
+        create(&context.connect().await?, &map, destination, &plan).await?
+    };
     progress.finish_and_clear();
     let (seconds, bytes) = (began.elapsed().as_secs_f64(), manifest.bytes());
     context.output.show(&Created { dir, seconds, bytes, manifest: &manifest }, text_of_created)?;
+    if let Some(report) = &manifest.survivor {
+        context.output.note(&report.to_string());
+    }
     Ok(true)
 }
 
@@ -193,8 +210,13 @@ fn text_of_created(created: &Created<'_>) -> String {
             mib(shard.bytes),
         ]
     });
+    let what = if created.manifest.is_committed() {
+        "was acknowledged before"
+    } else {
+        "the survivors had at"
+    };
     format!(
-        "{}\n\n{} holds what was acknowledged before {} ({}, {:.1} s).",
+        "{}\n\n{} holds what {what} {} ({}, {:.1} s).",
         table(&["SHARD", "REVISION", "CLOCK", "SIZE"], rows),
         created.dir.display(),
         created.manifest.began.strftime("%FT%TZ"),
@@ -265,6 +287,9 @@ fn verify_plain(dir: &Path, scratch: Option<&Path>) -> anyhow::Result<Verified> 
     progress.set_message("files");
     let check::Files { manifest, problems } = check::files(dir, &progress)?;
     progress.finish_and_clear();
+    if let Some(report) = &manifest.survivor {
+        Output::Table.note(&report.to_string());
+    }
     let is_whole = |file: &str| !problems.iter().any(|(damaged, _)| damaged == file);
     let whole: Vec<&str> =
         manifest.shards.iter().map(|it| &*it.file).filter(|file| is_whole(file)).collect();

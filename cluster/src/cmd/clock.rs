@@ -86,7 +86,8 @@ async fn ask(node: &mut Node, accept: Option<u64>) -> anyhow::Result<()> {
         node.accepted = Some(accepted.context("accept the time")?.into_inner().accepted);
     }
     let status = admin::status(&node.addr).await?;
-    let unix_us = client.clock(v1::ClockRequest {}).await?.into_inner().unix_us;
+    let unix_us =
+        client.clock(v1::ClockRequest {}).await.map_err(admin::status_error)?.into_inner().unix_us;
     let time =
         i64::try_from(unix_us / 1_000_000).ok().and_then(|it| Timestamp::from_second(it).ok());
     node.time = time.map(|time| time.to_string());

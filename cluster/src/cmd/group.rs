@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use super::Context;
 use super::node::is_sound;
-use crate::admin;
 use crate::members::{Standing, View, wait};
 use crate::output::table;
+use crate::{admin, majority};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -119,7 +119,7 @@ async fn transfer(view: &View, shard: u32, to: u64) -> anyhow::Result<()> {
     let addr = &known.with_context(|| format!("node {leader} has no address"))?.addr;
     let request = v1::TransferLeaderRequest { shard, to_node: to };
     let asked = admin::node(addr).await?.transfer_leader(request).await;
-    asked.map_err(|status| anyhow::anyhow!("{}", status.message()))?;
+    asked.map_err(admin::status_error)?;
     Ok(())
 }
 
@@ -161,6 +161,9 @@ fn list(context: &Context, view: &View) -> anyhow::Result<bool> {
         };
         table(&["SHARD", "LEADER", "NODES", "WANTED", "STATE"], shards.iter().map(row))
     })?;
+    if let Some(advice) = majority::advice(&view.lost) {
+        context.output.note(&advice);
+    }
     Ok(shards.iter().all(|shard| shard.sound))
 }
 

@@ -1,7 +1,7 @@
 //! `rowctl log`: shows the log of a shard, and skips an entry that halts all of its replicas.
 
 use anyhow::{Context as _, bail, ensure};
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_client::types::{RequestKey, UserId};
 use rowlock_proto::v1;
@@ -49,10 +49,19 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let map = admin::map(&context.endpoints()?).await?;
     match args.action {
         Action::Show { shard, from, count, node, details } => {
-            let replicas = replicas(&map, shard).await?;
-            let is_it = |it: &&Replica| node.is_none_or(|node| it.node == node);
-            let furthest = replicas.iter().filter(is_it).max_by_key(|it| it.status.last_log_index);
-            let replica = furthest.with_context(|| format!("no node has shard {shard} there"))?;
+            let (replicas, silent): (Vec<_>, Vec<_>) =
+                replicas(&map, shard, node).await?.into_iter().partition(Result::is_ok);
+            let mut silent = silent.into_iter().filter_map(Result::err);
+            let furthest = replicas.into_iter().flatten().max_by_key(|it| it.status.last_log_index);
+            let Some(replica) = furthest else {
+                let none = || anyhow::anyhow!("that node has no replica of shard {shard}");
+                return Err(silent.next().unwrap_or_else(none));
+            };
+            for error in silent {
+                context
+                    .output
+                    .note(&format!("{error:#}; this is the log of node {}", replica.node));
+            }
             let last = replica.status.last_log_index.max(replica.status.applied_index);
             let around = match replica.status.role.as_str() {
                 "halted" => replica.status.applied_index + 1,
@@ -67,7 +76,9 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
             Ok(true)
         }
         Action::Skip { shard, index } => {
-            let replicas = replicas(&map, shard).await?;
+            let replicas: anyhow::Result<Vec<_>> =
+                replicas(&map, shard, None).await?.into_iter().collect();
+            let replicas = replicas.context("every replica of the shard must answer")?;
             check(&replicas, shard, index)?;
             for replica in &replicas {
                 let mut node = admin::repair(&replica.addr).await?;
@@ -102,19 +113,25 @@ struct Replica {
     status: v1::ReplicaStatus,
 }
 
-/// All replicas of a shard. Every one must answer.
-async fn replicas(map: &v1::ClusterMap, shard: u32) -> anyhow::Result<Vec<Replica>> {
+/// Asks all replicas of a shard, or the one on the node `only`.
+async fn replicas(
+    map: &v1::ClusterMap,
+    shard: u32,
+    only: Option<u64>,
+) -> anyhow::Result<Vec<anyhow::Result<Replica>>> {
     let entry = map.shards.iter().find(|entry| entry.shard == shard);
     let entry = entry.with_context(|| format!("there is no shard {shard}"))?;
-    try_join_all(entry.replicas.iter().map(|replica| async move {
+    let wanted = entry.replicas.iter().filter(|it| only.is_none_or(|node| it.node == node));
+    let asked = wanted.map(|replica| async move {
         let node = map.nodes.iter().find(|node| node.node == replica.node);
         let addr = node.map(|node| node.addr.clone()).unwrap_or_default();
-        let status = admin::status(&addr).await?;
+        let status =
+            admin::status(&addr).await.with_context(|| format!("node {}", replica.node))?;
         let status = status.replicas.into_iter().find(|it| it.shard == shard);
         let status = status.with_context(|| format!("node {} lacks the shard", replica.node))?;
         Ok(Replica { node: replica.node, addr, status })
-    }))
-    .await
+    });
+    Ok(join_all(asked).await)
 }
 
 /// Refuses an entry that does not halt the shard, or that a replica has applied. A replica that has just restarted may

@@ -27,7 +27,7 @@ use rowlock_tls::{Files, Tls};
 
 use crate::output::Output;
 use crate::playground::{Directory, certs as playground_certs, state};
-use crate::{Usage, admin};
+use crate::{Usage, admin, majority};
 
 #[derive(Clone, Debug, clap::Parser)]
 #[command(name = "rowctl", version = crate::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
@@ -89,6 +89,9 @@ pub enum Command {
     /// Show who follows the change feeds, and keep the feeds on disk.
     Feed(feed::Args),
     /// Load a cluster and measure it.
+    ///
+    /// The load slows real sales down. It makes up to 1,000 events, which no search shows, and ends their sale
+    /// afterwards. They and their bookings stay in the cluster's data, feeds and backups.
     Workload(workload::Args),
     /// Send a crowd through a waiting room, and measure and check it.
     Crowd(crowd::Args),
@@ -180,6 +183,22 @@ pub async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
     if !is_local && let Some(tls) = context.tls()? {
         admin::act_as(tls);
     }
+    match run(command, context.clone()).await {
+        Err(error) if !is_local && !error.is::<Usage>() => Err(explain(error, &context).await),
+        outcome => outcome,
+    }
+}
+
+/// Adds the way out to an error if the cluster has lost a majority, which makes most commands fail with a timeout.
+async fn explain(error: anyhow::Error, context: &Context) -> anyhow::Error {
+    let lost = majority::find(&context.endpoints().unwrap_or_default()).await;
+    match majority::advice(&lost) {
+        Some(advice) => anyhow::anyhow!("{error:#}\nrowctl: {advice}"),
+        None => error,
+    }
+}
+
+async fn run(command: Command, context: Context) -> anyhow::Result<bool> {
     match command {
         Command::Playground(args) => playground::run(args, &context).await,
         Command::Token(args) => token::run(&args, &context),

@@ -11,10 +11,10 @@ use rowlock_tls::token::{Pem, Token};
 use serde::Serialize;
 
 use super::Context;
-use crate::admin;
 use crate::certs::{Authority, write_secret};
 use crate::members::{Standing, View, wait};
 use crate::output::table;
+use crate::{admin, majority};
 
 /// The default of `rowctl cert issue`.
 const CERTIFICATE_DAYS: u32 = 365;
@@ -27,7 +27,7 @@ pub struct Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Action {
-    /// Show all nodes, and how many replicas each has.
+    /// Show all nodes, and how many replicas each has. Exit code 1 if a shard has lost its majority.
     List,
     /// Add a node, and say how to start it.
     ///
@@ -74,13 +74,22 @@ enum Action {
     },
     /// Take a node that was drained out of the cluster. Then stop it, and delete its data.
     ///
+    /// A node that never ran needs no drain. The nodes refuse its certificate from now on, and it is revoked if the
+    /// cluster's CA is on this machine.
+    ///
     /// Example: rowctl --endpoints 10.0.0.2:6800 node remove 1
     #[command(verbatim_doc_comment)]
-    Remove { node: u64 },
+    Remove {
+        node: u64,
+        /// Folder of the CA [default: certs, or a playground's with --data].
+        #[arg(long, value_name = "DIR")]
+        certs: Option<PathBuf>,
+    },
     /// Replace a node that is lost with its disk by a new one, and say how to start the new one.
     ///
     /// The new node has an id of its own, also on the same machine, and gets a copy of everything that the lost one
-    /// had. If the old disk comes back, don't start a node on it: the others refuse it.
+    /// had. If the old disk comes back, don't start a node on it: the others refuse it. Its certificate is revoked if the
+    /// cluster's CA is on this machine.
     ///
     /// Example: rowctl --endpoints 10.0.0.1:6800 node replace 3
     #[command(verbatim_doc_comment)]
@@ -88,6 +97,9 @@ enum Action {
         node: u64,
         /// HOST:PORT of the new node, if it differs from that of the lost one.
         addr: Option<String>,
+        /// Folder of the CA [default: certs, or a playground's with --data].
+        #[arg(long, value_name = "DIR")]
+        certs: Option<PathBuf>,
     },
     /// Record that a node has a new address.
     ///
@@ -124,20 +136,25 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let endpoints = context.endpoints()?;
     match &args.action {
         Action::List => {
-            let nodes = nodes(&View::read(&endpoints).await?);
-            context.output.show(&nodes, |nodes| text(nodes))?;
+            let view = View::read(&endpoints).await?;
+            context.output.show(&nodes(&view), |nodes| text(nodes))?;
+            if let Some(advice) = majority::advice(&view.lost) {
+                context.output.note(&advice);
+                return Ok(false);
+            }
         }
         Action::Add { addr } => {
             let add = Change::Add(v1::AddNode { addr: addr.clone() });
             expect(context, &admin::change(&endpoints, add).await?, addr)?;
         }
-        Action::Replace { node, addr } => {
+        Action::Replace { node, addr, certs } => {
             let addr = match addr {
                 Some(addr) => addr.clone(),
                 None => address(&View::read(&endpoints).await?, *node)?,
             };
             let replace = Change::Replace(v1::ReplaceNode { node: *node, addr: addr.clone() });
             expect(context, &admin::change(&endpoints, replace).await?, &addr)?;
+            revoke(context, certs.as_deref(), *node)?;
         }
         Action::JoinToken { node, certs, to } => {
             let view = View::read(&endpoints).await?;
@@ -165,13 +182,14 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
             };
             say(context, node, done)?;
         }
-        &Action::Remove { node } => {
+        &Action::Remove { node, ref certs } => {
             admin::change(&endpoints, Change::Remove(v1::RemoveNode { node })).await?;
             say(
                 context,
                 node,
                 format!("node {node} is not part of the cluster: stop it, and delete its data"),
             )?;
+            revoke(context, certs.as_deref(), node)?;
         }
         Action::SetAddress { node, addr } => {
             let set = v1::SetAddress { node: *node, addr: addr.clone() };
@@ -265,17 +283,47 @@ fn token(view: &View, node: u64, pem: Option<Pem>) -> anyhow::Result<Token> {
     })
 }
 
+fn certs_dir(context: &Context, given: Option<&Path>) -> PathBuf {
+    match (given, context.endpoints.is_empty()) {
+        (Some(dir), _) => dir.to_owned(),
+        (None, true) => context.directory().certs(),
+        (None, false) => PathBuf::from("certs"),
+    }
+}
+
+/// Revokes the certificate of a node that has left, or says how to. The node has left either way.
+fn revoke(context: &Context, certs: Option<&Path>, node: u64) -> anyhow::Result<()> {
+    let Some(tls) = context.tls()? else { return Ok(()) };
+    let revoked = Authority::open(&certs_dir(context, certs)).and_then(|authority| {
+        anyhow::ensure!(
+            authority.cluster() == tls.identity().cluster(),
+            "it is another cluster's CA"
+        );
+        authority.revoke(&authority.identity(Role::Node, &node.to_string())?)
+    });
+    context.output.note(&match revoked {
+        Ok(ca) => format!(
+            "The certificate of node {node} is revoked: copy {} to every node and API server",
+            ca.display()
+        ),
+        Err(error) => {
+            tracing::debug!(error = format!("{error:#}"), "revoke the node's certificate");
+            format!(
+                "If node {node} had a certificate, revoke it where the cluster's CA is, and copy ca.crt to every node \
+                 and API server: rowctl cert revoke node {node}"
+            )
+        }
+    });
+    Ok(())
+}
+
 /// Returns the certificate of a node, with its key and the CA's certificate. Makes the certificate if it does not
 /// exist.
 fn pem(context: &Context, certs: Option<&Path>, node: u64) -> anyhow::Result<Option<Pem>> {
     if context.tls()?.is_none() {
         return Ok(None);
     }
-    let dir = match (certs, context.endpoints.is_empty()) {
-        (Some(dir), _) => dir.to_owned(),
-        (None, true) => context.directory().certs(),
-        (None, false) => PathBuf::from("certs"),
-    };
+    let dir = certs_dir(context, certs);
     let file = |ending: &str| dir.join(format!("{}-{node}.{ending}", Role::Node));
     let (cert, key) = (file("crt"), file("key"));
     // Files of another CA may be put there.
@@ -297,7 +345,10 @@ fn nodes(view: &View) -> Vec<Node> {
     let count = |is_it: &dyn Fn(u32) -> bool| view.all().filter(|&shard| is_it(shard)).count();
     let node = |node: &v1::ClusterNode| {
         let id = node.node;
-        let has = |shard: u32| view.shards.contains_key(&shard) && view.is_on(shard, id);
+        let has = |shard: u32| match view.leaderless.get(&shard) {
+            Some(nodes) => nodes.contains(&id),
+            None => view.shards.contains_key(&shard) && view.is_on(shard, id),
+        };
         Node {
             id,
             addr: node.addr.clone(),

@@ -6,8 +6,8 @@ use rowlock_proto::v1;
 use serde::Serialize;
 
 use super::Context;
-use crate::admin;
 use crate::output::table;
+use crate::{admin, majority};
 
 #[derive(Debug, Serialize)]
 struct Status {
@@ -158,7 +158,8 @@ fn build(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>) -
         }
     });
     let shards: Vec<Shard> = shards.collect();
-    let problems = problems(known, &shards);
+    let mut problems = problems(known, &shards);
+    problems.extend(majority::advice(&majority::lost(map, known)));
     Status { nodes: nodes.collect(), shards, problems }
 }
 

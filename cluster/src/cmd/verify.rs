@@ -6,11 +6,13 @@ use rowlock_proto::v1;
 use serde::Serialize;
 
 use super::Context;
-use crate::admin;
 use crate::output::table;
+use crate::{admin, majority};
 
 /// Timeout for the replicas of a shard to reach one revision.
 const AGREE_WAIT: Duration = Duration::from_secs(30);
+/// Shorter timeout for a node at whose address nothing listens. A node that is starting listens at once.
+const LISTEN_WAIT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(200);
 /// Timeout of one digest while its replica catches up.
 const DIGEST_WAIT_MS: u32 = 2_000;
@@ -51,6 +53,9 @@ pub async fn run(context: &Context) -> anyhow::Result<bool> {
         report.problems.extend(problems);
     }
     report.ok = report.problems.is_empty();
+    if !report.ok {
+        report.problems.extend(majority::advice(&majority::find(&endpoints).await));
+    }
     context.output.show(&report, text)?;
     Ok(report.ok)
 }
@@ -101,15 +106,25 @@ async fn check(
                 shard.seats_held = reply.seats_held;
                 shard.seats_sold = reply.seats_sold;
             }
+            // The comparison has named this replica already.
+            Err(_) if problems.iter().any(|it| it.starts_with(&replica(id, place))) => {}
             Err(error) => problems.push(unreachable(id, place, &error)),
         }
     }
-    problems.dedup();
     (shard, problems)
 }
 
+fn replica(shard: u32, place: &Place) -> String {
+    format!("replica of shard {shard} on node {} ({})", place.node, place.addr)
+}
+
 fn unreachable(shard: u32, place: &Place, error: &anyhow::Error) -> String {
-    format!("replica of shard {shard} on node {} ({}): {error:#}", place.node, place.addr)
+    format!("{}: {error:#}", replica(shard, place))
+}
+
+fn is_not_listening(error: &anyhow::Error) -> bool {
+    let cause = error.root_cause().downcast_ref::<std::io::Error>();
+    cause.is_some_and(|cause| cause.kind() == std::io::ErrorKind::ConnectionRefused)
 }
 
 /// Returns the digest at one revision, if all replicas that answer agree on it, and the problems that remain when time
@@ -120,10 +135,11 @@ async fn agree(
     places: &mut Vec<Place>,
     deadline: Instant,
 ) -> (Option<v1::DigestReply>, Vec<String>) {
-    let mut min_index = 0;
+    let (mut min_index, began) = (0, Instant::now());
     loop {
         let asked = places.iter().map(|place| digest(&place.addr, shard, min_index));
         let answers = futures_util::future::join_all(asked).await;
+        let down = answers.iter().filter(|it| it.as_ref().is_err_and(is_not_listening)).count();
         let mut digests = Vec::new();
         let mut problems = Vec::new();
         for (place, answer) in places.iter().zip(answers) {
@@ -144,7 +160,10 @@ async fn agree(
             }
             Compared::Equal(_) | Compared::Differ { .. } | Compared::Nothing => {}
         }
-        if Instant::now() >= deadline {
+        // The remaining replicas agree, or lack the majority that could make them agree.
+        let is_final = down * 2 >= places.len()
+            || (down == problems.len() && matches!(compared, Compared::Equal(_)));
+        if Instant::now() >= deadline || (is_final && began.elapsed() >= LISTEN_WAIT) {
             return match compared {
                 Compared::Equal(digest) => (Some(digest), problems),
                 Compared::Nothing => (None, problems),
@@ -197,11 +216,13 @@ fn compare(shard: u32, digests: &[(u64, v1::DigestReply)]) -> Compared {
 
 async fn digest(addr: &str, shard: u32, min_index: u64) -> anyhow::Result<v1::DigestReply> {
     let request = v1::DigestRequest { shard, min_index, timeout_ms: DIGEST_WAIT_MS };
-    Ok(admin::node(addr).await?.replica_digest(request).await?.into_inner())
+    let reply = admin::node(addr).await?.replica_digest(request).await;
+    Ok(reply.map_err(admin::status_error)?.into_inner())
 }
 
 async fn audit(addr: &str, shard: u32) -> anyhow::Result<v1::AuditReply> {
-    Ok(admin::node(addr).await?.audit(v1::AuditRequest { shard }).await?.into_inner())
+    let reply = admin::node(addr).await?.audit(v1::AuditRequest { shard }).await;
+    Ok(reply.map_err(admin::status_error)?.into_inner())
 }
 
 fn text(report: &Report) -> String {

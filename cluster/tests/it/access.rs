@@ -3,16 +3,18 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use rowlock_cluster::certs::{Authority, Issued};
 use rowlock_proto::v1;
+use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::cluster_client::ClusterClient;
+use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_tls::{Files, Identity, Role, Tls};
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::playground::{PATIENCE, Running, free_ports, json};
+use crate::node::{Node, logged};
+use crate::playground::{Running, free_ports, json};
 use crate::{require_servers, rowctl};
 
 /// A playground of one node.
@@ -23,17 +25,8 @@ struct Place {
 }
 
 impl Place {
-    fn log(&self) -> String {
-        std::fs::read_to_string(self.data.join("node-1.log")).unwrap()
-    }
-
-    /// Waits for a line of the node's log that has all of `parts`.
     fn logged(&self, parts: &[&str]) {
-        let began = Instant::now();
-        while !self.log().lines().any(|line| parts.iter().all(|part| line.contains(part))) {
-            assert!(began.elapsed() < PATIENCE, "{parts:?} is not in the log: {}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        logged(&self.data.join("node-1.log"), parts);
     }
 
     /// Connects with a certificate through a program that is not ours. Returns the node's answer to HTTP/2.
@@ -130,7 +123,17 @@ async fn operators_are_logged_until_their_certificate_is_revoked() {
     assert!(act(&["workload", "hotseats", "--clients", "2", "--seconds", "1"]).status.success());
     place.logged(&["audit", "operator/mallory", "CreateEvent", "HoldSeats"]);
 
-    let tls = Tls::open(Files { ca: ca.clone(), cert: cert.into(), key: key.into() }).unwrap();
+    let steal = |file: &str| {
+        let copy = dir.path().join(Path::new(file).file_name().unwrap());
+        std::fs::copy(file, &copy).unwrap();
+        copy.to_str().unwrap().to_owned()
+    };
+    let [old_ca, stolen_cert, stolen_key] = [ca.to_str().unwrap(), &cert, &key].map(steal);
+    json(&["cert", "renew", "operator", "mallory"], dir.path());
+    // Earlier versions kept no copy of a certificate that they renewed.
+    std::fs::remove_dir_all(place.certs.join("issued")).unwrap();
+    let (cert, key) = ((&stolen_cert).into(), (&stolen_key).into());
+    let tls = Tls::open(Files { ca: (&old_ca).into(), cert, key }).unwrap();
     let endpoint = Endpoint::from_shared(format!("http://{}", place.grpc)).unwrap();
     let mut node = ClusterClient::new(rowlock_tls::connect(&endpoint, Some(&tls)).await.unwrap());
     assert!(node.status(v1::StatusRequest {}).await.is_ok());
@@ -139,4 +142,64 @@ async fn operators_are_logged_until_their_certificate_is_revoked() {
     place.logged(&["a connection ends", "operator/mallory", "revoked"]);
     assert!(node.status(v1::StatusRequest {}).await.is_err());
     assert!(rowctl(&["status", "--data", data]).status.success(), "others are still let in");
+    let who = ["--tls-ca", &old_ca, "--tls-cert", &stolen_cert, "--tls-key", &stolen_key];
+    let refused = rowctl(&[&["status", "--endpoints", &place.grpc], &who[..]].concat());
+    let said = String::from_utf8(refused.stderr).unwrap();
+    assert!(said.contains("CertificateRevoked") && !said.contains("tonic::"), "{said}");
+}
+
+#[test]
+fn renewed_certificate_under_the_wrong_name_is_reported() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let (certs, data) = (dir.path().join("certs"), dir.path().join("data"));
+    let cluster = "0".repeat(32);
+    let (authority, _) = Authority::create(&certs, &cluster, 1).unwrap();
+    let identity = authority.identity(Role::Node, "1").unwrap();
+    let Issued { cert, key, .. } = authority.issue(&identity, &[], 1).unwrap();
+    std::fs::copy(cert, dir.path().join("node.crt")).unwrap();
+    std::fs::copy(key, dir.path().join("node.key")).unwrap();
+    let renewed = authority.renew(&identity, None, 1).unwrap();
+    std::fs::copy(renewed.cert, dir.path().join("node-1.crt")).unwrap();
+    let grpc = format!("127.0.0.1:{}", free_ports());
+    let flags = format!(
+        "--cluster {cluster} --node 1 --listen {grpc} --peers 1={grpc} --replicas 1 \
+         --tls-ca certs/ca.crt --tls-cert node.crt --tls-key node.key"
+    );
+    let _node = Node::start(flags.split(' '), &data);
+    logged(&data.with_extension("log"), &["a renewed certificate is not used", "node-1.crt"]);
+}
+
+#[tokio::test]
+async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let _running = Running(data);
+    let place = start(data);
+    let (second, third) = (free_ports(), free_ports());
+    json(&["node", "add", &format!("127.0.0.1:{second}")], data);
+    let authority = Authority::open(&place.certs).unwrap();
+    let issued = authority.issue(&authority.identity(Role::Node, "2").unwrap(), &[], 1).unwrap();
+    let mut members = MembersClient::new(place.channel(&issued).await);
+    let add = Change::Add(v1::AddNode { addr: format!("127.0.0.1:{third}") });
+    let add = v1::ChangeRequest { change: Some(add), from: None };
+    members.change(add.clone()).await.unwrap();
+    place.logged(&["audit", "a node's call", "node/2", "Members/Change", "done"]);
+
+    // Without the CA at hand, the certificate stays valid, and the nodes refuse it all the same.
+    let elsewhere = data.join("elsewhere");
+    let remove = ["node", "remove", "2", "--data", data.to_str().unwrap()];
+    let removed = rowctl(&[&remove[..], &["--certs", elsewhere.to_str().unwrap()]].concat());
+    assert!(String::from_utf8_lossy(&removed.stderr).contains("cert revoke node 2"), "{removed:?}");
+    place.logged(&["a connection ends", "node/2", "removed"]);
+    let mut members = MembersClient::new(place.channel(&issued).await);
+    assert_eq!(members.change(add).await.unwrap_err().code(), Code::PermissionDenied);
+    let looked = members.look(v1::LookRequest { epoch: None }).await;
+    assert_eq!(looked.unwrap_err().code(), Code::PermissionDenied);
+
+    assert!(rowctl(&remove).status.success());
+    let listed = json(&["cert", "list"], data);
+    let its = listed.as_array().unwrap().iter().filter(|it| it["name"] == "2");
+    assert_eq!(its.map(|it| it["state"].as_str().unwrap()).collect::<Vec<_>>(), ["revoked"]);
 }

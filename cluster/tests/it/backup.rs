@@ -103,6 +103,10 @@ async fn backup_under_load_restores_into_a_cluster_of_another_size() {
     assert_eq!(report["ok"], true, "{report}");
     assert_eq!(sum(&report, "bookings"), sum(&verified, "bookings"));
     assert_eq!(sum(&report, "seats_sold"), sum(&verified, "seats_sold"));
+    let nodes = json(&["node", "list"], &new);
+    let mut replicas =
+        nodes.as_array().unwrap().iter().map(|node| node["replicas"].as_u64().unwrap());
+    assert!(replicas.all(|count| (1..=2).contains(&count)), "{nodes}");
     let restored = bookings(&client(&new).await).await;
     for (id, booking) in &before {
         let now = restored.get(id);

@@ -10,14 +10,17 @@ mod box_office;
 mod compose;
 mod conventions;
 mod imports;
+mod lost_majority;
 mod members;
 mod money;
+mod node;
 mod package;
 mod playground;
 mod point_in_time;
 #[path = "../../../node/tests/it/ports.rs"]
 mod ports;
 mod publish;
+mod restore;
 mod schema;
 mod season;
 mod shop;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rowlock_client::tls::{Files, Tls};
-use rowlock_client::{Client, Config};
+use rowlock_client::types::{EventState, ShardId};
+use rowlock_client::{Client, Config, load_test};
 use serde_json::Value;
 
 use crate::{ports, require_servers, rowctl};
@@ -68,6 +69,31 @@ fn a_playground_in_the_foreground_ends_when_it_is_stopped_elsewhere() {
     assert!(playground.wait().unwrap().success());
 }
 
+#[tokio::test]
+async fn workload_ends_its_events_unless_they_are_kept() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let _running = Running(data);
+    let port = free_ports().to_string();
+    json(&["playground", "--nodes", "1", "--apis", "0", "--grpc-port", &port, "--detach"], data);
+    let workload = ["workload", "hotseats", "--clients", "4", "--seconds", "300"];
+    json(&workload, data);
+    json(&[&workload[..], &["--keep"]].concat(), data);
+    let client = client(data).await;
+    let mut states = Vec::new();
+    for id in client.event_ids_of(ShardId(0), None, 10).await.unwrap().value.items {
+        let event = client.event(id).await.unwrap().value;
+        assert!(load_test::is_load_test(&event.spec));
+        states.push((event.created_ms, event.state));
+    }
+    states.sort_by_key(|(created_ms, _)| *created_ms);
+    assert!(
+        matches!(states[..], [(_, EventState::Ended), (_, EventState::Published)]),
+        "{states:?}"
+    );
+}
+
 #[test]
 fn a_playground_sells_each_seat_once_and_outlives_a_killed_leader() {
     require_servers();
@@ -115,7 +141,10 @@ fn a_playground_sells_each_seat_once_and_outlives_a_killed_leader() {
     }
     let verify = rowctl(&["verify", "--data", data.to_str().unwrap()]);
     assert_eq!(verify.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&verify.stdout).contains(&format!("on node {leader}")));
+    let named =
+        String::from_utf8_lossy(&verify.stdout).matches(&format!("on node {leader}")).count();
+    assert_eq!(named, 4, "once for each shard: {verify:?}");
+    assert!(!json(&["log", "show", "0"], data).as_array().unwrap().is_empty());
 
     json(&["playground", "restart-node", "--node", &leader.to_string()], data);
     assert_eq!(json(&["verify"], data)["ok"], true);

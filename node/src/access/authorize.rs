@@ -1,19 +1,23 @@
-//! Middleware that authorises each request by its caller's role, and writes operators' changes to the audit log.
+//! Middleware that authorises each request by its caller's role, and writes changes to the audit log.
 
 use std::convert::Infallible;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::{StreamExt as _, stream};
 use http_body_util::{BodyStream, StreamBody};
-use rowlock_tls::{Caller, Role};
+use rowlock_tls::{Caller, Refused, Role};
+use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
-use super::AUDIT;
 use super::calls::find;
+use super::incoming::LoggedRefusals;
+use super::{AUDIT, removed};
+use crate::meta::CurrentMap;
 
 /// A larger message is logged only by its size, and a longer text is truncated.
 const LOGGED_BYTES_MAX: usize = 64 << 10;
@@ -22,20 +26,49 @@ const LOGGED_CHARS_MAX: usize = 500;
 const PREFIX_BYTES: usize = 5;
 
 /// Middleware in front of all services.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct AuthorizeLayer;
+#[derive(Clone, Debug)]
+pub(crate) struct AuthorizeLayer {
+    map: CurrentMap,
+    logged: Arc<LoggedRefusals>,
+}
+
+impl AuthorizeLayer {
+    pub(crate) fn new(map: CurrentMap) -> Self {
+        Self { map, logged: Arc::default() }
+    }
+
+    /// Refuses a call if the caller's node or this one was removed from the cluster.
+    fn check_membership(&self, caller: &Caller, call: &str) -> Result<(), Status> {
+        let map = Arc::clone(&self.map.borrow());
+        if let Some(node) = caller.identity().and_then(|it| removed::node_of(it, &map.record)) {
+            let why = "its node was removed";
+            let refused = Refused { who: Some(caller.to_string()), why: why.to_owned() };
+            let from = caller.address().map(|address| address.ip());
+            if from.is_some_and(|from| self.logged.is_new(from, &refused, Instant::now())) {
+                tracing::warn!(who = %caller, address = %address(caller), call, why, "call refused");
+            }
+            return Err(removed::refusal(node));
+        }
+        // The map of a removed node gets no more updates, so callers must go on to their next endpoint.
+        if map.is_shut_out && matches!(call, "Inventory/GetMap" | "Members/Change") {
+            return Err(Status::unavailable("this node was removed from the cluster: ask another"));
+        }
+        Ok(())
+    }
+}
 
 impl<S> Layer<S> for AuthorizeLayer {
     type Service = Authorize<S>;
 
     fn layer(&self, inner: S) -> Authorize<S> {
-        Authorize { inner }
+        Authorize { inner, layer: self.clone() }
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Authorize<S> {
     inner: S,
+    layer: AuthorizeLayer,
 }
 
 type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
@@ -59,6 +92,9 @@ where
         let (Some(caller), Some(call)) = (caller, find(request.uri().path())) else {
             return refuse(Status::unimplemented("there is no such call"));
         };
+        if let Err(status) = self.layer.check_membership(&caller, call.name) {
+            return refuse(status);
+        }
         let role = caller.identity().map(rowlock_tls::Identity::role);
         // Without TLS callers have no identity, so every caller may do everything.
         if let Some(role) = role.filter(|role| !call.roles.contains(role)) {
@@ -66,8 +102,7 @@ where
             let why = format!("a certificate of the role {role} is not good for {}", call.name);
             return refuse(Status::permission_denied(why));
         }
-        // Calls between nodes are not audited: each node logs its own actions.
-        let Some(describe) = call.describe.filter(|_| role != Some(Role::Node)) else {
+        let Some(describe) = call.describe else {
             return Box::pin(self.inner.call(request));
         };
         // Only the original is known to be ready, so the request uses it, and the clone takes its place.
@@ -82,11 +117,12 @@ where
             let answer = service.call(request).await?;
             let status = Status::from_header_map(answer.headers());
             let outcome = status.map_or_else(|| "done".to_owned(), |it| it.message().to_owned());
-            tracing::info!(
-                target: AUDIT,
-                who = %caller, address = %address(&caller), call = call.name, asked, outcome,
-                "an operator's call"
-            );
+            let (who, address, call) = (&caller, address(&caller), call.name);
+            if role == Some(Role::Node) {
+                tracing::info!(target: AUDIT, %who, %address, call, asked, outcome, "a node's call");
+            } else {
+                tracing::info!(target: AUDIT, %who, %address, call, asked, outcome, "an operator's call");
+            }
             Ok(answer)
         })
     }

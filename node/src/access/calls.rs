@@ -1,4 +1,4 @@
-//! The node's calls: which roles may make them, and which are logged when an operator makes them.
+//! The node's calls: which roles may make them, and which are logged in the audit log.
 //!
 //! To add a call, add a line: [`unaudited`] if it needs no audit record, or else [`audited`] with the type of its
 //! request (for a stream, of the first message).
@@ -30,6 +30,9 @@ pub(super) const CALLS: &[Call] = &[
     // Only other nodes call it.
     unaudited("Members/OpenReplica", &[Node]),
     audited::<v1::SaveShardRequest>("Backup/Save", &[Operator]),
+    unaudited("Backup/Survey", &[Operator]),
+    audited::<v1::SaveSurvivorRequest>("Backup/SaveSurvivor", &[Operator]),
+    audited::<v1::ClaimRestoreRequest>("Backup/ClaimRestore", &[Operator]),
     audited::<v1::RestorePart>("Backup/Restore", &[Operator]),
     audited::<v1::BackupFinished>("Backup/Finished", &[Operator]),
     audited::<v1::FollowLogRequest>("LogArchive/Follow", &[Operator]),

@@ -63,10 +63,10 @@ async fn handshake(
 
 /// Refusals that were logged recently, to suppress repeats.
 #[derive(Debug, Default)]
-struct LoggedRefusals(Mutex<HashMap<(IpAddr, Refused), Instant>>);
+pub(super) struct LoggedRefusals(Mutex<HashMap<(IpAddr, Refused), Instant>>);
 
 impl LoggedRefusals {
-    fn is_new(&self, from: IpAddr, refused: &Refused, now: Instant) -> bool {
+    pub(super) fn is_new(&self, from: IpAddr, refused: &Refused, now: Instant) -> bool {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() >= LOGGED_MAX {
             logged.retain(|_, last| now.duration_since(*last) < LOG_INTERVAL);

@@ -11,12 +11,14 @@
 //! Invariants:
 //! - With TLS, a caller without a certificate of this cluster gets no response, and is logged.
 //! - A call that is not in the table is refused.
-//! - Changes by operators are logged whatever the log level: who, what, when, and the outcome.
+//! - The certificate of a removed node is good for no call ([`removed`]).
+//! - Changes by operators and by other nodes are logged whatever the log level: who, what, when, and the outcome.
 
 mod authorize;
 mod calls;
 mod command_audit;
 mod incoming;
+mod removed;
 
 use std::sync::Arc;
 
@@ -28,6 +30,7 @@ use crate::config::Config;
 pub(crate) use authorize::AuthorizeLayer;
 pub(crate) use command_audit::CommandAudit;
 pub(crate) use incoming::incoming;
+pub(crate) use removed::{disconnect_removed, is_removal_of};
 
 /// Log target of the audit log. It is only filtered out if a filter names it.
 pub(crate) const AUDIT: &str = "audit";

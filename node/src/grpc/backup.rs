@@ -5,6 +5,7 @@
 //!   thread that serves.
 //! - The shard is there already: nothing that has ever had an entry, or a vote, is begun again.
 //! - Two begin it: only the node that is first in the shard does, one shard at a time.
+//! - The shards come from different backups: the node is bound to one (`restored_from.rs`), and refuses any other.
 //! - This node lost its disk, and the shard lives on elsewhere: those who have it refuse this node, so it never meets
 //!   them.
 //! - The stream breaks off: what came is deleted, and the shard has still never been.
@@ -19,6 +20,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::v1::backup_server::Backup;
 use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::snapshot::{self, BackupPoint, SnapshotReader, SnapshotReceiver};
+use rowlock_raft_store::store::Store;
 use rowlock_raft_store::types::{Incarnation, ReplicaLocation};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, Streaming};
@@ -26,10 +28,11 @@ use tonic::{Request, Response, Status, Streaming};
 use super::cluster::blocking;
 use crate::group::{Group, Groups};
 use crate::host::{await_founders, founders};
-use crate::last_backup;
 use crate::meta::CurrentMap;
 use crate::net::Transports;
+use crate::survivor::{self, Checkpoint, Saved};
 use crate::version::{self, Versions};
+use crate::{last_backup, restored_from};
 
 /// Time for a replica to apply the log up to the index that is asked for.
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -52,6 +55,9 @@ pub(crate) struct Service {
     pub(crate) data: Arc<Path>,
     /// Locked while a shard is created from a backup.
     pub(crate) restoring: Arc<Mutex<()>>,
+    pub(crate) store: Arc<Store>,
+    /// Locked while a checkpoint of the store exists.
+    pub(crate) checkpointing: Arc<Mutex<()>>,
 }
 
 type Parts = BoxStream<'static, Result<v1::SavedPart, Status>>;
@@ -59,6 +65,7 @@ type Parts = BoxStream<'static, Result<v1::SavedPart, Status>>;
 #[tonic::async_trait]
 impl Backup for Service {
     type SaveStream = Parts;
+    type SaveSurvivorStream = Parts;
 
     async fn save(
         &self,
@@ -73,7 +80,50 @@ impl Backup for Service {
         }
         let (moment, reader) = blocking(move || state.save()).await?.map_err(|it| unsaved(&it))?;
         tracing::info!(shard, index = moment.index, "a backup reads this replica");
-        Ok(Response::new(parts(moment, reader)))
+        let first = v1::SavedPart { moment: Some(saved_moment(moment)), ..Default::default() };
+        Ok(Response::new(parts(first, reader, ())))
+    }
+
+    async fn survey(
+        &self,
+        _request: Request<v1::SurveyRequest>,
+    ) -> Result<Response<v1::SurveyReply>, Status> {
+        let layout = self.map.borrow().layout;
+        let surviving = |group: Arc<Group>| {
+            Some(survivor::surviving(group.shard(), group.state().last_log_id()?))
+        };
+        Ok(Response::new(v1::SurveyReply {
+            node: self.here.0,
+            cluster: layout.cluster.0.to_vec().into(),
+            shards: layout.shards,
+            replicas: self.groups.iter().filter_map(surviving).collect(),
+        }))
+    }
+
+    async fn save_survivor(
+        &self,
+        request: Request<v1::SaveSurvivorRequest>,
+    ) -> Result<Response<Self::SaveSurvivorStream>, Status> {
+        let shard = self.group(request.into_inner().shard)?.shard();
+        let turn = Arc::clone(&self.checkpointing).lock_owned().await;
+        let (store, data) = (Arc::clone(&self.store), Arc::clone(&self.data));
+        let layout = self.map.borrow().layout;
+        let saved = blocking(move || Checkpoint::save(&store, &data, layout, shard, turn)).await?;
+        let (Saved { first, reader }, checkpoint) =
+            saved.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
+        tracing::info!(%shard, "a backup reads this replica with its whole log");
+        Ok(Response::new(parts(first, reader, checkpoint)))
+    }
+
+    async fn claim_restore(
+        &self,
+        request: Request<v1::ClaimRestoreRequest>,
+    ) -> Result<Response<v1::ClaimRestoreReply>, Status> {
+        let wanted = request.into_inner().backup;
+        if wanted.is_some() {
+            self.check_not_bootstrapping()?;
+        }
+        Ok(Response::new(v1::ClaimRestoreReply { backup: self.claim(wanted).await? }))
     }
 
     async fn restore(
@@ -88,6 +138,12 @@ impl Backup for Service {
             Status::failed_precondition("another shard is being restored at this node")
         })?;
         self.check_unbegun(&group)?;
+        let claimed = self.claim(head.backup.clone()).await?;
+        if claimed.as_ref().map(|it| &it.id) != head.backup.as_ref().map(|it| &it.id) {
+            return Err(Status::failed_precondition(
+                "this cluster is being restored from another backup, or by a later version of rowctl",
+            ));
+        }
         let members = self.members(&group).await?;
         let mut receiver = group.state().receive_snapshot();
         while let Some(part) = next(&mut parts).await? {
@@ -154,12 +210,29 @@ impl Service {
         if !is_uninitialized {
             return Err(Status::failed_precondition(format!("shard {shard} has begun already")));
         }
+        self.check_not_bootstrapping()
+    }
+
+    fn check_not_bootstrapping(&self) -> Result<(), Status> {
         if self.bootstrap {
             return Err(Status::failed_precondition(
                 "the node was started with --bootstrap, and begins its shards empty",
             ));
         }
         Ok(())
+    }
+
+    /// Binds this node to `backup`, if one is given, and returns the backup that it is bound to.
+    async fn claim(
+        &self,
+        backup: Option<v1::BackupOrigin>,
+    ) -> Result<Option<v1::BackupOrigin>, Status> {
+        let data = Arc::clone(&self.data);
+        let claimed = blocking(move || match backup {
+            Some(backup) => restored_from::claim(&data, backup).map(Some),
+            None => restored_from::read(&data),
+        });
+        claimed.await?.map_err(|error| Status::internal(format!("record the backup: {error}")))
     }
 
     /// Returns the founders of the shard, each with its current disk.
@@ -178,23 +251,26 @@ impl Service {
     }
 }
 
-/// Returns the parts of a saved state. Each is read only when the one before was taken.
-fn parts(moment: BackupPoint, reader: SnapshotReader) -> Parts {
-    let BackupPoint { term, index, revision, clock_ms } = moment;
-    let moment = v1::SavedMoment { term, index, revision, clock_ms };
-    let first = v1::SavedPart { moment: Some(moment), ..v1::SavedPart::default() };
-    let rest = stream::unfold(Some(reader), |reader| async move {
-        let mut reader = reader?;
+pub(crate) fn saved_moment(point: BackupPoint) -> v1::SavedMoment {
+    let BackupPoint { term, index, revision, clock_ms } = point;
+    v1::SavedMoment { term, index, revision, clock_ms }
+}
+
+/// Returns the parts of a saved state. Each is read only when the one before was taken. `source` is dropped after the
+/// reader.
+fn parts(first: v1::SavedPart, reader: SnapshotReader, source: impl Send + 'static) -> Parts {
+    let rest = stream::unfold(Some((reader, source)), |open| async move {
+        let mut open = open?;
         let read = blocking(move || {
-            let chunk = reader.next_chunk();
-            (reader, chunk)
+            let chunk = open.0.next_chunk()?;
+            Ok(chunk.map(|chunk| (chunk, open)))
         });
         match read.await {
-            Ok((reader, Ok(Some(chunk)))) => {
-                Some((Ok(v1::SavedPart { moment: None, chunk }), Some(reader)))
+            Ok(Ok(Some((chunk, open)))) => {
+                Some((Ok(v1::SavedPart { chunk, ..v1::SavedPart::default() }), Some(open)))
             }
-            Ok((_, Ok(None))) => None,
-            Ok((_, Err(error))) => Some((Err(damaged(&error)), None)),
+            Ok(Ok(None)) => None,
+            Ok(Err(error)) => Some((Err(damaged(&error)), None)),
             Err(status) => Some((Err(status), None)),
         }
     });

@@ -4,6 +4,7 @@
 //! So a change is based on the latest record, or is not made at all. It takes effect as nodes learn of it
 //! (`map_sync.rs`, `moves`).
 
+use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
+use crate::access::is_removal_of;
 use crate::group::{Answer, AnswerTo, Body, Call, Group, Groups};
 use crate::map_sync::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::meta::record::{self, Refused};
@@ -132,6 +134,12 @@ impl Service {
             let request = v1::ChangeRequest { change: Some(change.clone()), from };
             match timeout(PASS_ON_WAIT_MAX, node.change(request)).await {
                 Ok(Err(status)) if status.code() == Code::Unavailable => last = status,
+                // The connection broke, or this node was just removed: the caller should ask another node.
+                Ok(Err(status))
+                    if status.source().is_some() || is_removal_of(&status, self.here.node) =>
+                {
+                    last = Status::unavailable(status.message());
+                }
                 Ok(answer) => return answer,
                 Err(_) => {
                     last = Status::unavailable("a node that keeps the record does not answer")
@@ -237,7 +245,12 @@ impl Service {
             Change::Remove(v1::RemoveNode { node }) => {
                 let map = Arc::clone(&self.map.borrow());
                 let shards = shards_on(&poll_peers(&map, &self.groups, &self.peers).await, *node)?;
-                record::remove(next, *node, shards).map(|()| 0)
+                let is_unused = shards == 0 && !self.is_up(NodeId(*node));
+                let removed = match is_unused {
+                    true => record::remove_unused(next, *node),
+                    false => record::remove(next, *node, shards),
+                };
+                removed.map(|()| 0)
             }
             Change::Replace(v1::ReplaceNode { node, addr }) => {
                 if self.is_up(NodeId(*node)) {
@@ -279,7 +292,8 @@ fn check_without(map: &Map, lost: NodeId, is_up: impl Fn(NodeId) -> bool) -> Res
                 format!("has replicas on nodes that do not answer either: {down}")
             };
             return Err(Status::failed_precondition(format!(
-                "shard {} {why}. Start one of its nodes with its data first. If all of that is lost, restore a backup",
+                "shard {} {why}. Start one of its nodes with its data first. If their disks are lost, so is the majority: \
+                 make a backup with `rowctl backup create --from-survivor`, and restore it into a new cluster",
                 shard.id
             )));
         }

@@ -14,7 +14,7 @@ mod query;
 mod repair;
 mod reply;
 
-pub(crate) use backup::Service as Backup;
+pub(crate) use backup::{Service as Backup, saved_moment};
 pub(crate) use cluster::{Service as Cluster, audit};
 pub(crate) use command::decode as decode_command;
 pub(crate) use feeds::Feeds;

@@ -168,7 +168,7 @@ fn compare(path: PathBuf, was: &Identity, now: &Identity) -> Result<(), Error> {
 }
 
 /// Writes a file atomically, and syncs it, so that it survives a power cut.
-pub(super) fn write_synced(dir: &Path, path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+pub(crate) fn write_synced(dir: &Path, path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     let temporary = path.with_extension("new");
     let mut file = File::create(&temporary)?;
     file.write_all(bytes)?;

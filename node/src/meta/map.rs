@@ -55,6 +55,8 @@ pub(crate) struct Map {
     pub(crate) record: ClusterRecord,
     /// Actual replicas, indexed by shard number.
     pub(crate) shards: Vec<Shard>,
+    /// True if the others refuse this node because it was removed. The map is then outdated.
+    pub(crate) is_shut_out: bool,
 }
 
 impl Map {
@@ -94,13 +96,13 @@ impl Map {
             last_node: all.last().map_or(0, |node| node.0),
             placements,
         };
-        Self { layout: Layout::of(config), record, shards }
+        Self { layout: Layout::of(config), record, shards, is_shut_out: false }
     }
 
     /// Returns the map of a reconfigured cluster. The actual replicas are unknown until their leaders report them.
     pub(crate) fn of_record(layout: Layout, record: ClusterRecord) -> Self {
         let shard = |shard| Shard { id: ShardId(shard), index: None, replicas: Vec::new() };
-        Self { layout, record, shards: (0..layout.shards).map(shard).collect() }
+        Self { layout, record, shards: (0..layout.shards).map(shard).collect(), is_shut_out: false }
     }
 
     /// Updates the map with a newer record, and with newer members of shards, as their leaders see them.

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-pub(crate) use identity::{IdentityFile, claim, stored_layout, stored_shards};
+pub(crate) use identity::{IdentityFile, claim, stored_layout, stored_shards, write_synced};
 pub(crate) use map::{Layout, Map, Replica, Shard};
 pub(crate) use record_file::{load_record, save_record};
 

@@ -125,6 +125,15 @@ pub(crate) fn remove(record: &mut ClusterRecord, id: u64, shards: usize) -> Resu
     Ok(())
 }
 
+/// Removes a node that is down and has no replica, such as one that never ran. Replicas that were to move there are
+/// placed elsewhere.
+pub(crate) fn remove_unused(record: &mut ClusterRecord, id: u64) -> Result<(), Refused> {
+    if record.placements.iter().any(|placement| placement.nodes.contains(&id)) {
+        drain(record, id, false)?;
+    }
+    remove(record, id, 0)
+}
+
 /// Replaces a lost node with a new one in all placements. Returns the id of the new node.
 pub(crate) fn replace(record: &mut ClusterRecord, lost: u64, addr: &str) -> Result<u64, Refused> {
     check_addr(addr)?;
@@ -308,6 +317,19 @@ mod tests {
             assert_eq!(add(&mut after, "h1:1"), Ok(5), "an id is not used twice");
             check(&after);
         }
+    }
+
+    #[test]
+    fn node_that_never_ran_is_removed_without_a_drain() {
+        let mut after = record(3, 4);
+        add(&mut after, "h4:1").unwrap();
+        remove_unused(&mut after, 4).unwrap();
+        remove_unused(&mut after, 4).unwrap();
+        check(&after);
+        assert_eq!(moved(&record(3, 4), &after), 0);
+        assert_eq!(replace(&mut after, 3, "h5:1"), Ok(5));
+        let few = Refused::TooFewNodes { node: 5, left: 2, replicas: 3 };
+        assert_eq!(remove_unused(&mut after, 5), Err(few));
     }
 
     #[test]

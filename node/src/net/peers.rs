@@ -86,6 +86,10 @@ impl Peers {
         PeerEntry { addr: addr.to_owned(), channel, peer, stop }
     }
 
+    pub(crate) const fn here(&self) -> NodeId {
+        self.here.node
+    }
+
     /// Returns the handshake message for a request to the node `there`.
     pub(crate) fn hello(&self, there: NodeId) -> v1::Hello {
         self.here.hello(there)

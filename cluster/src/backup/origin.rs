@@ -1,0 +1,83 @@
+//! Binds a new cluster to one backup, so that its shards can't come from several.
+//!
+//! Each node records the first backup that claims it, on disk and for good. A restore claims all nodes in the order of
+//! their ids before it sends anything, so of two restores that run at once, the second loses at the first node.
+
+use anyhow::{Context as _, bail};
+use jiff::Timestamp;
+use rowlock_proto::v1;
+use sha2::{Digest as _, Sha256};
+use tonic::Code;
+
+use super::Manifest;
+use crate::admin;
+
+/// Bytes of a backup's id that messages show.
+const SHOWN_ID_BYTES: usize = 6;
+
+pub(super) fn unix_ms(time: Timestamp) -> u64 {
+    u64::try_from(time.as_millisecond()).unwrap_or(0)
+}
+
+/// Returns the identity of a backup. It does not depend on where the backup is stored, or on its encryption.
+pub(super) fn of(manifest: &Manifest) -> v1::BackupOrigin {
+    let mut hash = Sha256::new().chain_update(&manifest.cluster);
+    hash.update(manifest.began.as_nanosecond().to_be_bytes());
+    for number in manifest.shards.iter().flat_map(|it| [it.term, it.index, it.revision]) {
+        hash.update(number.to_be_bytes());
+    }
+    v1::BackupOrigin {
+        id: hash.finalize().to_vec().into(),
+        cluster: hex::decode(&manifest.cluster).unwrap_or_default().into(),
+        began_unix_ms: unix_ms(manifest.began),
+    }
+}
+
+fn describe(backup: &v1::BackupOrigin) -> String {
+    let began = Timestamp::from_millisecond(backup.began_unix_ms.cast_signed()).unwrap_or_default();
+    let id = hex::encode(backup.id.get(..SHOWN_ID_BYTES).unwrap_or_default());
+    format!("backup {id} of cluster {}, from {began}", hex::encode(&backup.cluster))
+}
+
+/// Fails if a node has recorded another backup. Returns true if one has recorded this backup.
+pub(super) async fn check(map: &v1::ClusterMap, backup: &v1::BackupOrigin) -> anyhow::Result<bool> {
+    ask_all(map, backup, &v1::ClaimRestoreRequest { backup: None }).await
+}
+
+/// Records the backup on all nodes, and fails at the first that has recorded another.
+pub(super) async fn claim(map: &v1::ClusterMap, backup: &v1::BackupOrigin) -> anyhow::Result<()> {
+    ask_all(map, backup, &v1::ClaimRestoreRequest { backup: Some(backup.clone()) }).await?;
+    Ok(())
+}
+
+async fn ask_all(
+    map: &v1::ClusterMap,
+    backup: &v1::BackupOrigin,
+    request: &v1::ClaimRestoreRequest,
+) -> anyhow::Result<bool> {
+    let mut nodes: Vec<_> = map.nodes.iter().collect();
+    nodes.sort_by_key(|node| node.node);
+    let mut is_recorded = false;
+    for node in nodes {
+        let recorded = match admin::backup(&node.addr).await?.claim_restore(request.clone()).await {
+            Ok(reply) => reply.into_inner().backup,
+            // Earlier versions record nothing.
+            Err(status) if status.code() == Code::Unimplemented => None,
+            Err(status) => {
+                return Err(admin::status_error(status)).context(format!("node {}", node.node));
+            }
+        };
+        match recorded {
+            Some(other) if other.id != backup.id => bail!(
+                "the cluster is bound to another backup, and nothing was changed: node {} has {}, and this is {}. \
+                 Finish the restore with that backup, or stop all nodes and empty their data directories",
+                node.node,
+                describe(&other),
+                describe(backup),
+            ),
+            Some(_) => is_recorded = true,
+            None => {}
+        }
+    }
+    Ok(is_recorded)
+}

@@ -1,0 +1,450 @@
+//! Makes a backup from the replicas that are left after a majority was lost.
+//!
+//! Each shard comes from the survivor with the most advanced log, by Raft's own comparison, and includes that whole log
+//! (`node/src/survivor.rs`). The code handles these failures:
+//! - No survivor has a shard: the backup is refused, unless an earlier backup is named for that shard.
+//! - The survivors belong to different clusters: the backup is refused.
+//! - The best replica can't be read: the next best is taken, and the report says so.
+//! - Somebody restores the backup without knowing its origin: the manifest has the report, which is printed again.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::BufReader;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use futures_util::future::join_all;
+use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use indicatif::ProgressBar;
+use jiff::Timestamp;
+use prost::Message;
+use rowlock_proto::{backup, v1};
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+use tonic::Code;
+
+use super::destination::{Destination, Stored};
+use super::source::{self, Plain};
+use super::{Manifest, Shard, check};
+use crate::admin;
+use crate::majority::named;
+use crate::output::Output;
+use crate::playground::process;
+
+const WARNING: &str = "THIS BACKUP WAS MADE WITHOUT A MAJORITY, AND MAY LACK ACKNOWLEDGED WRITES. Bookings, payments, \
+    refunds and scans that only the lost nodes had stored are missing, so their seats can be sold again. It may also \
+    contain writes whose callers never got an answer. Once it is restored, the old nodes must never run again: they \
+    would sell the same seats as the new cluster.";
+
+#[derive(Clone, Debug, Default, clap::Args)]
+#[group(id = "survivor")]
+#[command(next_help_heading = "After a lost majority")]
+pub struct Args {
+    /// Save what the surviving replicas have, without a majority. ACKNOWLEDGED WRITES MAY BE MISSING: those that only
+    /// the lost nodes had stored.
+    #[arg(long)]
+    pub from_survivor: bool,
+    /// Data directory of a stopped node, which is read and not changed. Repeat it for several nodes. Running nodes are
+    /// asked too if --endpoints or --data names them.
+    #[arg(long, value_name = "DIR", requires = "from_survivor")]
+    pub node_data: Vec<PathBuf>,
+    /// Take the shards that have no surviving replica from this earlier backup, or from the latest state in this location.
+    #[arg(long, value_name = "LOCATION", requires = "from_survivor")]
+    lost_shards_from: Option<PathBuf>,
+    /// File with the age secret key, if that backup is encrypted.
+    #[arg(long, env = "ROWLOCK_BACKUP_IDENTITY", value_name = "FILE")]
+    identity: Option<PathBuf>,
+    /// Directory for a copy of each --node-data, and of that backup [default: the directory for temporary files].
+    #[arg(long, value_name = "DIR", requires = "from_survivor")]
+    scratch: Option<PathBuf>,
+}
+
+/// Says where a backup's shards came from, and what may be missing. It is part of the manifest.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    pub warning: String,
+    /// By number.
+    pub shards: Vec<ShardReport>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShardReport {
+    pub shard: u32,
+    /// `None`: no replica survived, and the shard is from an earlier backup.
+    pub node: Option<u64>,
+    /// Writes after this time may be missing.
+    pub missing_after: Timestamp,
+    /// Replicas and log entries that could not be used.
+    pub problems: Vec<String>,
+}
+
+impl std::fmt::Display for Report {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "WARNING: {}", self.warning)?;
+        for ShardReport { shard, node, missing_after, problems } in &self.shards {
+            match node {
+                Some(node) => write!(f, "\n  shard {shard} is from node {node}: writes after ")?,
+                None => {
+                    write!(f, "\n  shard {shard} is from an earlier backup: ALL writes after ")?
+                }
+            }
+            match (*missing_after == Timestamp::UNIX_EPOCH, node) {
+                (true, _) => write!(f, "its creation may be missing")?,
+                (false, Some(_)) => write!(f, "{missing_after:.3} may be missing")?,
+                (false, None) => write!(f, "{missing_after:.3} are missing")?,
+            }
+            problems.iter().try_for_each(|problem| write!(f, "\n    {problem}"))?;
+        }
+        Ok(())
+    }
+}
+
+/// A node that is left, and what it has.
+struct Survivor {
+    place: Place,
+    survey: v1::SurveyReply,
+}
+
+enum Place {
+    Running { addr: String },
+    Stopped { data: PathBuf, copy: TempDir },
+}
+
+type Parts = BoxStream<'static, anyhow::Result<v1::SavedPart>>;
+
+/// Saves every shard from the nodes at `endpoints` and in `args.node_data`.
+pub async fn create(
+    args: &Args,
+    endpoints: &[String],
+    destination: Destination,
+    progress: &ProgressBar,
+    output: Output,
+) -> anyhow::Result<Manifest> {
+    let began = Timestamp::now();
+    let mut survivors = running(endpoints, args.node_data.is_empty(), output).await?;
+    for data in &args.node_data {
+        output.note(&format!("copying {}", data.display()));
+        let survivor = stopped(data, args.scratch.as_deref()).await;
+        survivors.push(survivor.with_context(|| format!("read {}", data.display()))?);
+    }
+    let surveys: Vec<_> = survivors.iter().map(|survivor| &survivor.survey).collect();
+    let (cluster, count) = cluster_of(&surveys)?;
+    let earlier = match &args.lost_shards_from {
+        Some(place) => Some(Earlier::open(place, args, &cluster, output).await?),
+        None => check_complete(&surveys, count).map(|()| None)?,
+    };
+    let (mut shards, mut reports) = (Vec::new(), Vec::new());
+    for shard in 0..count {
+        progress.set_message(format!("shard {} of {count}", shard + 1));
+        let (mut problems, mut saved) = (unreadable(&surveys, shard), None);
+        for Survivor { place, survey } in
+            ranked(&surveys, shard).into_iter().map(|it| &survivors[it])
+        {
+            let written = match place.parts(shard).await {
+                Ok(parts) => write(shard, parts, &destination, progress).await?,
+                Err(error) => Err(error),
+            };
+            match written {
+                Ok((file, halted)) => {
+                    problems
+                        .extend(halted.map(|why| format!("the end of its log is left out: {why}")));
+                    saved = Some((Some(survey.node), file.clock, file));
+                    break;
+                }
+                Err(error) => {
+                    problems.push(format!("node {} can't be read: {error:#}", survey.node))
+                }
+            }
+        }
+        let (node, missing_after, file) = match (saved, &earlier) {
+            (Some(saved), _) => saved,
+            (None, Some(earlier)) => {
+                let (file, _) =
+                    write(shard, earlier.parts(shard)?, &destination, progress).await??;
+                (None, earlier.manifest.moment_of(shard), file)
+            }
+            (None, None) => return Err(incomplete(&[shard], &problems)),
+        };
+        shards.push(file);
+        reports.push(ShardReport { shard, node, missing_after, problems });
+    }
+    let survivor = Some(Report { warning: WARNING.to_owned(), shards: reports });
+    destination.finish(Manifest { survivor, ..Manifest::new(cluster, began, shards) }).await
+}
+
+/// Returns the cluster's id and its number of shards.
+fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)> {
+    let first = surveys.first().context("no node was found")?;
+    let cluster = hex::encode(&first.cluster);
+    if let Some(other) = surveys.iter().find(|it| it.cluster != first.cluster) {
+        let (one, two, its) = (first.node, other.node, hex::encode(&other.cluster));
+        bail!("node {one} belongs to cluster {cluster}, but node {two} to cluster {its}");
+    }
+    Ok((cluster, first.shards))
+}
+
+/// Returns the positions of the surveys that have a readable replica of the shard, the most advanced first.
+fn ranked(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<usize> {
+    let ends = surveys.iter().enumerate().filter_map(|(position, survey)| {
+        let it = survey.replicas.iter().find(|it| it.shard == shard && it.error.is_empty())?;
+        Some((std::cmp::Reverse((it.term, it.leader, it.index)), position))
+    });
+    ends.collect::<BTreeSet<_>>().into_iter().map(|(_, position)| position).collect()
+}
+
+fn unreadable(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<String> {
+    let problem = |survey: &&v1::SurveyReply| {
+        let it = survey.replicas.iter().find(|it| it.shard == shard && !it.error.is_empty())?;
+        Some(format!("node {} can't be read: {}", survey.node, it.error))
+    };
+    surveys.iter().filter_map(problem).collect()
+}
+
+/// Fails if a shard has no readable replica.
+fn check_complete(surveys: &[&v1::SurveyReply], count: u32) -> anyhow::Result<()> {
+    let lost: Vec<u32> = (0..count).filter(|&shard| ranked(surveys, shard).is_empty()).collect();
+    let problems: Vec<_> = lost.iter().flat_map(|&shard| unreadable(surveys, shard)).collect();
+    if lost.is_empty() { Ok(()) } else { Err(incomplete(&lost, &problems)) }
+}
+
+fn incomplete(lost: &[u32], problems: &[String]) -> anyhow::Error {
+    let problems: String = problems.iter().map(|it| format!(" ({it})")).collect();
+    anyhow!(
+        "no survivor has a readable replica of {}{problems}, so no backup was made. Add the directories of other nodes \
+         with --node-data, or take what is lost from an earlier backup with --lost-shards-from",
+        named("shard", lost)
+    )
+}
+
+/// Writes a shard's file. Returns it with the reason why the replica halted, if it did. The inner error is the
+/// source's, which another source may not have.
+async fn write(
+    shard: u32,
+    mut parts: Parts,
+    destination: &Destination,
+    progress: &ProgressBar,
+) -> anyhow::Result<anyhow::Result<(Shard, Option<String>)>> {
+    let (mut file, mut framed) = (destination.file(shard)?, Vec::new());
+    let mut first = v1::SavedPart::default();
+    while let Some(part) = parts.next().await {
+        match part {
+            Ok(part) if part.moment.is_some() => first = part,
+            Ok(part) => {
+                framed.clear();
+                backup::write_chunk(&part.chunk, &mut framed)?;
+                file.write(&framed).await?;
+                progress.inc(framed.len() as u64);
+            }
+            Err(error) => {
+                file.abort().await;
+                return Ok(Err(error));
+            }
+        }
+    }
+    let v1::SavedPart { moment, halted, cluster_version, .. } = first;
+    let v1::SavedMoment { term, index, revision, clock_ms } =
+        moment.context("no state was sent")?;
+    let clock = Timestamp::from_millisecond(i64::try_from(clock_ms)?)?;
+    let Stored { file, bytes, sha256 } = file.finish().await?;
+    let saved = Shard { shard, term, index, revision, clock, cluster_version, file, bytes, sha256 };
+    Ok(Ok((saved, Some(halted).filter(|why| !why.is_empty()))))
+}
+
+/// Surveys the nodes at `endpoints`, and all that they know of. With `is_required`, fails if none answers.
+async fn running(
+    endpoints: &[String],
+    is_required: bool,
+    output: Output,
+) -> anyhow::Result<Vec<Survivor>> {
+    let mut addrs: BTreeSet<String> = endpoints.iter().cloned().collect();
+    if let Ok(map) = admin::map(endpoints).await {
+        addrs.extend(map.nodes.into_iter().map(|node| node.addr));
+    }
+    let asked = addrs.into_iter().map(|addr| async move { (admin::survey(&addr).await, addr) });
+    let mut found: Vec<Survivor> = Vec::new();
+    for (answer, addr) in join_all(asked).await {
+        let is_known = |survey: &v1::SurveyReply| found.iter().any(|it| it.survey == *survey);
+        match answer {
+            // One node may have several addresses.
+            Ok(Ok(survey)) if is_known(&survey) => {}
+            Ok(Ok(survey)) => found.push(Survivor { place: Place::Running { addr }, survey }),
+            Ok(Err(status)) if status.code() == Code::Unimplemented => bail!(
+                "the node at {addr} runs an earlier version, which can't do this. Stop it, and run this command on \
+                 its machine with --node-data and its data directory"
+            ),
+            Ok(Err(status)) => {
+                output.note(&format!("left out: {addr}: {}", admin::status_error(status)))
+            }
+            Err(error) => output.note(&format!("left out: {error:#}")),
+        }
+    }
+    ensure!(
+        !found.is_empty() || !is_required,
+        "no node answers. If one has kept its disk, run this command on its machine with --node-data and its data \
+         directory"
+    );
+    Ok(found)
+}
+
+/// Copies a stopped node's store, and surveys the copy.
+async fn stopped(data: &Path, scratch: Option<&Path>) -> anyhow::Result<Survivor> {
+    let scratch = scratch.map_or_else(std::env::temp_dir, Path::to_owned);
+    // The copy has the names, addresses and password hashes of all users.
+    let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+    let copy = tempfile::Builder::new()
+        .prefix("rowlock-survivor-")
+        .permissions(private)
+        .tempdir_in(&scratch);
+    let copy = copy.with_context(|| format!("make a directory in {}", scratch.display()))?;
+    let surveys: Vec<v1::SurveyReply> =
+        read_survivor(data, copy.path(), None)?.try_collect().await?;
+    let survey = surveys.into_iter().next().context("rowlock-node printed nothing")?;
+    Ok(Survivor { place: Place::Stopped { data: data.to_owned(), copy }, survey })
+}
+
+impl Place {
+    async fn parts(&self, shard: u32) -> anyhow::Result<Parts> {
+        match self {
+            Self::Running { addr } => {
+                let request = v1::SaveSurvivorRequest { shard };
+                let parts = admin::backup(addr).await?.save_survivor(request).await;
+                Ok(parts
+                    .map_err(admin::status_error)?
+                    .into_inner()
+                    .map_err(admin::status_error)
+                    .boxed())
+            }
+            Self::Stopped { data, copy } => read_survivor(data, copy.path(), Some(shard)),
+        }
+    }
+}
+
+/// A child process that ends when this is dropped.
+struct Reader(Child);
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
+
+/// Runs `rowlock-node read-survivor`, and returns the messages that it prints. The stream ends with an error unless
+/// the program succeeds.
+fn read_survivor<M: Message + Default + 'static>(
+    data: &Path,
+    copy: &Path,
+    shard: Option<u32>,
+) -> anyhow::Result<BoxStream<'static, anyhow::Result<M>>> {
+    let errors = copy.join("errors");
+    let mut command = Command::new(process::beside("rowlock-node")?);
+    command.arg("read-survivor").arg("--data").arg(data).arg("--copy").arg(copy.join("store"));
+    command.args(shard.map(|shard| format!("--shard={shard}")));
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&errors)?);
+    let mut child = Reader(command.spawn().context("start rowlock-node")?);
+    let printed = BufReader::new(child.0.stdout.take().context("read what rowlock-node prints")?);
+    let messages = stream::try_unfold(
+        (child, printed, errors),
+        |(mut child, mut printed, errors)| async move {
+            let read =
+                tokio::task::spawn_blocking(move || (backup::read_chunk(&mut printed), printed));
+            let (chunk, printed) = read.await?;
+            if let Some(chunk) = chunk.context("read what rowlock-node prints")? {
+                return Ok(Some((M::decode(&chunk[..])?, (child, printed, errors))));
+            }
+            let ended = child.0.wait()?;
+            match std::fs::read_to_string(errors)?.trim() {
+                _ if ended.success() => Ok(None),
+                "" => bail!("rowlock-node ended: {ended}"),
+                said => bail!("{said}"),
+            }
+        },
+    );
+    Ok(messages.boxed())
+}
+
+/// The backup for shards without a survivor.
+struct Earlier {
+    plain: Plain,
+    manifest: Manifest,
+}
+
+impl Earlier {
+    async fn open(
+        place: &Path,
+        args: &Args,
+        cluster: &str,
+        output: Output,
+    ) -> anyhow::Result<Self> {
+        let (identity, scratch) = (args.identity.clone(), args.scratch.clone());
+        let source = source::Args { identity, scratch, ..source::Args::default() };
+        let plain = Box::pin(source::prepare(place, &source, output)).await?;
+        let check::Files { manifest, problems } =
+            check::files(plain.dir(), &ProgressBar::hidden())?;
+        let (place, its) = (place.display(), &manifest.cluster);
+        if let Some((file, reason)) = problems.first() {
+            bail!("{file} of {place} is damaged: {reason}");
+        }
+        ensure!(its == cluster, "{place} has a backup of cluster {its}, not of {cluster}");
+        Ok(Self { plain, manifest })
+    }
+
+    fn parts(&self, shard: u32) -> anyhow::Result<Parts> {
+        let saved = self.manifest.shards.get(shard as usize);
+        let saved = saved.with_context(|| format!("the earlier backup has no shard {shard}"))?;
+        let Shard { term, index, revision, clock, cluster_version, .. } = *saved;
+        let clock_ms = u64::try_from(clock.as_millisecond())?;
+        let moment = Some(v1::SavedMoment { term, index, revision, clock_ms });
+        let first = v1::SavedPart { moment, cluster_version, ..v1::SavedPart::default() };
+        let mut file = BufReader::new(File::open(self.plain.dir().join(&saved.file))?);
+        let chunks = std::iter::from_fn(move || backup::read_chunk(&mut file).transpose());
+        let rest =
+            chunks.map(|chunk| Ok(v1::SavedPart { chunk: chunk?.into(), ..Default::default() }));
+        Ok(stream::iter(std::iter::once(Ok(first)).chain(rest)).boxed())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the survey of a node whose logs end at these shards, terms and indexes.
+    fn survey(node: u64, ends: &[(u32, u64, u64)]) -> v1::SurveyReply {
+        let replica = |&(shard, term, index): &(u32, u64, u64)| v1::SurvivingReplica {
+            shard,
+            term,
+            index,
+            ..Default::default()
+        };
+        let replicas = ends.iter().map(replica).collect();
+        v1::SurveyReply { node, cluster: vec![7; 16].into(), shards: 4, replicas }
+    }
+
+    #[test]
+    fn later_term_ranks_above_longer_log() {
+        let (one, two) =
+            (survey(1, &[(0, 2, 90), (1, 5, 40)]), survey(2, &[(0, 3, 80), (1, 5, 39)]));
+        assert_eq!(ranked(&[&one, &two], 0), [1, 0]);
+        assert_eq!(ranked(&[&one, &two], 1), [0, 1]);
+    }
+
+    #[test]
+    fn shards_without_a_readable_replica_are_named() {
+        let mut one = survey(1, &[(0, 1, 9), (1, 1, 9), (2, 0, 0)]);
+        one.replicas[2].error = "checksum mismatch".to_owned();
+        let refused = check_complete(&[&one], 4).unwrap_err().to_string();
+        assert!(
+            refused.contains("of shards 2, 3 (node 1 can't be read: checksum mismatch)"),
+            "{refused}"
+        );
+        check_complete(&[&one, &survey(2, &[(2, 1, 5), (3, 1, 5)])], 4).unwrap();
+    }
+
+    #[test]
+    fn survivors_of_two_clusters_are_refused() {
+        let other = v1::SurveyReply { cluster: vec![8; 16].into(), ..survey(2, &[]) };
+        let refused = cluster_of(&[&survey(1, &[]), &other]).unwrap_err().to_string();
+        assert!(refused.contains("node 2 to cluster 0808"), "{refused}");
+    }
+}
