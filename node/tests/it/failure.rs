@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rowlock_proto::shard::SLOTS;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::inventory_client::InventoryClient;
-use rowlock_proto::v1::{answer, call, command};
+use rowlock_proto::v1::{answer, call, command, query, query_reply};
 use rowlock_proto::{EventId, v1};
 
 use crate::cluster::{Cluster, SHARDS, channel, until, user};
@@ -28,6 +28,28 @@ async fn another_node_leads_when_the_leader_stops() {
     assert_ne!(cluster.leader(shard(event)).await, leader);
 
     // The stopped node comes back, and catches up.
+    cluster.restart(leader);
+    replicas_agree(&cluster, shard(event)).await;
+}
+
+/// Only queries follow the request, so the cancellation depends on the leader's sweeper. Nodes evict all they can.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn next_leader_cancels_an_event_at_the_end_of_its_grace_period() {
+    let mut cluster = Cluster::start_without_cache(3);
+    let mut client = cluster.client();
+    let event = client.event_on_sale(12, 600_000).await;
+    let id = Bytes::copy_from_slice(&event.to_bytes());
+    let schedule = v1::ScheduleCancellation { event: id.clone(), grace_ms: 3_000 };
+    client.done(event.slot(), command::Kind::ScheduleCancellation(schedule)).await;
+    let leader = cluster.leader(shard(event)).await;
+    cluster.stop(leader);
+    let mut client = cluster.client();
+    until("the cancellation", async || {
+        let get = query::Kind::GetEvent(v1::GetEvent { event: id.clone() });
+        let found = client.query(event.slot(), get).await;
+        matches!(found, query_reply::Kind::Event(it) if it.state() == v1::EventState::Cancelled)
+    })
+    .await;
     cluster.restart(leader);
     replicas_agree(&cluster, shard(event)).await;
 }
