@@ -46,8 +46,8 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
     }
     app.metrics.set_certificate_expiry(app.inventory.certificate_expiry());
     app.metrics.set_open_streams(app.broadcasters.open_streams());
-    let mut response =
-        app.metrics.render(&app.index.hot_events(), &app.index.lag()).into_response();
+    let own = app.metrics.render(&app.index.hot_events(), &app.index.lag());
+    let mut response = (rowlock_process::metrics::text() + &own).into_response();
     response.headers_mut().insert(
         header::CONTENT_TYPE,
         HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8"),

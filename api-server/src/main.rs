@@ -1,15 +1,18 @@
 //! `rowlock-api`: arguments, log and signals; all else is in the library.
 
-use std::io::IsTerminal;
+use std::time::Duration;
 
 use anyhow::Context;
 use clap::CommandFactory;
 use rowlock_api_server::config::Config;
 use rowlock_api_server::run::run;
-use rowlock_proto::log;
+use rowlock_process::log::{self, Level};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::layer::Identity;
+
+/// Duration of the debug log after SIGUSR1.
+const DEBUG_LOG_TIME: Duration = Duration::from_secs(15 * 60);
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -21,14 +24,8 @@ async fn main() -> anyhow::Result<()> {
         return clap_mangen::generate_to(Config::command(), dir).context("write the man page");
     }
     let config = Config::read();
-    let directives = log::filter(|name| std::env::var(name).ok());
-    let filter = directives.and_then(|directives| EnvFilter::try_new(directives).ok());
-    let filter = filter.unwrap_or_else(|| EnvFilter::new("info"));
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
-        .init();
+    let level = log::start("audit=info", Identity::new());
+    tokio::spawn(follow_log_signals(level).context("watch for SIGUSR1 and SIGUSR2")?);
     let stop = CancellationToken::new();
     let mut term = signal(SignalKind::terminate()).context("watch for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("watch for SIGINT")?;
@@ -41,4 +38,22 @@ async fn main() -> anyhow::Result<()> {
         trigger.cancel();
     });
     run(config, stop).await
+}
+
+/// Returns the task that turns the debug log on at SIGUSR1 and off at SIGUSR2. Only the server's own user can send
+/// signals, whereas a route would be open to all who reach the metrics port.
+fn follow_log_signals(level: Level) -> std::io::Result<impl Future<Output = ()>> {
+    let mut on = signal(SignalKind::user_defined1())?;
+    let mut off = signal(SignalKind::user_defined2())?;
+    Ok(async move {
+        loop {
+            tokio::select! {
+                Some(()) = on.recv() => {
+                    level.set("debug".parse().expect("it is a level"), Some(DEBUG_LOG_TIME));
+                }
+                Some(()) = off.recv() => level.reset(),
+                else => return,
+            }
+        }
+    })
 }

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
 use rowlock_proto::v1::cluster_client::ClusterClient;
+use rowlock_proto::v1::diagnosis_client::DiagnosisClient;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::v1::log_archive_client::LogArchiveClient;
 use rowlock_proto::v1::members_client::MembersClient;
@@ -60,6 +61,12 @@ async fn channel(addr: &str, timeout: Duration) -> anyhow::Result<Channel> {
 
 pub async fn node(addr: &str) -> anyhow::Result<ClusterClient<Channel>> {
     Ok(ClusterClient::new(channel(addr, WORK_TIMEOUT).await?))
+}
+
+/// Client for metrics, logs and log levels. The caller sets the deadline.
+pub async fn diagnosis(addr: &str) -> anyhow::Result<DiagnosisClient<Channel>> {
+    let client = DiagnosisClient::new(channel(addr, WORK_TIMEOUT).await?);
+    Ok(client.max_decoding_message_size(CHUNK_BYTES_MAX))
 }
 
 /// Client for saving and restoring shards. Each client has a connection of its own.

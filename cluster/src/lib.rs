@@ -15,6 +15,7 @@ pub mod backup;
 pub mod certs;
 pub mod cmd;
 pub mod crowd;
+mod diagnosis;
 pub mod follow;
 pub mod import;
 pub mod location;

@@ -53,6 +53,24 @@ impl View {
             let error = silent.into_iter().find_map(Result::err);
             return Err(error.unwrap_or_else(|| anyhow::anyhow!("the cluster has no nodes")));
         }
+        let mut view = Self::of(&map, said);
+        if view.all().any(|shard| !view.shards.contains_key(&shard)) {
+            let known = admin::statuses(&map).await;
+            view.lost = majority::lost(&map, &known);
+            for (node, status) in known {
+                let replicas = status.into_iter().flat_map(|status| status.replicas);
+                for replica in replicas.filter(majority::has_begun) {
+                    if !view.shards.contains_key(&replica.shard) {
+                        view.leaderless.entry(replica.shard).or_default().insert(node);
+                    }
+                }
+            }
+        }
+        Ok(view)
+    }
+
+    /// Merges the answers of the nodes.
+    pub fn of(map: &v1::ClusterMap, said: Vec<v1::LookReply>) -> Self {
         let cluster = map.cluster.iter().map(|byte| format!("{byte:02x}")).collect();
         let mut view = Self { cluster, ..Self::default() };
         for reply in said {
@@ -69,19 +87,7 @@ impl View {
                 }
             }
         }
-        if view.all().any(|shard| !view.shards.contains_key(&shard)) {
-            let known = admin::statuses(&map).await;
-            view.lost = majority::lost(&map, &known);
-            for (node, status) in known {
-                let replicas = status.into_iter().flat_map(|status| status.replicas);
-                for replica in replicas.filter(majority::has_begun) {
-                    if !view.shards.contains_key(&replica.shard) {
-                        view.leaderless.entry(replica.shard).or_default().insert(node);
-                    }
-                }
-            }
-        }
-        Ok(view)
+        view
     }
 
     /// Says why these shards are not where they should be.

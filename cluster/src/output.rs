@@ -33,9 +33,14 @@ impl Output {
 
     /// A line that is the result itself, such as a token.
     pub fn line(self, line: &str) -> anyhow::Result<()> {
+        self.line_if_read(line).map(drop)
+    }
+
+    /// Prints a line, and returns false if the reader has closed its pipe. A command that only prints can end then.
+    pub fn line_if_read(self, line: &str) -> anyhow::Result<bool> {
         match writeln!(std::io::stdout(), "{line}") {
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-            written => written.context("write the result"),
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+            written => written.map(|()| true).context("write the result"),
         }
     }
 

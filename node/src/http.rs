@@ -16,6 +16,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use rowlock_raft_store::store::Store;
 use tokio::net::TcpListener;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio_util::sync::CancellationToken;
 
 use crate::access::Access;
@@ -38,6 +39,16 @@ pub(crate) struct NodeState {
     pub(crate) data: PathBuf,
     pub(crate) access: Arc<Access>,
     pub(crate) watchdog: Arc<Watchdog>,
+    /// Rendering clears and refills some metrics, so this port and the `Diagnosis` service take turns.
+    pub(crate) rendering: Arc<Mutex<()>>,
+}
+
+impl NodeState {
+    /// Returns the text of /metrics. The caller holds [`Self::rendering`].
+    pub(crate) fn metrics_text(&self, _turn: &OwnedMutexGuard<()>) -> String {
+        self.metrics.set_access(&self.access);
+        self.metrics.render(&self.groups, &self.clock, self.store.sync_totals(), &self.data)
+    }
 }
 
 /// Set once the node has loaded its data.
@@ -125,8 +136,7 @@ async fn ready(State(loaded): State<Loaded>) -> Response {
 
 async fn metrics(State(loaded): State<Loaded>) -> Response {
     let Some(port) = loaded.get() else { return loading() };
-    port.metrics.set_access(&port.access);
-    let text = port.metrics.render(&port.groups, &port.clock, port.store.sync_totals(), &port.data);
+    let text = port.metrics_text(&Arc::clone(&port.rendering).lock_owned().await);
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     ([(header::CONTENT_TYPE, kind)], text).into_response()
 }

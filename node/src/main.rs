@@ -1,6 +1,6 @@
 //! The `rowlock-node` process: arguments in, exit code out.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
@@ -25,7 +25,7 @@ fn main() -> ExitCode {
         return read_survivor();
     }
     let args = Args::parse();
-    start_log();
+    log::start();
     let args = match join::complete_args(args) {
         Ok(args) => args,
         Err(error) => {
@@ -49,15 +49,6 @@ fn main() -> ExitCode {
     }
 }
 
-fn start_log() {
-    let wanted = rowlock_proto::log::filter(|name| std::env::var(name).ok());
-    tracing_subscriber::fmt()
-        .with_env_filter(log::filter(wanted.as_deref()))
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
-        .init();
-}
-
 /// Writes an error as plain text, which rowctl passes on.
 fn replay_log() -> ExitCode {
     match backup_replay::run(&backup_replay::Args::parse_from(std::env::args_os().skip(1))) {
@@ -71,7 +62,7 @@ fn replay_log() -> ExitCode {
 
 fn audit_backup() -> ExitCode {
     let args = backup_audit::Args::parse_from(std::env::args_os().skip(1));
-    start_log();
+    log::start();
     match backup_audit::run(&args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -4,6 +4,7 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use nix::sys::statvfs::statvfs;
@@ -20,7 +21,7 @@ use rowlock_raft_store::residency::Residency;
 
 use crate::access::Access;
 use crate::clock::Clock;
-use crate::group::{ConsumerLag, Follower, Groups, Retry};
+use crate::group::{Busiest, ConsumerLag, Follower, Groups, Retry};
 use crate::last_backup;
 use crate::log_archive;
 use crate::net::snapshot_counts;
@@ -81,6 +82,8 @@ pub(crate) struct Metrics {
     batch_commands: Histogram,
     entry_seconds: Histogram,
     queue_wait_seconds: Histogram,
+    shard_entries: Family<ShardLabel, Counter>,
+    shard_queue_wait: Family<ShardLabel, Counter<f64, AtomicU64>>,
     queue_length: Family<ShardLabel, Gauge>,
     applied_index: Family<ShardLabel, Gauge>,
     persisted_index: Family<ShardLabel, Gauge>,
@@ -126,6 +129,9 @@ pub(crate) struct GroupMetrics {
     pub(crate) batch_commands: Histogram,
     pub(crate) entry_seconds: Histogram,
     pub(crate) queue_wait_seconds: Histogram,
+    pub(crate) entries: Counter,
+    pub(crate) waited_seconds: Counter<f64, AtomicU64>,
+    pub(crate) busiest: Arc<Busiest>,
     pub(crate) panics: Panics,
 }
 
@@ -148,6 +154,8 @@ impl Metrics {
             batch_commands: Histogram::new(exponential_buckets(1.0, 2.0, 12)),
             entry_seconds: Histogram::new(exponential_buckets(0.000_25, 2.0, 14)),
             queue_wait_seconds: Histogram::new(exponential_buckets(0.000_25, 2.0, 16)),
+            shard_entries: Family::default(),
+            shard_queue_wait: Family::default(),
             queue_length: Family::default(),
             applied_index: Family::default(),
             persisted_index: Family::default(),
@@ -207,6 +215,16 @@ impl Metrics {
             "queue_wait_seconds",
             "From the arrival of an entry's first command to its proposal: what waiting for locks is elsewhere",
             new.queue_wait_seconds.clone(),
+        );
+        registry.register(
+            "shard_entries",
+            "Log entries of commands that this node proposed and answered",
+            new.shard_entries.clone(),
+        );
+        registry.register(
+            "shard_queue_wait_seconds",
+            "Sum of the times that the first command of each of these entries waited in the queue",
+            new.shard_queue_wait.clone(),
         );
         registry.register("queue_length", "Commands waiting", new.queue_length.clone());
         registry.register("applied_index", "Last applied log index", new.applied_index.clone());
@@ -365,6 +383,9 @@ impl Metrics {
             batch_commands: self.batch_commands.clone(),
             entry_seconds: self.entry_seconds.clone(),
             queue_wait_seconds: self.queue_wait_seconds.clone(),
+            entries: self.shard_entries.get_or_create_owned(&ShardLabel { shard }),
+            waited_seconds: self.shard_queue_wait.get_or_create_owned(&ShardLabel { shard }),
+            busiest: Arc::new(Busiest::new(tokio::time::Instant::now())),
             panics: self.panics(),
         }
     }
@@ -510,7 +531,7 @@ impl Metrics {
         self.set_snapshots();
         self.set_log_archives(data);
         self.set_resources(data);
-        let mut text = String::with_capacity(16 << 10);
+        let mut text = rowlock_process::metrics::text();
         if prometheus_client::encoding::text::encode(&mut text, &self.registry).is_err() {
             // Writing to a string fails only if a metric's own encoding does.
             write!(text, "# metrics could not be encoded").expect("writing to a string can't fail");

@@ -14,6 +14,7 @@ use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
 use rowlock_proto::v1::backup_server::BackupServer;
 use rowlock_proto::v1::cluster_server::ClusterServer;
+use rowlock_proto::v1::diagnosis_server::DiagnosisServer;
 use rowlock_proto::v1::log_archive_server::LogArchiveServer;
 use rowlock_proto::v1::members_server::MembersServer;
 use rowlock_proto::v1::raft_server::RaftServer;
@@ -314,7 +315,10 @@ impl Core {
             data: config.data.clone(),
             access: Arc::clone(&access),
             watchdog,
+            rendering: Arc::default(),
         };
+        let diagnosis =
+            grpc::Diagnosis { node: port.clone(), config: Arc::new(config.clone()), started };
         assert!(loaded.set(port).is_ok(), "a node is loaded once");
 
         let stopping = Arc::new(AtomicBool::new(false));
@@ -382,6 +386,7 @@ impl Core {
                 .layer(authorize)
                 .add_service(inventory)
                 .add_service(cluster)
+                .add_service(DiagnosisServer::new(diagnosis))
                 .add_service(backup)
                 .add_service(log_archive)
                 .add_service(repair)

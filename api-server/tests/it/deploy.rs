@@ -58,6 +58,9 @@ fn all_exported() -> BTreeSet<String> {
     let mut names = exported(&read("api-server/app/src/metrics.rs"), "");
     names.extend(exported(&read("node/src/metrics.rs"), "rowlock_"));
     names.extend(exported(&read("cluster/src/publish/metrics.rs"), "rowlock_"));
+    let process = rowlock_process::metrics::text();
+    let series = process.lines().filter(|line| !line.starts_with('#'));
+    names.extend(series.map(|line| line.split(' ').next().unwrap().to_owned()));
     names
 }
 

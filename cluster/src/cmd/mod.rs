@@ -6,14 +6,18 @@ pub mod cert;
 pub mod clock;
 pub mod completion;
 pub mod crowd;
+pub mod debug;
+pub mod doctor;
 pub mod event;
 pub mod feed;
 pub mod group;
 pub mod log;
+pub mod log_level;
 pub mod node;
 pub mod playground;
 pub mod status;
 pub mod token;
+pub mod top;
 pub mod venue;
 pub mod verify;
 pub mod workload;
@@ -66,6 +70,18 @@ pub enum Command {
     Cert(cert::Args),
     /// Show nodes, shards and replicas.
     Status,
+    /// Say what is wrong with a cluster, why, and what to run. Exit code 0: it is healthy.
+    ///
+    /// Causes come before their effects. Advice, such as a missing backup, does not change the exit code.
+    Doctor,
+    /// Show the load of nodes, shards and events, live.
+    Top(top::Args),
+    /// Collect data for a bug report.
+    Debug(debug::Args),
+    /// Show or change the log level of running nodes.
+    ///
+    /// Example: rowctl log-level debug --for 10m
+    LogLevel(log_level::Args),
     /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
@@ -102,7 +118,7 @@ pub enum Command {
 }
 
 /// Environment variable that names the nodes for a whole session, as [`Cli::endpoints`] does for one command.
-const ENDPOINTS: &str = "ROWLOCK_ENDPOINTS";
+pub(crate) const ENDPOINTS: &str = "ROWLOCK_ENDPOINTS";
 
 /// Timeout for a cluster's answer: nodes that were just started load their data first.
 const CONNECT_WAIT: Duration = Duration::from_secs(15);
@@ -204,6 +220,10 @@ async fn run(command: Command, context: Context) -> anyhow::Result<bool> {
         Command::Token(args) => token::run(&args, &context),
         Command::Cert(args) => cert::run(args, &context),
         Command::Status => status::run(&context).await,
+        Command::Doctor => doctor::run(&context).await,
+        Command::Top(args) => top::run(&args, &context).await,
+        Command::Debug(args) => debug::run(args, &context).await,
+        Command::LogLevel(args) => log_level::run(&args, &context).await,
         Command::Backup(args) => backup::run(args, &context).await,
         Command::Clock(args) => clock::run(&context, &args).await,
         Command::Node(args) => node::run(&args, &context).await,

@@ -9,49 +9,52 @@ use super::Context;
 use crate::output::table;
 use crate::{admin, majority};
 
+/// The status of each node, or `None` if it does not answer.
+pub(crate) type Known = BTreeMap<u64, Option<v1::StatusReply>>;
+
 #[derive(Debug, Serialize)]
-struct Status {
-    nodes: Vec<Node>,
-    shards: Vec<Shard>,
+pub(crate) struct Status {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) shards: Vec<Shard>,
     /// Why the cluster is not clean.
     problems: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
-struct Node {
-    id: u64,
-    addr: String,
+pub(crate) struct Node {
+    pub(crate) id: u64,
+    pub(crate) addr: String,
     alive: bool,
     version: Option<String>,
     uptime_ms: Option<u64>,
     clock_offset_us: Option<i64>,
     clock_error_us: Option<u64>,
     clock_checked: Option<bool>,
-    leads: usize,
+    pub(crate) leads: usize,
 }
 
 #[derive(Debug, Serialize)]
-struct Shard {
-    id: u32,
+pub(crate) struct Shard {
+    pub(crate) id: u32,
     /// Node of the leader, if one is known.
-    leader: Option<u64>,
+    pub(crate) leader: Option<u64>,
     revision: Option<u64>,
-    replicas: Vec<Replica>,
+    pub(crate) replicas: Vec<Replica>,
 }
 
 #[derive(Debug, Serialize)]
-struct Replica {
-    node: u64,
+pub(crate) struct Replica {
+    pub(crate) node: u64,
     replica: u64,
-    role: String,
+    pub(crate) role: String,
     term: Option<u64>,
     revision: Option<u64>,
-    /// Revisions behind the most advanced replica.
-    lag: Option<u64>,
+    /// Revisions behind the most advanced replica, as that was just before this one was asked.
+    pub(crate) lag: Option<u64>,
     applied_index: Option<u64>,
-    queue: Option<u64>,
+    pub(crate) queue: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    fault: Option<String>,
+    pub(crate) fault: Option<String>,
 }
 
 pub async fn run(context: &Context) -> anyhow::Result<bool> {
@@ -62,9 +65,33 @@ pub async fn run(context: &Context) -> anyhow::Result<bool> {
     });
     let known: BTreeMap<u64, Option<v1::StatusReply>> =
         futures_util::future::join_all(asked).await.into_iter().collect();
-    let status = build(&map, &known);
+    let again = map.nodes.iter().map(|node| async {
+        let Some(Some(first)) = known.get(&node.node) else { return (node.node, None) };
+        (node.node, Some(admin::status(&node.addr).await.unwrap_or_else(|_| first.clone())))
+    });
+    let later = futures_util::future::join_all(again).await.into_iter().collect();
+    let status = build(&map, &later).with_lag_behind(&known);
     context.output.show(&status, text)?;
     Ok(status.problems.is_empty())
+}
+
+impl Status {
+    /// Measures lag against the revisions of an earlier round. Within one round, a slow leader answers last and so with
+    /// the highest revision, and its healthy followers would seem to be behind.
+    pub(crate) fn with_lag_behind(mut self, earlier: &Known) -> Self {
+        let mut highest = BTreeMap::new();
+        for replica in earlier.values().flatten().flat_map(|status| &status.replicas) {
+            let revision = highest.entry(replica.shard).or_insert(0);
+            *revision = replica.revision.max(*revision);
+        }
+        for shard in &mut self.shards {
+            let highest = highest.get(&shard.id).copied().unwrap_or(0);
+            for replica in &mut shard.replicas {
+                replica.lag = replica.revision.map(|own| highest.saturating_sub(own));
+            }
+        }
+        self
+    }
 }
 
 /// Returns the problems that somebody has to look at.
@@ -99,7 +126,10 @@ fn problems(known: &BTreeMap<u64, Option<v1::StatusReply>>, shards: &[Shard]) ->
     found
 }
 
-fn build(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>) -> Status {
+pub(crate) fn build(
+    map: &v1::ClusterMap,
+    known: &BTreeMap<u64, Option<v1::StatusReply>>,
+) -> Status {
     let of = |node: u64| known.get(&node).and_then(Option::as_ref);
     let nodes = map.nodes.iter().map(|entry| {
         let status = of(entry.node);
@@ -163,7 +193,7 @@ fn build(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>) -
     Status { nodes: nodes.collect(), shards, problems }
 }
 
-fn text(status: &Status) -> String {
+pub(crate) fn text(status: &Status) -> String {
     let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
     let nodes = table(
         &["NODE", "ADDRESS", "ALIVE", "LEADS", "UPTIME_MS", "CLOCK_CHECKED"],

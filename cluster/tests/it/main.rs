@@ -9,6 +9,7 @@ mod booking_lifecycle;
 mod box_office;
 mod compose;
 mod conventions;
+mod diagnosis;
 mod imports;
 mod lost_majority;
 mod members;

@@ -21,6 +21,10 @@ fn wrong_usage_exits_with_2() {
     check(&["status", "--data", "x", "--endpoints", "127.0.0.1:1"], "twice");
     check(&["playground", "--nodes", "2", "--replicas", "3", "--data", "x"], "replicas");
     check(&["token", "--role", "king", "--subject", "x"], "invalid value");
+    check(&["log-level", "verbose"], "not a log level");
+    check(&["log-level", "debug", "--for", "10"], "such as 90s");
+    check(&["log-level", "--for", "10m"], "<FILTER>");
+    check(&["top", "--interval", "0"], "--interval");
 }
 
 #[test]

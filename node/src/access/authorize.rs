@@ -92,6 +92,7 @@ where
         let (Some(caller), Some(call)) = (caller, find(request.uri().path())) else {
             return refuse(Status::unimplemented("there is no such call"));
         };
+        tracing::debug!(who = %caller, call = call.name, "a call arrives");
         if let Err(status) = self.layer.check_membership(&caller, call.name) {
             return refuse(status);
         }

@@ -25,6 +25,12 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::AcceptTimeRequest>("Cluster/AcceptTime", &[Operator]),
     audited::<v1::RaiseVersionRequest>("Cluster/RaiseVersion", &[Operator]),
     audited::<v1::StopRequest>("Cluster/Stop", &[Operator]),
+    unaudited("Diagnosis/Metrics", &[Operator, ReadOnly]),
+    // Rates of events tell how well they sell.
+    unaudited("Diagnosis/BusiestEvents", &[Operator]),
+    audited::<v1::CollectRequest>("Diagnosis/Collect", &[Operator]),
+    unaudited("Diagnosis/GetLogLevel", &[Operator, ReadOnly]),
+    audited::<v1::SetLogLevelRequest>("Diagnosis/SetLogLevel", &[Operator]),
     unaudited("Members/Look", &[Node, Operator, ReadOnly]),
     audited::<v1::ChangeRequest>("Members/Change", &[Node, Operator]),
     // Only other nodes call it.

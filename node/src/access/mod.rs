@@ -31,9 +31,7 @@ pub(crate) use authorize::AuthorizeLayer;
 pub(crate) use command_audit::CommandAudit;
 pub(crate) use incoming::incoming;
 pub(crate) use removed::{disconnect_removed, is_removal_of};
-
-/// Log target of the audit log. It is only filtered out if a filter names it.
-pub(crate) const AUDIT: &str = "audit";
+pub(crate) use rowlock_proto::log::AUDIT;
 
 /// This node's TLS settings, and a count of its plaintext connections.
 #[derive(Debug)]

@@ -16,6 +16,7 @@
 //! - Every call gets exactly one answer.
 //! - A command that was handed to Raft and got no answer is *unknown*, never *unavailable*.
 
+mod busiest;
 mod call;
 mod cold_queue;
 mod consumers;
@@ -43,6 +44,7 @@ use rowlock_raft_store::types::{Incarnation, Raft};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use busiest::Busiest;
 pub(crate) use call::{
     Answer, AnswerTo, Answers, Body, Call, Connection, Position, Retry, Trace, connection,
 };

@@ -188,7 +188,17 @@ impl Proposer {
                     if let Some(first) = entry.callers.iter().map(|caller| caller.since).min() {
                         let waited = now.duration_since(first);
                         self.metrics.queue_wait_seconds.observe(waited.as_secs_f64());
+                        self.metrics.waited_seconds.inc_by(waited.as_secs_f64());
                     }
+                    self.metrics.entries.inc();
+                    tracing::debug!(
+                        shard = %self.shard,
+                        index = answers.index,
+                        commands = entry.callers.len(),
+                        took_ms = now.elapsed().as_secs_f64() * 1e3,
+                        "an entry was replicated and applied"
+                    );
+                    self.metrics.busiest.record(entry.batch.commands.iter().map(subject_of), now);
                     return self.fan_out(entry.callers, answers, now);
                 }
                 Proposed::Nothing(retry) => return self.retry_all(entry, retry),

@@ -22,7 +22,7 @@ use super::{Call, NO_LEADER_RETRY_MS, OVERLOADED_RETRY_MS, Retry};
 
 /// Key that waiting calls are counted by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Share {
+pub(super) enum Share {
     Event(EventId),
     /// Slot and number of the event that the bookings belong to.
     Bookings(u16, u32),

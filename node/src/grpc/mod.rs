@@ -6,6 +6,7 @@
 mod backup;
 mod cluster;
 mod command;
+mod diagnosis;
 mod feeds;
 mod inventory;
 mod log_archive;
@@ -17,6 +18,7 @@ mod reply;
 pub(crate) use backup::{Service as Backup, saved_moment};
 pub(crate) use cluster::{Service as Cluster, audit};
 pub(crate) use command::decode as decode_command;
+pub(crate) use diagnosis::Service as Diagnosis;
 pub(crate) use feeds::Feeds;
 pub(crate) use inventory::Service as Inventory;
 pub(crate) use log_archive::Service as LogArchive;

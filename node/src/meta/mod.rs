@@ -26,7 +26,7 @@ use tokio::sync::watch;
 
 pub(crate) use identity::{IdentityFile, claim, stored_layout, stored_shards, write_synced};
 pub(crate) use map::{Layout, Map, Replica, Shard};
-pub(crate) use record_file::{load_record, save_record};
+pub(crate) use record_file::{load_record, record_age, save_record};
 
 /// Receiver of the current map.
 pub(crate) type CurrentMap = watch::Receiver<Arc<Map>>;

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::time::Duration;
 
 use prost::Message as _;
 use rowlock_proto::v1::ClusterRecord;
@@ -18,6 +19,11 @@ pub(crate) fn load_record(data: &Path) -> std::io::Result<Option<ClusterRecord>>
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// Returns the time since the record was saved, or `None` if it never was.
+pub(crate) fn record_age(data: &Path) -> Option<Duration> {
+    fs::metadata(data.join(FILE)).ok()?.modified().ok()?.elapsed().ok()
 }
 
 pub(crate) fn save_record(data: &Path, record: &ClusterRecord) -> std::io::Result<()> {

@@ -125,7 +125,7 @@ impl State {
     }
 
     /// Returns the ID of the event that a booking belongs to.
-    fn event_of(&self, locator: BookingLocator) -> Option<EventId> {
+    pub fn event_of(&self, locator: BookingLocator) -> Option<EventId> {
         self.by_no.get(&(locator.slot().number(), locator.event_no())).copied()
     }
 

@@ -1,0 +1,235 @@
+//! The files of a debug bundle.
+//!
+//! A bundle is meant to be sent to others. No file of this machine or of a node is copied into it, and no command,
+//! event or user is asked for. Free text could still carry secrets or personal data; each kind has an allow-list:
+//!
+//! | text | allow-list |
+//! |---|---|
+//! | log lines and settings | in the node |
+//! | labels of metrics | [`Metrics::redact`](super::metrics::Metrics::redact) |
+//! | a node's status: the message of a failed assertion may quote a command | [`redact_status`] |
+//! | the operator's name and paths, in the commands of findings | [`redact`] |
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rowlock_proto::v1;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::facts::{self, Facts, Silence, Target};
+use super::findings::{self, Report};
+use super::load::Load;
+use super::printable;
+use crate::admin;
+use crate::cmd::status;
+
+/// Deadline for a node's log lines, which may be megabytes.
+const COLLECT_WAIT: Duration = Duration::from_secs(10);
+/// Alarms whose details consist of measurements.
+const SAFE_ALARMS: &[&str] = &["disk-low", "disk-slow", "starved"];
+const REDACTED: &str = "<redacted>";
+
+/// Contents of a bundle.
+#[derive(Debug, Default)]
+pub(crate) struct Bundle {
+    /// Contents by path.
+    pub(crate) files: BTreeMap<String, String>,
+    /// Parts that could not be collected, each with the reason.
+    pub(crate) missing: Vec<String>,
+}
+
+impl Bundle {
+    /// Asks the nodes that have answered for their settings and logs, and renders all files.
+    pub(crate) async fn collect(mut facts: Facts) -> anyhow::Result<Self> {
+        redact(&mut facts);
+        let asked = facts.map.nodes.iter().map(|node| async {
+            if let Some(Err(silence)) = facts.later.0.get(&node.node) {
+                return (node.node, Err(silence.clone()));
+            }
+            let collect = async {
+                let mut client = admin::diagnosis(&node.addr).await?;
+                Ok(client.collect(v1::CollectRequest {}).await?.into_inner())
+            };
+            (node.node, facts::within(COLLECT_WAIT, collect).await)
+        });
+        Self::of(&facts, join_all(asked).await)
+    }
+
+    fn of(
+        facts: &Facts,
+        collected: Vec<(u64, Result<v1::CollectReply, Silence>)>,
+    ) -> anyhow::Result<Self> {
+        let mut bundle = Self::default();
+        let report = Report::of(facts);
+        bundle.json("doctor.json", &report)?;
+        bundle.text("doctor.txt", report.text() + "\n");
+        bundle.missing.extend(facts.silent.iter().map(|(addr, why)| format!("{addr}: {why}")));
+        if facts.silent.is_empty() {
+            let status = facts.status();
+            bundle.json("status.json", &status)?;
+            bundle.text("status.txt", status::text(&status) + "\n");
+            let load = Load::between(&facts.map, &facts.earlier, &facts.later, facts.now);
+            bundle.json("load.json", &load)?;
+            bundle.json("members.json", &members(facts))?;
+        }
+        for (node, reading) in facts.later.readings() {
+            bundle.text(&format!("nodes/{node}/metrics.txt"), reading.metrics.text());
+        }
+        for (node, reply) in collected {
+            match reply {
+                Ok(v1::CollectReply { settings, log_lines }) => {
+                    let settings = settings.into_iter().map(|it| (it.name, it.value));
+                    let settings: BTreeMap<_, _> = settings.collect();
+                    bundle.json(&format!("nodes/{node}/settings.json"), &settings)?;
+                    let log = log_lines.iter().map(|line| printable(line) + "\n").collect();
+                    bundle.text(&format!("nodes/{node}/log.txt"), log);
+                }
+                Err(why) => bundle.missing.push(format!("log and settings of node {node}: {why}")),
+            }
+        }
+        bundle.json("versions.json", &versions(facts))?;
+        let about =
+            json!({"created": facts.now, "cluster": facts.view.cluster, "missing": bundle.missing});
+        bundle.json("bundle.json", &about)?;
+        Ok(bundle)
+    }
+
+    fn text(&mut self, path: &str, text: String) {
+        if !text.is_empty() {
+            self.files.insert(path.to_owned(), text);
+        }
+    }
+
+    fn json(&mut self, path: &str, value: &impl Serialize) -> anyhow::Result<()> {
+        self.text(path, serde_json::to_string_pretty(value)? + "\n");
+        Ok(())
+    }
+}
+
+fn versions(facts: &Facts) -> Value {
+    let nodes = facts.later.readings().map(|(id, reading)| {
+        let status = &reading.status;
+        let shards = status.replicas.iter().map(|it| (it.shard, it.cluster_version.max(1)));
+        json!({
+            "id": id, "version": status.version, "commit": status.commit,
+            "cluster_version_max": status.cluster_version_max.max(1),
+            "cluster_version_by_shard": shards.collect::<BTreeMap<_, _>>(),
+        })
+    });
+    json!({"rowctl": crate::BUILD.to_string(), "nodes": nodes.collect::<Vec<_>>()})
+}
+
+fn members(facts: &Facts) -> Value {
+    let view = &facts.view;
+    let nodes = view.record.nodes.iter();
+    let nodes = nodes.map(|it| json!({"id": it.node, "addr": it.addr, "draining": it.draining}));
+    let shards = view.all().map(|shard| {
+        let led = view.shards.get(&shard);
+        let members = led.iter().flat_map(|(_, led)| &led.members).map(|it| {
+            json!({"node": it.node, "replica": it.replica, "votes": it.votes, "missing": it.missing})
+        });
+        json!({
+            "id": shard, "wanted": view.wanted(shard), "leader": led.map(|(leader, _)| leader),
+            "members": members.collect::<Vec<_>>(),
+        })
+    });
+    json!({"epoch": view.record.epoch, "nodes": nodes.collect::<Vec<_>>(), "shards": shards.collect::<Vec<_>>()})
+}
+
+/// Removes free text from the facts, before anything is made of them.
+fn redact(facts: &mut Facts) {
+    let Target { playground, flags: _, certificate } = std::mem::take(&mut facts.target);
+    facts.target = Target {
+        playground: playground.map(|_| "DIR".to_owned()),
+        flags: String::new(),
+        certificate: certificate.map(|(_, expiry)| ("ROLE NAME".to_owned(), expiry)),
+    };
+    for reading in facts.earlier.0.values_mut().chain(facts.later.0.values_mut()).flatten() {
+        reading.metrics.redact();
+        reading.status = redact_status(std::mem::take(&mut reading.status));
+    }
+}
+
+/// Copies the fields that are known to be safe. A field that is added later stays out until it is named here.
+fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
+    let replicas = status.replicas.into_iter().map(|replica| v1::ReplicaStatus {
+        fault: match findings::halted_entry(&replica.fault) {
+            Some(index) => format!("group is halted at entry {index}: {REDACTED}"),
+            None if replica.fault.is_empty() => String::new(),
+            None => REDACTED.to_owned(),
+        },
+        shard: replica.shard,
+        replica: replica.replica,
+        role: replica.role,
+        term: replica.term,
+        leader_node: replica.leader_node,
+        last_log_index: replica.last_log_index,
+        applied_index: replica.applied_index,
+        persisted_index: replica.persisted_index,
+        revision: replica.revision,
+        log_time_ms: replica.log_time_ms,
+        queue_len: replica.queue_len,
+        cluster_version: replica.cluster_version,
+    });
+    let alarms = status.alarms.into_iter().map(|v1::Alarm { kind, detail, shard }| {
+        let detail = if SAFE_ALARMS.contains(&kind.as_str()) { detail } else { REDACTED.into() };
+        v1::Alarm { kind, detail, shard }
+    });
+    v1::StatusReply {
+        replicas: replicas.collect(),
+        alarms: alarms.collect(),
+        node: status.node,
+        cluster: status.cluster,
+        version: status.version,
+        commit: status.commit,
+        cluster_version_max: status.cluster_version_max,
+        cluster_version_required: status.cluster_version_required,
+        uptime_ms: status.uptime_ms,
+        clock_offset_us: status.clock_offset_us,
+        clock_error_us: status.clock_error_us,
+        clock_checked: status.clock_checked,
+        clock_jump_us: status.clock_jump_us,
+        // The handshake makes its reasons of ids and settings.
+        refused_nodes: status.refused_nodes,
+        disk_free_bytes: status.disk_free_bytes,
+        disk_total_bytes: status.disk_total_bytes,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rowlock_tls::Expiry;
+
+    use super::*;
+    use crate::diagnosis::findings::tests::{both, healthy};
+    use crate::diagnosis::metrics::Metrics;
+
+    #[test]
+    fn free_text_of_a_sick_cluster_stays_out() {
+        let mut facts = healthy();
+        let expired = Expiry { own_unix_s: 1, ca_unix_s: u64::MAX };
+        facts.target = Target {
+            playground: Some("/home/zelda".to_owned()),
+            flags: " --data /home/zelda".to_owned(),
+            certificate: Some(("operator zelda".to_owned(), expired)),
+        };
+        both(&mut facts, 1, |node| {
+            node.status.replicas[0].fault = "group is halted at entry 7: zelda".to_owned();
+            node.status.replicas[1].fault = "raft failed at zelda".to_owned();
+            node.status.alarms =
+                vec![v1::Alarm { kind: "new".into(), detail: "zelda".into(), shard: None }];
+            node.metrics = Metrics::parse("rowlock_log_archive_broken{location=\"s3://zelda\"} 1");
+        });
+        let text = |facts: &Facts| {
+            let bundle = Bundle::of(facts, vec![(1, Err(Silence::Old))]).unwrap();
+            assert_eq!(bundle.missing, ["log and settings of node 1: its version lacks this call"]);
+            bundle.files.into_values().collect::<String>()
+        };
+        assert!(text(&facts).matches("zelda").count() > 5);
+        redact(&mut facts);
+        let text = text(&facts);
+        assert!(!text.contains("zelda") && text.contains("halted at entry 7"), "{text}");
+    }
+}

@@ -1,0 +1,263 @@
+//! Asks all nodes at once, each call within a deadline, and keeps their answers or the reasons for their silence.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use jiff::Timestamp;
+use rowlock_proto::v1;
+use rowlock_tls::Expiry;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::metrics::Metrics;
+use super::printable;
+use crate::admin;
+use crate::cmd::status::{self, Known, Status};
+use crate::cmd::{Context, ENDPOINTS};
+use crate::members::View;
+
+/// Deadline of one question, with its connection.
+const ANSWER_WAIT: Duration = Duration::from_millis(1_900);
+/// Time that other endpoints have after the first map, which may come from a node that is cut off.
+const MAP_GRACE: Duration = Duration::from_millis(300);
+/// Pause between the two rounds. A condition that lasts through both is more than an election or a busy moment.
+const ROUND_PAUSE: Duration = Duration::from_secs(1);
+
+/// Reason why a node gave no answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Silence {
+    #[error("nothing listens at its address")]
+    Refused,
+    #[error("no answer came in time")]
+    TimedOut,
+    #[error("its version lacks this call")]
+    Old,
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Silence {
+    fn of(error: &anyhow::Error) -> Self {
+        let kinds: Vec<_> = error
+            .chain()
+            .filter_map(|it| Some(it.downcast_ref::<std::io::Error>()?.kind()))
+            .collect();
+        let code = error.downcast_ref::<tonic::Status>().map(tonic::Status::code);
+        if kinds.contains(&ErrorKind::ConnectionRefused) {
+            Self::Refused
+        } else if kinds.contains(&ErrorKind::TimedOut) {
+            Self::TimedOut
+        } else if code == Some(tonic::Code::Unimplemented) {
+            Self::Old
+        } else {
+            let root = error.root_cause();
+            let status = root.downcast_ref::<tonic::Status>();
+            Self::Other(printable(
+                &status.map_or_else(|| root.to_string(), |it| it.message().into()),
+            ))
+        }
+    }
+}
+
+/// Awaits a call to a node for at most `wait`.
+pub(crate) async fn within<T>(
+    wait: Duration,
+    call: impl Future<Output = anyhow::Result<T>>,
+) -> Result<T, Silence> {
+    let answer = timeout(wait, Box::pin(call)).await.map_err(|_| Silence::TimedOut)?;
+    answer.map_err(|error| Silence::of(&error))
+}
+
+/// Awaits a call that a node answers from memory.
+pub(crate) async fn ask<T>(call: impl Future<Output = anyhow::Result<T>>) -> Result<T, Silence> {
+    within(ANSWER_WAIT, call).await
+}
+
+/// Returns the newest map that the endpoints give, or else why each was silent.
+pub(crate) async fn map(endpoints: &[String]) -> Result<v1::ClusterMap, Vec<(String, Silence)>> {
+    let asked = endpoints.iter().map(|addr| async move {
+        ask(admin::map(std::slice::from_ref(addr))).await.map_err(|why| (addr.clone(), why))
+    });
+    let mut asked: FuturesUnordered<_> = asked.collect();
+    let (mut maps, mut silent) = (Vec::new(), Vec::new());
+    let mut deadline = Instant::now() + 2 * ANSWER_WAIT;
+    while let Ok(Some(answer)) = timeout_at(deadline, asked.next()).await {
+        match answer {
+            Ok(map) => {
+                maps.push(map);
+                deadline = deadline.min(Instant::now() + MAP_GRACE);
+            }
+            Err(silence) => silent.push(silence),
+        }
+    }
+    silent.sort_by(|one, other| one.0.cmp(&other.0));
+    maps.into_iter().max_by_key(|map| map.epoch).ok_or(silent)
+}
+
+/// Returns the error for a command that needs a map.
+pub(crate) fn no_answer(silent: &[(String, Silence)]) -> anyhow::Error {
+    let each: Vec<_> = silent.iter().map(|(addr, why)| format!("{addr}: {why}")).collect();
+    anyhow::anyhow!("no node answers ({}); run rowctl doctor", each.join("; "))
+}
+
+/// One node's answers at one moment.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reading {
+    pub(crate) status: v1::StatusReply,
+    /// Empty if the node is old, or did not send them in time.
+    pub(crate) metrics: Metrics,
+    /// The node's uptime when it sampled the metrics.
+    pub(crate) sampled: Duration,
+    /// Time since the node learned of the last change of members or placement.
+    pub(crate) record_age: Duration,
+}
+
+/// The answers of all nodes to one round of questions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Round(pub(crate) BTreeMap<u64, Result<Reading, Silence>>);
+
+impl Round {
+    pub(crate) async fn ask(map: &v1::ClusterMap) -> Self {
+        let asked = map.nodes.iter().map(|node| async { (node.node, read(map, node).await) });
+        Self(join_all(asked).await.into_iter().collect())
+    }
+
+    pub(crate) fn get(&self, node: u64) -> Option<&Reading> {
+        self.0.get(&node)?.as_ref().ok()
+    }
+
+    /// Returns the nodes that answered.
+    pub(crate) fn readings(&self) -> impl Iterator<Item = (u64, &Reading)> {
+        self.0.iter().filter_map(|(node, reading)| Some((*node, reading.as_ref().ok()?)))
+    }
+
+    pub(crate) fn known(&self) -> Known {
+        self.0.keys().map(|&node| (node, self.get(node).map(|it| it.status.clone()))).collect()
+    }
+}
+
+async fn read(map: &v1::ClusterMap, node: &v1::NodeEntry) -> Result<Reading, Silence> {
+    let metrics = async {
+        let mut client = admin::diagnosis(&node.addr).await?;
+        Ok(client.metrics(v1::MetricsRequest {}).await?.into_inner())
+    };
+    let (status, metrics) = tokio::join!(ask(admin::status(&node.addr)), ask(metrics));
+    let (status, metrics) = (status?, metrics.unwrap_or_default());
+    if (status.node, &status.cluster) != (node.node, &map.cluster) {
+        let (id, cluster) = (status.node, hex::encode(&status.cluster));
+        return Err(Silence::Other(format!("node {id} of cluster {cluster} has its address")));
+    }
+    Ok(Reading {
+        status,
+        metrics: Metrics::parse(&metrics.text),
+        sampled: Duration::from_micros(metrics.uptime_us),
+        record_age: Duration::from_millis(metrics.record_age_ms),
+    })
+}
+
+/// The operator's way to this cluster, which the commands in findings repeat.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Target {
+    /// Directory of a playground, quoted for a shell.
+    pub(crate) playground: Option<String>,
+    /// Flags that select the cluster, each after a space. Those that the environment gives are left out.
+    pub(crate) flags: String,
+    /// Role and name of the operator's certificate, as `rowctl cert` takes them, and its expiry.
+    pub(crate) certificate: Option<(String, Expiry)>,
+}
+
+impl Target {
+    fn of(context: &Context) -> anyhow::Result<Self> {
+        let certificate = context.tls()?.map(|tls| {
+            let identity = tls.identity();
+            (format!("{} {}", identity.role(), quoted(identity.name())), tls.expiry())
+        });
+        if context.endpoints.is_empty() {
+            let dir = quoted(&context.directory().root().to_string_lossy());
+            let flags =
+                if context.data.is_some() { format!(" --data {dir}") } else { String::new() };
+            return Ok(Self { playground: Some(dir), flags, certificate });
+        }
+        let mut given = vec![("endpoints", ENDPOINTS, PathBuf::from(context.endpoints.join(",")))];
+        if let Some(files) = context.tls.clone() {
+            given.push(("tls-ca", "ROWLOCK_TLS_CA", files.ca));
+            given.push(("tls-cert", "ROWLOCK_TLS_CERT", files.cert));
+            given.push(("tls-key", "ROWLOCK_TLS_KEY", files.key));
+        }
+        given.retain(|(_, name, value)| {
+            std::env::var_os(name).is_none_or(|it| Path::new(&it) != value)
+        });
+        let flag = |(flag, _, value): &(_, _, PathBuf)| {
+            format!(" --{flag} {}", quoted(&value.to_string_lossy()))
+        };
+        Ok(Self { playground: None, flags: given.iter().map(flag).collect(), certificate })
+    }
+}
+
+/// Returns `word` as one word of a shell command.
+pub(crate) fn quoted(word: &str) -> String {
+    let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:,=+@".contains(it));
+    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+/// Everything that findings are made of.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Facts {
+    pub(crate) now: Timestamp,
+    pub(crate) target: Target,
+    /// The endpoints with their errors, if none answered. The remaining facts are empty then.
+    pub(crate) silent: Vec<(String, Silence)>,
+    pub(crate) map: v1::ClusterMap,
+    pub(crate) view: View,
+    pub(crate) earlier: Round,
+    /// Asked a second after the last answer of `earlier`.
+    pub(crate) later: Round,
+}
+
+impl Facts {
+    pub(crate) async fn collect(context: &Context) -> anyhow::Result<Self> {
+        let (endpoints, target) = (context.endpoints()?, Target::of(context)?);
+        let now = Timestamp::now();
+        let map = match map(&endpoints).await {
+            Ok(map) => map,
+            Err(silent) => return Ok(Self { now, target, silent, ..Self::default() }),
+        };
+        let earlier = Round::ask(&map).await;
+        tokio::time::sleep(ROUND_PAUSE).await;
+        let looks = join_all(map.nodes.iter().map(|node| ask(admin::look(&node.addr))));
+        let (later, looks) = tokio::join!(Round::ask(&map), looks);
+        let view = View::of(&map, looks.into_iter().flatten().collect());
+        Ok(Self { now, target, silent: Vec::new(), map, view, earlier, later })
+    }
+
+    /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.
+    pub(crate) fn status(&self) -> Status {
+        status::build(&self.map, &self.later.known()).with_lag_behind(&self.earlier.known())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_with_special_characters_are_quoted() {
+        assert_eq!(["/a/b-1", "Ann's $x"].map(quoted), ["/a/b-1", r"'Ann'\''s $x'"]);
+    }
+
+    #[tokio::test]
+    async fn frozen_and_stopped_endpoints_are_told_apart() {
+        // The kernel accepts connections for a process that does not run.
+        let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let stopped = tokio::net::TcpSocket::new_v4().unwrap();
+        stopped.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let endpoints =
+            [frozen.local_addr(), stopped.local_addr()].map(|it| it.unwrap().to_string());
+        let silent: BTreeMap<_, _> = map(&endpoints).await.unwrap_err().into_iter().collect();
+        assert_eq!(endpoints.map(|it| silent[&it].clone()), [Silence::TimedOut, Silence::Refused]);
+    }
+}

@@ -1,0 +1,300 @@
+//! Checks of nodes: silence, refusals, alarms and clocks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::v1;
+
+use super::{Checks, Finding, Severity, span};
+use crate::diagnosis::facts::{Round, Silence};
+use crate::majority::named;
+
+const UNREACHABLE: &str = "DIAGNOSIS.md#a-node-does-not-answer";
+const CLOCKS: &str = "CLUSTER.md#wrong-clocks";
+/// The thresholds of the alerts `ClockNearItsBound` and `ShardClockAhead`.
+const OFFSET_US_MAX: u64 = 200_000;
+const SHARD_CLOCK_AHEAD_S_MAX: f64 = 300.0;
+
+impl Checks<'_> {
+    pub(super) fn no_answer(&mut self) {
+        let facts = self.facts;
+        let nodes = facts.later.0.iter();
+        let nodes = nodes.filter_map(|(id, it)| Some((self.node(*id), it.clone().err()?)));
+        let silent: Vec<_> = facts.silent.iter().cloned().chain(nodes).collect();
+        let each: Vec<_> = silent.iter().map(|(who, why)| format!("{who}: {why}")).collect();
+        let why = format!("{}.", each.join("; "));
+        let mut finding = Finding::new("no-answer", UNREACHABLE, "no node answers", &why);
+        if silent.iter().any(|(_, why)| matches!(why, Silence::Other(_))) {
+            let certificate =
+                "--tls-ca ca.crt --tls-cert operator-NAME.crt --tls-key operator-NAME.key";
+            finding = match facts.target.certificate {
+                None => finding.step(
+                    "Nodes with TLS answer only callers with a certificate. Give yours",
+                    &format!("{} {certificate}", self.rowctl("doctor")),
+                ),
+                Some(_) => finding.step(
+                    "Check that your certificate is of this cluster, and neither expired nor revoked",
+                    "rowctl cert list",
+                ),
+            };
+        }
+        let start = match facts.target.playground {
+            Some(_) => "For each node that is down, with its id",
+            None => "Check the addresses and the network. On each machine whose node is down",
+        };
+        self.findings.push(
+            finding
+                .step(start, &self.start(1))
+                .step("If a node stops again, its log says why", &self.log(1)),
+        );
+    }
+
+    pub(super) fn refused_nodes(&mut self) {
+        let facts = self.facts;
+        let reported = facts.later.readings().flat_map(|(by, reading)| {
+            reading.status.refused_nodes.iter().map(move |it| (by, it.node, it.reason.as_str()))
+        });
+        let mut pairs: Vec<_> = reported.collect();
+        // Both sides report a refusal. Its reason names a node that lost its data. Otherwise the node with the most
+        // refusals is the one that differs.
+        loop {
+            pairs.retain(|(by, of, _)| {
+                !self.explained_nodes.contains(by) && !self.explained_nodes.contains(of)
+            });
+            let count =
+                |node| pairs.iter().filter(|(by, of, _)| [*by, *of].contains(&node)).count();
+            let wiped = pairs.iter().find_map(|it| Some((wiped_node(it.2)?, it.2)));
+            let sides = pairs.iter().flat_map(|&(by, of, reason)| [(by, reason), (of, reason)]);
+            let odd = sides.max_by_key(|(node, _)| count(*node));
+            let Some((node, reason)) = wiped.or(odd) else { return };
+            pairs.retain(|it| it.2 != reason || wiped.is_none());
+            let what = format!("{} is refused by other nodes", self.node(node));
+            let why = format!("The handshake fails: {reason}.");
+            let finding = Finding::new("node-refused", "CLUSTER.md#troubleshooting", &what, &why);
+            let finding = match wiped {
+                Some(_) => finding.step(
+                    "Put its data directory back, or mount its volume. If the data is gone for good, rebuild it",
+                    &self.rowctl(&format!("node repair {node}")),
+                ),
+                None => finding.step(
+                    "Start it with the same version and flags as the others. Its log has the details",
+                    &self.log(node),
+                ),
+            };
+            self.findings.push(finding.nodes([node]).shards(self.shards_on(node)));
+            self.explained_nodes.insert(node);
+        }
+    }
+
+    pub(super) fn unreachable_nodes(&mut self) {
+        let facts = self.facts;
+        for (&node, answer) in &facts.later.0 {
+            let Err(silence) = answer else { continue };
+            if !self.explained_nodes.insert(node) {
+                continue;
+            }
+            let shards = self.shards_on(node);
+            let cause = match silence {
+                Silence::Refused => "Nothing listens at its address: the process has ended".to_owned(),
+                Silence::TimedOut => {
+                    "No answer comes in time: it is frozen, starved or still loading its data, or the network drops \
+                     packets"
+                        .to_owned()
+                }
+                Silence::Old | Silence::Other(_) => format!("The call fails: {silence}"),
+            };
+            let effect = match shards.is_empty() {
+                true => "It has no replicas".to_owned(),
+                false => format!("A replica of {} is missing", named("shard", &shards)),
+            };
+            let what = format!("{} does not answer", self.node(node));
+            let mut finding = Finding::new(
+                "node-unreachable",
+                UNREACHABLE,
+                &what,
+                &format!("{cause}. {effect}."),
+            );
+            finding = match silence {
+                Silence::TimedOut => finding.step(
+                    "On its machine, look for the state T (stopped) or D (waiting for a disk)",
+                    "ps -o pid,stat,pcpu,rss,args -C rowlock-node",
+                ),
+                Silence::Refused => finding.step("Start it", &self.start(node)),
+                Silence::Old | Silence::Other(_) => finding,
+            };
+            finding = finding.step("Its log says why it failed", &self.log(node));
+            if *silence == Silence::Refused && !shards.is_empty() {
+                let repair = self.rowctl(&format!("node repair {node}"));
+                finding = finding.step("If the log says that its data is damaged", &repair);
+            }
+            let (when, verb) = match shards.is_empty() {
+                true => ("If it was drained", "remove"),
+                false => ("Only if its machine is gone for good", "replace"),
+            };
+            finding = finding.step(when, &self.rowctl(&format!("node {verb} {node}")));
+            self.findings.push(finding.nodes([node]).shards(shards));
+        }
+    }
+
+    /// Makes one finding of each kind of alarm, because disks fill up together.
+    pub(super) fn alarms(&mut self) {
+        let mut by_kind = BTreeMap::<&str, Vec<(u64, &v1::Alarm)>>::new();
+        let facts = self.facts;
+        for &node in facts.later.0.keys() {
+            // A starved node may have missed one of the two rounds.
+            let Some(reading) = facts.later.get(node).or(facts.earlier.get(node)) else { continue };
+            for alarm in &reading.status.alarms {
+                by_kind.entry(&alarm.kind).or_default().push((node, alarm));
+            }
+        }
+        for (kind, alarms) in by_kind {
+            let nodes: BTreeSet<u64> = alarms.iter().map(|(node, _)| *node).collect();
+            let finding = self.alarm(kind, &nodes, &alarms);
+            let shards = alarms.iter().filter_map(|(_, alarm)| alarm.shard);
+            self.findings.push(finding.nodes(nodes.iter().copied()).shards(shards));
+            self.explained_nodes.extend(nodes);
+        }
+    }
+
+    fn alarm(&self, kind: &str, nodes: &BTreeSet<u64>, alarms: &[(u64, &v1::Alarm)]) -> Finding {
+        let (who, first) = (named("node", nodes), nodes.first().copied().unwrap_or_default());
+        let details = alarms.iter().map(|(node, alarm)| {
+            let shard = alarm.shard.map(|shard| format!(", shard {shard}")).unwrap_or_default();
+            format!("Node {node}{shard}: {}.", alarm.detail.trim_end_matches('.'))
+        });
+        let details = details.collect::<Vec<_>>().join(" ");
+        let new = |section: &str, what: &str, effect: &str| {
+            let (what, why) = (format!("{what} {who}"), format!("{details} {effect}"));
+            Finding::new(kind, &format!("DISASTERS.md#{section}"), &what, &why)
+        };
+        let drain = self.rowctl(&format!("node drain {first}"));
+        match kind {
+            "disk-low" => {
+                let dir = self.facts.target.playground.as_ref();
+                let dir = dir.map_or("/var/lib/rowlock".to_owned(), |it| format!("{it}/node-{first}"));
+                new(
+                    "a-full-disk",
+                    "the disk is nearly full on",
+                    "A shard without room on a majority of its nodes refuses new holds.",
+                )
+                .step(
+                    "Free space on that file system, or enlarge it. Delete nothing in the data directory. Sales resume \
+                     without a restart",
+                    &format!("df -h {dir}"),
+                )
+                .step("Consumers that are behind keep data on disk", &self.rowctl("feed consumers"))
+            }
+            "disk-slow" => new(
+                "a-slow-node",
+                "the disk is slow on",
+                "Every write waits for a sync, so a slow node hands its shards to others.",
+            )
+            .step("On its machine, find out what loads the disk, or if it fails", "iostat -x 1 5; dmesg | tail")
+            .step("If the disk stays slow, add a node and move the replicas away", &drain),
+            "starved" => new(
+                "a-slow-node",
+                "the process gets too little CPU time on",
+                "It delays every command that it leads, so it hands its shards to others.",
+            )
+            .step(
+                "On its machine, look for a CPU quota, steal time, swapping, or something that stops the process",
+                "vmstat 1 5; ps -o pid,stat,pcpu,cgroup -C rowlock-node",
+            )
+            .step("If it stays starved, add a node and move the replicas away", &drain),
+            "replicas-differ" => new(
+                "a-damaged-replica",
+                "replicas differ, and no majority agrees, on",
+                "Without a majority nobody can tell which of them is right.",
+            )
+            .step("Start all missing replicas, and compare again. If all differ, restore a backup", &self.rowctl("verify")),
+            "replica-damaged" => {
+                let effect = "Its data differs from that of the other replicas, or can't be read.";
+                let finding = new("a-damaged-replica", "a replica is damaged on", effect);
+                nodes.iter().fold(finding, |finding, node| {
+                    let action = format!("Rebuild the replicas of node {node} from their peers");
+                    finding.step(&action, &self.rowctl(&format!("node repair {node}")))
+                })
+            }
+            _ => {
+                let why = format!("{details} This rowctl is older than the node, and does not know the alarm.");
+                Finding::new(kind, "DIAGNOSIS.md#doctor", &format!("an alarm is raised on {who}"), &why)
+                    .step("Read the node's log", &self.log(first))
+            }
+        }
+    }
+
+    pub(super) fn clocks(&mut self) {
+        let (earlier, later) = (&self.facts.earlier, &self.facts.later);
+        let check = "timedatectl timesync-status";
+        let jumped = nodes_where(later, |status| status.clock_jump_us > 0);
+        let jump_us = later.readings().map(|(_, it)| it.status.clock_jump_us).max().unwrap_or(0);
+        if jump_us > 0 {
+            let ahead = span(std::time::Duration::from_micros(jump_us).as_secs_f64());
+            let what = format!("the clocks of a majority jumped {ahead} ahead");
+            let why = "Nothing is sold, because holds and sales that end by a wrong time can't be brought back.";
+            let finding = Finding::new("clock-jumped", CLOCKS, &what, why)
+                .step(
+                    "Compare the nodes' time with a clock that you trust, and correct them",
+                    &self.rowctl("clock"),
+                )
+                .step(
+                    "Only if their time is right, confirm it, as in 2026-12-21T20:15Z",
+                    &self.rowctl("clock accept TIME"),
+                );
+            self.findings.push(finding.nodes(jumped));
+            return;
+        }
+        // A node compares its clock with those of its shards' other nodes, so it fails along with them.
+        let is_unexplained = |node: &u64| {
+            !self.explained_nodes.contains(node)
+                && self.shards_on(*node).is_disjoint(&self.explained_shards)
+        };
+        let mut unchecked = nodes_where(later, |status| !status.clock_checked);
+        unchecked.retain(|node| earlier.get(*node).is_some_and(|it| !it.status.clock_checked));
+        unchecked.retain(is_unexplained);
+        if !unchecked.is_empty() {
+            let what = format!("no majority confirms the clock of {}", named("node", &unchecked));
+            let why = "Such a node proposes nothing. The clocks differ too much, or the nodes can't reach one another.";
+            let finding = Finding::new("clock-unchecked", CLOCKS, &what, why)
+                .step("Compare the clocks", &self.rowctl("clock"))
+                .step("On each machine, check the network and time synchronisation", check);
+            self.findings.push(finding.nodes(unchecked));
+        }
+        let off = nodes_where(later, |status| {
+            status.clock_checked && status.clock_offset_us.unsigned_abs() > OFFSET_US_MAX
+        });
+        if !off.is_empty() {
+            let what = format!("the clock of {} is more than 200 ms off", named("node", &off));
+            let why =
+                "The node uses the majority's time meanwhile. One more wrong clock may stop sales.";
+            let finding = Finding::new("clock-offset", CLOCKS, &what, why)
+                .step("On its machine, check time synchronisation", check);
+            self.findings.push(finding.severity(Severity::Advice).nodes(off));
+        }
+        let ahead = later
+            .readings()
+            .filter(|(_, it)| it.status.clock_offset_us.unsigned_abs() <= OFFSET_US_MAX);
+        let ahead = ahead
+            .flat_map(|(_, it)| it.metrics.by_shard("rowlock_shard_clock_ahead_seconds", |_| true));
+        let ahead: BTreeMap<u32, f64> = ahead.filter(|it| it.1 > SHARD_CLOCK_AHEAD_S_MAX).collect();
+        if let Some(most) = ahead.values().copied().reduce(f64::max) {
+            let what =
+                format!("the clock of {} is {} ahead", named("shard", ahead.keys()), span(most));
+            let why = "It once accepted a time in the future, and can't go back. Sales that ended stay ended, and holds \
+                       last until that time.";
+            let finding = Finding::new("shard-clock-ahead", CLOCKS, &what, why).step(
+                "Check the nodes' time. Then recreate the events that ended, or restore a backup",
+                &self.rowctl("clock"),
+            );
+            self.findings.push(finding.shards(ahead.into_keys()));
+        }
+    }
+}
+
+fn nodes_where(round: &Round, holds: impl Fn(&v1::StatusReply) -> bool) -> BTreeSet<u64> {
+    round.readings().filter(|(_, reading)| holds(&reading.status)).map(|(node, _)| node).collect()
+}
+
+/// Returns the node that a refusal's reason says has lost its data.
+fn wiped_node(reason: &str) -> Option<u64> {
+    reason.strip_prefix("node ")?.split_once(" came back without")?.0.parse().ok()
+}

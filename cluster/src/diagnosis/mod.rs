@@ -1,0 +1,30 @@
+//! Diagnosis of a cluster: `rowctl doctor`, `top` and `debug bundle`.
+//!
+//! Owns: asking all nodes within a deadline ([`facts`]), reading their metrics ([`metrics`]), and what is made of the
+//! answers: [`findings`], rates ([`load`]) and the [`bundle`]. Must not: change the cluster, or need a majority.
+//!
+//! Invariants:
+//! - Findings and rates are pure functions of the facts.
+//! - A node that is down, frozen or old delays the result by seconds at most, and is named in it.
+//! - Text from a node reaches a terminal only through [`printable`].
+
+pub(crate) mod bundle;
+pub(crate) mod facts;
+pub(crate) mod findings;
+pub(crate) mod load;
+mod metrics;
+
+/// Replaces characters that would control a terminal, break a line or reorder it.
+pub(crate) fn printable(text: &str) -> String {
+    let is_layout = |it| matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    text.replace(|it: char| it.is_control() || is_layout(it), "\u{fffd}")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn control_characters_are_replaced_and_letters_stay() {
+        let name = "\u{1b}[2JÄrzte\n\u{9b}第九\u{202e}";
+        assert_eq!(super::printable(name), "\u{fffd}[2JÄrzte\u{fffd}\u{fffd}第九\u{fffd}");
+    }
+}
