@@ -26,6 +26,7 @@ pub mod playground;
 pub mod publish;
 pub mod socket;
 pub mod token;
+pub mod upgrade;
 pub mod workload;
 
 use std::io::IsTerminal as _;

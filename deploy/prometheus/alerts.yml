@@ -194,6 +194,33 @@ groups:
         annotations:
           summary: "Recent times can't be restored from {{ $labels.location }} until a new backup is made"
 
+      # Nodes of ea85dc10 have no rowlock_build_info.
+      - alert: MixedVersions
+        expr: |
+          count(count by (version, commit) (rowlock_build_info)) > 1
+            or count(rowlock_clock_checked unless on (instance) rowlock_build_info) and count(rowlock_build_info)
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nodes and API servers have run different programs for six hours"
+
+      - alert: UpgradeNotFinalized
+        expr: min(rowlock_cluster_version) < min(rowlock_cluster_version_max)
+        for: 7d
+        labels:
+          severity: warning
+        annotations:
+          summary: "An upgrade has not been finalised for a week: see rowctl upgrade status"
+
+      - alert: UpgradeHalfFinalized
+        expr: min(max by (shard) (rowlock_cluster_version)) < max(rowlock_cluster_version)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Only some shards have the new cluster version: run rowctl upgrade finalize again"
+
       # After its end nobody lets the process in.
       - alert: CertificateEndsSoon
         expr: |

@@ -15,6 +15,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+use rowlock_proto::build::Build;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::feed;
 use rowlock_raft_store::log_writer::Totals;
 use rowlock_raft_store::residency::Residency;
@@ -72,6 +74,12 @@ struct CertificateLabel {
     certificate: &'static str,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct BuildLabels {
+    version: &'static str,
+    commit: &'static str,
+}
+
 /// Every metric of the process.
 #[derive(Debug)]
 pub(crate) struct Metrics {
@@ -89,6 +97,9 @@ pub(crate) struct Metrics {
     persisted_index: Family<ShardLabel, Gauge>,
     leader: Family<ShardLabel, Gauge>,
     halted: Family<ShardLabel, Gauge>,
+    build_info: Family<BuildLabels, Gauge>,
+    cluster_version: Family<ShardLabel, Gauge>,
+    cluster_version_max: Gauge,
     event_cache: Family<CacheLabel, Gauge>,
     feed: Family<CacheLabel, Gauge>,
     consumer_lag: Family<ConsumerLabel, Gauge>,
@@ -161,6 +172,9 @@ impl Metrics {
             persisted_index: Family::default(),
             leader: Family::default(),
             halted: Family::default(),
+            build_info: Family::default(),
+            cluster_version: Family::default(),
+            cluster_version_max: Gauge::default(),
             event_cache: Family::default(),
             feed: Family::default(),
             consumer_lag: Family::default(),
@@ -239,6 +253,24 @@ impl Metrics {
             "1 where an assertion failed while an entry was applied: the replica stands still",
             new.halted.clone(),
         );
+        registry.register(
+            "build_info",
+            "Always 1: the labels name the program",
+            new.build_info.clone(),
+        );
+        registry.register(
+            "cluster_version",
+            "The cluster version in force in this node's replica of the shard",
+            new.cluster_version.clone(),
+        );
+        registry.register(
+            "cluster_version_max",
+            "The newest cluster version that this program supports",
+            new.cluster_version_max.clone(),
+        );
+        let Build { version, commit, .. } = crate::BUILD;
+        new.build_info.get_or_create(&BuildLabels { version, commit }).set(1);
+        new.cluster_version_max.set(ClusterVersion::NEWEST.number().into());
         registry.register(
             "event_cache",
             "Seats and bookings in memory: bytes, cold events, and since the start hits, loads, evictions",
@@ -495,6 +527,7 @@ impl Metrics {
         self.consumer_lag_seconds.clear();
         self.follower_lag.clear();
         self.replicas_missing.clear();
+        self.cluster_version.clear();
         let wall_ms = clock.wall_us() / 1_000;
         for group in groups.iter() {
             let label = ShardLabel { shard: group.shard().0 };
@@ -513,6 +546,10 @@ impl Metrics {
             let clock_ms = group.state().progress().clock_ms;
             set(&self.shard_clock_ahead, clock_ms.saturating_sub(wall_ms) / 1_000);
             set(&self.halted, u64::from(group.state().halted().is_some()));
+            // A replica that waits for its first snapshot has no version yet.
+            if group.state().applied_index().is_some() {
+                set(&self.cluster_version, group.state().version().number().into());
+            }
             self.set_event_cache(label.shard, group.state().residency());
             self.set_feed(label.shard, group.state().feed_usage());
             for lag in group.consumer_lags() {

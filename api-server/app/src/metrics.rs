@@ -13,9 +13,16 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use rowlock_client::tls::Expiry;
 use rowlock_client::types::EventId;
+use rowlock_proto::build::Build;
 
 /// Label for all HTTP methods that no route has.
 pub(crate) const UNKNOWN: &str = "other";
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct BuildLabels {
+    version: &'static str,
+    commit: &'static str,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[expect(non_camel_case_types, reason = "the labels are written as they are named here")]
@@ -69,6 +76,7 @@ struct CertificateLabels {
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
+    build_info: Family<BuildLabels, Gauge>,
     bookings: Family<BookingLabels, Counter>,
     booking_seconds: Histogram,
     lock_seconds: Histogram,
@@ -153,9 +161,16 @@ impl Default for Metrics {
             "When the certificate that nodes are shown (own) and that of their CA (ca) end, in seconds since 1970",
             certificates.clone(),
         );
+        let build_info = Family::default();
+        registry.register(
+            "rowlock_build_info",
+            "Always 1: the labels name the program",
+            build_info.clone(),
+        );
         let search = SearchMetrics::new(&mut registry);
         Self {
             registry,
+            build_info,
             bookings,
             booking_seconds,
             lock_seconds,
@@ -177,6 +192,10 @@ impl Default for Metrics {
 }
 
 impl Metrics {
+    pub fn set_build(&self, Build { version, commit, .. }: Build) {
+        self.build_info.get_or_create(&BuildLabels { version, commit }).set(1);
+    }
+
     pub fn count_booking(&self, status: BookingStatus) {
         self.bookings.get_or_create(&BookingLabels { status }).inc();
     }

@@ -18,6 +18,7 @@ pub mod playground;
 pub mod status;
 pub mod token;
 pub mod top;
+pub mod upgrade;
 pub mod venue;
 pub mod verify;
 pub mod workload;
@@ -92,6 +93,8 @@ pub enum Command {
     ///
     /// A group keeps one shard, on several nodes.
     Group(group::Args),
+    /// Show how far an upgrade is, and finalise it.
+    Upgrade(upgrade::Args),
     /// Compare replicas and check every invariant.
     Verify,
     /// Show the log of a shard, and skip an entry that halts it.
@@ -228,6 +231,7 @@ async fn run(command: Command, context: Context) -> anyhow::Result<bool> {
         Command::Clock(args) => clock::run(&context, &args).await,
         Command::Node(args) => node::run(&args, &context).await,
         Command::Group(args) => group::run(&args, &context).await,
+        Command::Upgrade(args) => upgrade::run(&args, &context).await,
         Command::Verify => verify::run(&context).await,
         Command::Log(args) => log::run(&args, &context).await,
         Command::Venue(args) => venue::run(args, &context).await,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -14,6 +15,7 @@ use crate::output::Output;
 use crate::playground::start::{self, Request};
 use crate::playground::{Directory, state, stop};
 use crate::token;
+use crate::upgrade::{Stage, Survey};
 
 const NODES_MAX: u64 = 99;
 const APIS_MAX: u64 = 99;
@@ -37,6 +39,14 @@ pub struct Args {
     /// Replicas of each shard [default: 3, or as many as there are nodes].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=7))]
     replicas: Option<u32>,
+    /// Cluster version at which a new playground begins, to rehearse an upgrade [default: the newest].
+    #[arg(
+        long,
+        value_name = "VERSION",
+        conflicts_with = "restore",
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(ClusterVersion::NEWEST.number()))
+    )]
+    initial_cluster_version: Option<u32>,
     /// First port of the API servers.
     #[arg(long, default_value_t = 8080)]
     http_port: u16,
@@ -144,6 +154,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         shards: args.shards,
         replicas,
         http_port: args.http_port,
+        initial_version: args.initial_cluster_version,
         grpc_port: args.grpc_port,
         rate_limit: args.rate_limit,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
@@ -156,6 +167,15 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         _ = terminate.recv() => return interrupted(context).await,
     };
     drop(plain);
+    if let Ok(survey) = Survey::take(&context.endpoints()?).await
+        && matches!(survey.stage, Stage::Ready | Stage::Finalizing)
+    {
+        context.output.note(&format!(
+            "This playground's data is of an earlier release, so newer features are refused. To turn them on, with no \
+             way back: rowctl upgrade finalize --data {}",
+            directory.root().display()
+        ));
+    }
     if args.sample {
         let loaded = tokio::select! {
             loaded = sample(context) => loaded,

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Context;
 use crate::output::table;
-use crate::{admin, majority};
+use crate::{admin, majority, upgrade};
 
 /// The status of each node, or `None` if it does not answer.
 pub(crate) type Known = BTreeMap<u64, Option<v1::StatusReply>>;
@@ -26,6 +26,9 @@ pub(crate) struct Node {
     pub(crate) addr: String,
     alive: bool,
     version: Option<String>,
+    /// Also unknown for programs of cluster version 1.
+    commit: Option<String>,
+    cluster_version_max: Option<u32>,
     uptime_ms: Option<u64>,
     clock_offset_us: Option<i64>,
     clock_error_us: Option<u64>,
@@ -40,6 +43,7 @@ pub(crate) struct Shard {
     pub(crate) leader: Option<u64>,
     revision: Option<u64>,
     pub(crate) replicas: Vec<Replica>,
+    cluster_version: Option<u32>,
 }
 
 #[derive(Debug, Serialize)]
@@ -138,6 +142,8 @@ pub(crate) fn build(
             addr: entry.addr.clone(),
             alive: status.is_some(),
             version: status.map(|status| status.version.clone()),
+            commit: status.map(|status| status.commit.clone()).filter(|it| !it.is_empty()),
+            cluster_version_max: status.map(|status| upgrade::number(status.cluster_version_max)),
             uptime_ms: status.map(|status| status.uptime_ms),
             clock_offset_us: status.map(|status| status.clock_offset_us),
             clock_error_us: status.map(|status| status.clock_error_us),
@@ -171,6 +177,10 @@ pub(crate) fn build(
             id: entry.shard,
             leader: leader.map(|(_, node)| node),
             revision,
+            cluster_version: replicas
+                .iter()
+                .filter_map(|(_, own)| Some(upgrade::number((*own)?.cluster_version)))
+                .max(),
             replicas: replicas
                 .into_iter()
                 .map(|(place, own)| Replica {
@@ -196,7 +206,7 @@ pub(crate) fn build(
 pub(crate) fn text(status: &Status) -> String {
     let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
     let nodes = table(
-        &["NODE", "ADDRESS", "ALIVE", "LEADS", "UPTIME_MS", "CLOCK_CHECKED"],
+        &["NODE", "ADDRESS", "ALIVE", "LEADS", "UPTIME_MS", "CLOCK_CHECKED", "VERSION", "COMMIT"],
         status.nodes.iter().map(|node| {
             vec![
                 node.id.to_string(),
@@ -205,11 +215,13 @@ pub(crate) fn text(status: &Status) -> String {
                 node.leads.to_string(),
                 number(node.uptime_ms),
                 node.clock_checked.map_or_else(|| "-".to_owned(), |checked| checked.to_string()),
+                node.version.clone().unwrap_or_else(|| "-".to_owned()),
+                node.commit.clone().unwrap_or_else(|| "-".to_owned()),
             ]
         }),
     );
     let shards = table(
-        &["SHARD", "LEADER", "REVISION", "REPLICAS (node:role:lag)"],
+        &["SHARD", "LEADER", "REVISION", "REPLICAS (node:role:lag)", "CLUSTER_VERSION"],
         status.shards.iter().map(|shard| {
             let replicas = shard.replicas.iter().map(|replica| {
                 format!("{}:{}:{}", replica.node, replica.role, number(replica.lag))
@@ -219,6 +231,7 @@ pub(crate) fn text(status: &Status) -> String {
                 number(shard.leader),
                 number(shard.revision),
                 replicas.collect::<Vec<_>>().join(" "),
+                number(shard.cluster_version.map(u64::from)),
             ]
         }),
     );

@@ -33,6 +33,8 @@ pub struct Request {
     pub shards: Option<u32>,
     pub replicas: u32,
     pub http_port: u16,
+    /// Cluster version of a new cluster. `None`: the newest.
+    pub initial_version: Option<u32>,
     pub grpc_port: u16,
     pub rate_limit: bool,
     /// The backup that a new cluster begins with.
@@ -136,7 +138,7 @@ async fn start_all(
     running: &mut Running,
 ) -> anyhow::Result<()> {
     for id in 1..=plan.nodes {
-        let pid = spawn_node(directory, plan, id).await?;
+        let pid = spawn_node(directory, plan, id, request.initial_version).await?;
         running.nodes.push(NodeProcess { id, pid, grpc: plan.grpc(id) });
         state::write(directory, running)?;
     }
@@ -168,7 +170,12 @@ async fn start_all(
     Ok(())
 }
 
-async fn spawn_node(directory: &Directory, plan: &Plan, id: u64) -> anyhow::Result<u32> {
+async fn spawn_node(
+    directory: &Directory,
+    plan: &Plan,
+    id: u64,
+    initial_version: Option<u32>,
+) -> anyhow::Result<u32> {
     let args = [
         ("--data", directory.node(id).display().to_string()),
         ("--node", id.to_string()),
@@ -185,6 +192,7 @@ async fn spawn_node(directory: &Directory, plan: &Plan, id: u64) -> anyhow::Resu
         // Safe at every start: a group that has begun is not bootstrapped again.
         args.push("--bootstrap".to_owned());
     }
+    args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));
     process::spawn(&process::beside("rowlock-node")?, &args, &directory.node_log(id)).await
 }
@@ -289,7 +297,7 @@ pub async fn restart_node(directory: &Directory, id: u64) -> anyhow::Result<Node
     }
     // A process that was just killed may still have its port, and would answer the check whether the new one listens.
     before.gone().await;
-    node.pid = spawn_node(directory, &plan, id).await?;
+    node.pid = spawn_node(directory, &plan, id, None).await?;
     let node = node.clone();
     state::write(directory, &running)?;
     let target = stop::node_target(directory, &node);

@@ -26,6 +26,7 @@ mod schema;
 mod season;
 mod shop;
 mod tls_migration;
+mod upgrade;
 mod usage;
 mod user_lists;
 

@@ -12,6 +12,7 @@ use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::v1::{answer, call, command, query, query_reply, reply, retry};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{EventId, NodeId, Slot, v1};
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
@@ -32,6 +33,8 @@ pub(crate) struct Cluster {
     addrs: BTreeMap<u64, SocketAddr>,
     dir: TempDir,
     event_cache_mib: u64,
+    /// Nodes that agree only to shards that begin at cluster version 1.
+    pub(crate) at_version_1: Vec<u64>,
 }
 
 impl Cluster {
@@ -55,7 +58,7 @@ impl Cluster {
         let addrs =
             listeners.iter().map(|(&id, listener)| (id, listener.local_addr().unwrap())).collect();
         let (nodes, dir) = (BTreeMap::new(), TempDir::new().unwrap());
-        let mut cluster = Self { nodes, addrs, dir, event_cache_mib };
+        let mut cluster = Self { nodes, addrs, dir, event_cache_mib, at_version_1: Vec::new() };
         for (id, listener) in listeners.into_iter().filter(|&(id, _)| id <= running) {
             let node = Node::start_on(cluster.config(id), listener).unwrap();
             cluster.nodes.insert(id, node);
@@ -75,7 +78,11 @@ impl Cluster {
             shards: SHARDS,
             replicas: u32::try_from(self.addrs.len().min(3)).unwrap(),
             bootstrap: true,
-            initial_version: rowlock_proto::version::ClusterVersion::NEWEST,
+            initial_version: if self.at_version_1.contains(&id) {
+                ClusterVersion::V1
+            } else {
+                ClusterVersion::NEWEST
+            },
             clock_bound: Duration::from_millis(250),
             event_cache_mib: self.event_cache_mib,
             archive_pinned_mib: 64,

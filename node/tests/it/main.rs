@@ -12,4 +12,5 @@ mod organisations;
 mod ports;
 mod transport;
 mod user_lists;
+mod versions;
 mod watch;

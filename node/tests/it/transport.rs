@@ -12,7 +12,7 @@ use tonic::{Code, Status, Streaming};
 use crate::cluster::{CLUSTER, Cluster, SHARDS, channel, until};
 use crate::failure::replicas_agree;
 
-fn hello() -> v1::Hello {
+pub(crate) fn hello() -> v1::Hello {
     let cluster = bytes::Bytes::copy_from_slice(&CLUSTER.0);
     v1::Hello {
         cluster,
@@ -63,7 +63,7 @@ async fn streams_of_another_cluster_or_node_are_refused() {
 }
 
 /// Returns the node's own hello to a caller that it accepts.
-async fn handshake(cluster: &Cluster, hello: v1::Hello) -> Result<v1::Hello, Status> {
+pub(crate) async fn handshake(cluster: &Cluster, hello: v1::Hello) -> Result<v1::Hello, Status> {
     let (_sender, mut answers) = open(cluster, hello.to_node, hello).await?;
     Ok(answers.message().await?.unwrap().hello.unwrap())
 }

@@ -25,7 +25,7 @@ from compat import openapi, records
 from compat.api import at, exchange
 from compat.checks.reads import answers_are_the_same
 from compat.checks.session import Session
-from compat.checks.steps import replicas_agree, run_steps
+from compat.checks.steps import replicas_agree, run_steps, upgrade_is_finalised
 from compat.compare import ABSENT, Finding, differences, expect
 from compat.errors import Failure
 from compat.playground import Playground
@@ -159,6 +159,9 @@ STEPS = [
     events_are_listed,
     payments_match_the_ledger,
     no_route_is_gone,
+    upgrade_is_finalised,
+    totals_are_the_same,
+    answers_are_the_same,
     new_sales_work,
     replicas_agree,
 ]

@@ -9,7 +9,7 @@ from typing import TypeAlias
 from compat import ports, records
 from compat.checks import reads, writes
 from compat.checks.session import Session
-from compat.checks.steps import replicas_agree, run_steps
+from compat.checks.steps import replicas_agree, run_steps, upgrade_is_finalised
 from compat.compare import Finding
 from compat.errors import Failure
 from compat.playground import Playground
@@ -19,7 +19,8 @@ from compat.timing import rfc3339
 
 Step: TypeAlias = Callable[[Session], Iterable[Finding]]
 
-# Steps that only read come first: later ones change what was recorded.
+# Steps that only read come first: later ones change what was recorded. Here they write under the newest cluster
+# version, and on the backup under the release's.
 ON_THE_DATA: list[Step] = [
     reads.answers_are_the_same,
     reads.last_writes_are_there,
@@ -30,6 +31,11 @@ ON_THE_DATA: list[Step] = [
     reads.refusals_are_the_same,
     reads.repeats_get_first_answers,
     reads.repeats_had_no_effect,
+    upgrade_is_finalised,
+    reads.repeats_get_first_answers,
+    reads.refusals_are_the_same,
+    reads.answers_are_the_same,
+    reads.audit_hashes_are_equal,
     writes.webhooks_are_the_same,
     writes.old_codes_admit_once,
     writes.old_secrets_work,
@@ -53,6 +59,7 @@ ON_THE_BACKUP: list[Step] = [
     writes.old_codes_admit_once,
     writes.old_secrets_work,
     writes.receipt_numbers_continue,
+    upgrade_is_finalised,
     replicas_agree,
 ]
 

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager
 from typing import TypeVar
 
 from compat.api import Api
-from compat.compare import Finding
+from compat.compare import Finding, expect
 from compat.errors import Failure
 from compat.report import Report
 
@@ -43,3 +43,10 @@ def run_steps(
 
 def replicas_agree(client: Api) -> Iterator[Finding]:
     yield from map(str, client.playground.rowctl("verify")["problems"])
+
+
+def upgrade_is_finalised(client: Api) -> Iterator[Finding]:
+    """A release's data keeps its cluster version until an operator raises it."""
+    before = client.playground.rowctl("upgrade", "status")
+    yield from expect("the version and the way back", [before["cluster_version"], before["can_go_back"]], [1, True])
+    yield from expect("the stage", client.playground.rowctl("upgrade", "finalize")["stage"], "finalized")

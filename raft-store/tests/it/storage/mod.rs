@@ -24,4 +24,5 @@ mod reopen;
 mod replica;
 mod rocks;
 mod suite;
+mod versions;
 mod write_behind;

@@ -1,0 +1,333 @@
+//! The stage of an upgrade, and its finalisation.
+//!
+//! Finalising raises the cluster version of one shard after the other. The checks here only give a complete answer
+//! before anything changes: each leader checks again (`node/src/version.rs`). An interrupted run leaves some shards
+//! raised. Both kinds serve, and the next run skips the raised ones.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use rowlock_proto::v1;
+use rowlock_proto::version::ClusterVersion;
+use serde::Serialize;
+use tonic::Code;
+
+use crate::admin;
+use crate::output::Output;
+
+/// Time for a shard to have a leader that raises it, and for all replicas to follow.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+/// Timeout of one call. A leader answers within seven seconds, unless it hangs.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Stage of an upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// No replica of some shard answers.
+    Unknown,
+    /// A node does not answer, or runs an earlier program.
+    Upgrading,
+    /// All nodes support a later version than the one in force.
+    Ready,
+    /// Finalising has begun, and is not complete.
+    Finalizing,
+    /// The newest version is in force in every shard.
+    Finalized,
+}
+
+/// The versions of all nodes and shards.
+#[derive(Debug, Serialize)]
+pub struct Survey {
+    pub stage: Stage,
+    /// The lowest version in force in any shard. `None`: no replica of some shard answers.
+    pub cluster_version: Option<u32>,
+    /// The newest version that this rowctl or any node supports.
+    pub target_version: u32,
+    /// True if all nodes answer, and an earlier program would start on each.
+    pub can_go_back: bool,
+    pub nodes: Vec<Node>,
+    pub shards: Vec<Shard>,
+    /// Reasons why finalising would be refused.
+    pub obstacles: Vec<String>,
+}
+
+/// A node. All but its id and address are unknown if it does not answer.
+#[derive(Debug, Serialize)]
+pub struct Node {
+    pub id: u64,
+    pub addr: String,
+    pub alive: bool,
+    pub version: Option<String>,
+    /// Also unknown for programs of cluster version 1.
+    pub commit: Option<String>,
+    pub cluster_version_max: Option<u32>,
+    pub cluster_version_required: Option<u32>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Shard {
+    pub id: u32,
+    pub leader: Option<u64>,
+    /// The highest version that a replica has applied.
+    pub cluster_version: Option<u32>,
+    /// Nodes whose replicas have not applied it yet.
+    pub behind: Vec<u64>,
+}
+
+/// Returns the number of the version that a field names. Programs of version 1 leave the field out.
+pub fn number(field: u32) -> u32 {
+    ClusterVersion::of(field).number()
+}
+
+impl Survey {
+    /// Asks all nodes.
+    pub async fn take(endpoints: &[String]) -> anyhow::Result<Self> {
+        let map = admin::map(endpoints).await?;
+        let asked = map.nodes.iter().map(|node| async {
+            let status = admin::status(&node.addr).await;
+            (node.node, status.map_err(|error| tracing::debug!("{error:#}")).ok())
+        });
+        Ok(Self::of(&map, &futures_util::future::join_all(asked).await.into_iter().collect()))
+    }
+
+    pub fn of(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>) -> Self {
+        let status_of = |node| known.get(&node).and_then(Option::as_ref);
+        let nodes: Vec<Node> =
+            map.nodes.iter().map(|it| Node::of(it, status_of(it.node))).collect();
+        // The nodes' own lists have the learners too.
+        let mut replicas: BTreeMap<u32, Vec<(u64, &v1::ReplicaStatus)>> = BTreeMap::new();
+        for (&node, status) in known {
+            for replica in status.iter().flat_map(|status| &status.replicas) {
+                replicas.entry(replica.shard).or_default().push((node, replica));
+            }
+        }
+        let shard = |entry: &v1::ShardEntry| {
+            Shard::of(entry, replicas.get(&entry.shard).map_or(&[], Vec::as_slice))
+        };
+        let shards: Vec<Shard> = map.shards.iter().map(shard).collect();
+        let supported = nodes.iter().filter_map(|node| node.cluster_version_max);
+        let target_version = supported.fold(ClusterVersion::NEWEST.number(), u32::max);
+        let mut obstacles: Vec<String> =
+            nodes.iter().filter_map(|node| node.obstacle(target_version)).collect();
+        for (node, replica) in replicas.values().flatten().filter(|(_, it)| it.role == "halted") {
+            obstacles.push(format!(
+                "shard {} is halted on node {node}: see rowctl status",
+                replica.shard
+            ));
+        }
+        let cluster_version = shards.iter().map(|shard| shard.cluster_version).min().flatten();
+        let is_target = |version: Option<u32>| version == Some(target_version);
+        let stage = if cluster_version.is_none() {
+            Stage::Unknown
+        } else if is_target(cluster_version) {
+            Stage::Finalized
+        } else if nodes.iter().any(|node| is_target(node.cluster_version_required)) {
+            Stage::Finalizing
+        } else if nodes.iter().all(|node| is_target(node.cluster_version_max)) {
+            Stage::Ready
+        } else {
+            Stage::Upgrading
+        };
+        let can_go_back =
+            matches!(stage, Stage::Upgrading | Stage::Ready) && nodes.iter().all(|node| node.alive);
+        Self { stage, cluster_version, target_version, can_go_back, nodes, shards, obstacles }
+    }
+
+    /// Returns the stage in words, with the next step.
+    pub fn advice(&self) -> String {
+        let target = self.target_version;
+        let in_force =
+            format!("Cluster version {} is in force.", self.cluster_version.unwrap_or(0));
+        let back = if self.can_go_back { " Until then you can go back." } else { "" };
+        match self.stage {
+            Stage::Unknown => {
+                "The cluster version is unknown, because a shard does not answer.".to_owned()
+            }
+            Stage::Finalized => {
+                format!("{in_force} It is the newest: there is nothing to finalise.")
+            }
+            Stage::Finalizing => format!(
+                "Finalising version {target} has begun, so there is no way back. To complete it, run: rowctl upgrade finalize"
+            ),
+            Stage::Ready => format!(
+                "{in_force} All nodes support version {target}, whose features need: rowctl upgrade finalize.{back}"
+            ),
+            Stage::Upgrading => format!(
+                "{in_force} Version {target} can be finalised once all nodes are up and support it.{back}"
+            ),
+        }
+    }
+
+    /// Returns the nodes that have not followed the raised shards yet.
+    fn stragglers(&self) -> Vec<u64> {
+        let is_behind = |node: &&Node| {
+            node.cluster_version_required != Some(self.target_version)
+                || self.shards.iter().any(|shard| shard.behind.contains(&node.id))
+        };
+        self.nodes.iter().filter(is_behind).map(|node| node.id).collect()
+    }
+
+    fn leader_addr(&self, shard: u32) -> Option<&str> {
+        let leader = self.shards.iter().find(|it| it.id == shard)?.leader?;
+        Some(&self.nodes.iter().find(|node| node.id == leader)?.addr)
+    }
+}
+
+impl Node {
+    fn of(entry: &v1::NodeEntry, status: Option<&v1::StatusReply>) -> Self {
+        Self {
+            id: entry.node,
+            addr: entry.addr.clone(),
+            alive: status.is_some(),
+            version: status.map(|it| it.version.clone()),
+            commit: status.map(|it| it.commit.clone()).filter(|commit| !commit.is_empty()),
+            cluster_version_max: status.map(|it| number(it.cluster_version_max)),
+            cluster_version_required: status.map(|it| number(it.cluster_version_required)),
+        }
+    }
+
+    fn obstacle(&self, target: u32) -> Option<String> {
+        let id = self.id;
+        match self.cluster_version_max {
+            None => Some(format!("node {id} does not answer: start it, or replace or remove it")),
+            Some(supported) if supported < target => Some(format!(
+                "node {id} runs a program that supports only cluster version {supported}: install the new one, and restart it"
+            )),
+            Some(_) => None,
+        }
+    }
+}
+
+impl Shard {
+    fn of(entry: &v1::ShardEntry, replicas: &[(u64, &v1::ReplicaStatus)]) -> Self {
+        let version = |replica: &v1::ReplicaStatus| number(replica.cluster_version);
+        let cluster_version = replicas.iter().map(|(_, it)| version(it)).max();
+        let leaders = replicas.iter().filter(|(_, it)| it.role == "leader");
+        // A replica that was removed stays open for a while, and gets no more entries.
+        let members = replicas
+            .iter()
+            .filter(|(_, it)| entry.replicas.iter().any(|member| member.replica == it.replica));
+        let behind = members.filter(|(_, it)| Some(version(it)) < cluster_version);
+        Self {
+            id: entry.shard,
+            leader: leaders.max_by_key(|(_, it)| it.term).map(|&(node, _)| node),
+            cluster_version,
+            behind: behind.map(|&(node, _)| node).collect(),
+        }
+    }
+}
+
+/// Raises every shard of `survey` to its target version. Returns the survey afterwards.
+pub async fn finalize(
+    endpoints: &[String],
+    mut survey: Survey,
+    output: Output,
+) -> anyhow::Result<Survey> {
+    let version = survey.target_version;
+    let open = survey.shards.iter().filter(|shard| shard.cluster_version != Some(version));
+    let open: Vec<u32> = open.map(|shard| shard.id).collect();
+    let progress = Output::progress("raising shards");
+    progress.set_length(open.len() as u64);
+    for shard in open {
+        let deadline = Instant::now() + WAIT_MAX;
+        while let Err(Failure { reason, is_final }) = raise(&survey, shard, version).await {
+            anyhow::ensure!(
+                !is_final && Instant::now() < deadline,
+                "shard {shard} was not raised: {reason}. The cluster keeps serving. Then run rowctl upgrade finalize again"
+            );
+            tokio::time::sleep(PAUSE).await;
+            survey = Survey::take(endpoints).await.unwrap_or(survey);
+        }
+        progress.inc(1);
+    }
+    progress.finish_and_clear();
+    let deadline = Instant::now() + WAIT_MAX;
+    loop {
+        let survey = Survey::take(endpoints).await?;
+        let stragglers = survey.stragglers();
+        if stragglers.is_empty() {
+            return Ok(survey);
+        }
+        if Instant::now() >= deadline {
+            output.note(&format!(
+                "nodes {stragglers:?} are behind, and take the version when they catch up"
+            ));
+            return Ok(survey);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+struct Failure {
+    reason: String,
+    /// True if the leader refused, so that another attempt needs an operator.
+    is_final: bool,
+}
+
+async fn raise(survey: &Survey, shard: u32, version: u32) -> Result<(), Failure> {
+    let passing = |reason: String| Failure { reason, is_final: false };
+    let addr = survey.leader_addr(shard).ok_or_else(|| passing("it has no leader".to_owned()))?;
+    let mut leader = admin::node(addr).await.map_err(|error| passing(format!("{error:#}")))?;
+    let call = leader.raise_version(v1::RaiseVersionRequest { shard, version });
+    let answer = tokio::time::timeout(CALL_TIMEOUT, call).await;
+    let answer = answer.map_err(|_| passing(format!("{addr} does not answer")))?;
+    answer.map(drop).map_err(|status| Failure {
+        is_final: matches!(
+            status.code(),
+            Code::FailedPrecondition | Code::PermissionDenied | Code::Unauthenticated
+        ),
+        reason: format!("{:#}", admin::status_error(status)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Supported version, required version, and the versions of shards 0 and 1. All are 0 on a node of `ea85dc10`.
+    type Reported = Option<(u32, u32, [u32; 2])>;
+
+    fn survey(nodes: [Reported; 2]) -> Survey {
+        let shard = |shard| v1::ShardEntry { shard, ..v1::ShardEntry::default() };
+        let node = |node| v1::NodeEntry { node, ..v1::NodeEntry::default() };
+        let (nodes_of_map, shards) = ([1, 2].map(node).to_vec(), [0, 1].map(shard).to_vec());
+        let map = v1::ClusterMap { nodes: nodes_of_map, shards, ..v1::ClusterMap::default() };
+        let replica = |(shard, cluster_version)| v1::ReplicaStatus {
+            shard,
+            cluster_version,
+            ..v1::ReplicaStatus::default()
+        };
+        let status = |(max, required, shards): (u32, u32, [u32; 2])| v1::StatusReply {
+            cluster_version_max: max,
+            cluster_version_required: required,
+            replicas: (0..).zip(shards).map(replica).collect(),
+            ..v1::StatusReply::default()
+        };
+        Survey::of(&map, &(1..).zip(nodes.map(|node| node.map(status))).collect())
+    }
+
+    #[test]
+    fn stage_and_obstacles_follow_from_the_nodes_reports() {
+        let (old, new) = (Some((0, 0, [0, 0])), Some((2, 1, [1, 1])));
+        for (nodes, stage, can_go_back, obstacle) in [
+            ([old, old], Stage::Upgrading, true, "node 1 runs a program that supports only"),
+            ([new, old], Stage::Upgrading, true, "node 2 runs a program that supports only"),
+            ([new, None], Stage::Upgrading, false, "node 2 does not answer"),
+            ([None, None], Stage::Unknown, false, "node 1 does not answer"),
+            ([new, new], Stage::Ready, true, ""),
+            ([new, Some((2, 2, [1, 1]))], Stage::Finalizing, false, ""),
+            ([old, Some((2, 2, [2, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
+            ([new, Some((2, 2, [2, 2]))], Stage::Finalized, false, ""),
+        ] {
+            let survey = survey(nodes);
+            assert_eq!((survey.stage, survey.can_go_back), (stage, can_go_back), "{nodes:?}");
+            let first = survey.obstacles.first().map_or("", String::as_str);
+            assert!(
+                first.starts_with(obstacle) && first.is_empty() == obstacle.is_empty(),
+                "{first}"
+            );
+        }
+    }
+}
