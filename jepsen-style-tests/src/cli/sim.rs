@@ -77,7 +77,7 @@ pub(super) fn run(args: &Args) -> Verdict {
 #[expect(clippy::print_stdout, reason = "the plan is what was asked for")]
 pub(super) fn show_plan(seed: u64) -> ExitCode {
     let plan = sim::Plan::of(seed);
-    println!("{:?}\n{:?}", plan.shape, plan.network_faults);
+    println!("{:?}\n{:?}\n{:?}", plan.shape, plan.versions, plan.network_faults);
     println!("{:?} of faults, {} operations a second", plan.length, plan.rate);
     for step in &plan.steps {
         let (at, lasts) = (step.at.as_secs_f64(), step.lasts.as_secs_f64());

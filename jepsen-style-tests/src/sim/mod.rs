@@ -31,6 +31,7 @@ pub mod provider;
 mod quorum;
 pub mod sweep;
 pub mod time;
+mod upgrade;
 pub mod world;
 
 use std::cell::{Cell, RefCell};
@@ -42,6 +43,7 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rowlock_client::{Client, Config, key};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::memory::Surviving;
 use rowlock_raft_store::runtime;
@@ -61,8 +63,9 @@ use money::Desk;
 use network::{ClientNet, NetworkFaults};
 use observer::Observer;
 use parts::Parts;
-pub use plan::{Clocks, Kind, Plan, Sabotage};
+pub use plan::{Clocks, Kind, Plan, Sabotage, Versions};
 pub use sweep::{Sweep, Swept, sweep};
+use upgrade::Upgrade;
 use world::World;
 
 /// Faults leave more outcomes unknown here than elsewhere.
@@ -83,6 +86,8 @@ pub struct Outcome {
     pub undecided: usize,
     /// Number of charges by the payment provider, over all shoppers.
     pub charges: u32,
+    /// True if an upgrade was finalised in all shards.
+    pub is_finalized: bool,
     pub faults: BTreeMap<Kind, u64>,
     pub violations: Vec<Violation>,
     /// Hash of everything that was sent, answered, broken and recorded.
@@ -145,6 +150,7 @@ pub fn in_virtual_time<T>(seed: u64, world: impl Future<Output = T>) -> (T, Vec<
 pub async fn calm(seed: u64) -> Result<(Arc<World>, Client), rowlock_client::Error> {
     let mut plan = Plan::of(seed);
     (plan.shape.nodes, plan.shape.replicas, plan.shape.shards) = (3, 3, 1);
+    plan.versions = Versions::Fixed(ClusterVersion::NEWEST);
     let world =
         World::new(&plan, seed, NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() });
     for id in world.nodes() {
@@ -209,6 +215,7 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         unknown: counts.2,
         undecided,
         charges: ran.charges,
+        is_finalized: ran.is_finalized,
         faults,
         violations,
         trace: world.trace_hash(),
@@ -226,6 +233,7 @@ struct Ran {
     log: FaultLog,
     shown: Vec<feed::Line>,
     charges: u32,
+    is_finalized: bool,
     /// Impossible answers to callers.
     part_violations: Vec<Violation>,
 }
@@ -304,9 +312,20 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
         workers.spawn(money::shop(desk, client, number.into(), seed, until));
     }
     let start = clock.at(Duration::ZERO);
+    let upgrade = match plan.versions {
+        Versions::Fixed(_) => None,
+        Versions::Upgraded { finalize_from } => {
+            let upgrade = Upgrade::start(world, &clients[0], start + finalize_from).await;
+            upgrade.map_err(|error| world.find(format!("no events for the upgrade: {error}"))).ok()
+        }
+    };
     let (faults, calm) = nemesis::play(world, desk.as_deref(), plan, start).await;
     probe.settle(world, &clients[0], calm, nemesis::replace_all(world)).await;
     let settled = Instant::now();
+    let is_finalized = match upgrade {
+        Some(upgrade) => upgrade.finish(world, &clients[0]).await,
+        None => false,
+    };
     while workers.join_next().await.is_some() {}
     parts.leave().await;
     tokio::time::sleep_until(settled + HOLDS_END).await;
@@ -329,7 +348,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     let clocks_wrong = plan.clocks == Clocks::Any;
     let log = FaultLog { recorded: true, unrest, clocks_wrong, ..FaultLog::default() };
     let charges = desk.map_or(0, |desk| desk.charges());
-    Ran { entries, faults, log, shown, charges, part_violations }
+    Ran { entries, faults, log, shown, charges, is_finalized, part_violations }
 }
 
 /// The last reads of every event that workers asked for.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::memory::{StepFault, Surviving};
 use tokio::time::Instant;
@@ -321,6 +322,19 @@ impl Nemesis<'_> {
                 drop(tokio::spawn(tokio::time::timeout(lives, driver)));
                 Undo::Move(shard)
             }
+            Kind::RollingUpgrade => {
+                let machines = world.shape().nodes + 1;
+                let (id, is_rollback) =
+                    (NodeId(1 + step.pick % machines), step.pick / machines == 1);
+                world.install(
+                    id,
+                    if is_rollback { ClusterVersion::V1 } else { ClusterVersion::NEWEST },
+                );
+                // A node that is down or lost starts with the program when its fault ends.
+                world.running(id).filter(|_| nodes.contains(&id))?;
+                world.cut_power(id);
+                Undo::Start(vec![(id, Surviving::Everything)])
+            }
             Kind::KillApi => {
                 let number = random.random_range(0..nodes.len());
                 if !self.desk?.kill(number) {
@@ -430,6 +444,10 @@ impl Nemesis<'_> {
             NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() };
         for id in self.world.nodes() {
             self.world.set_sync_us_max(id, SYNC_US_MAX);
+            // A plan that was shrunk may leave a node with the earlier program.
+            if self.world.install(id, ClusterVersion::NEWEST) != ClusterVersion::NEWEST {
+                self.world.cut_power(id);
+            }
             if let Some((machine, _)) = self.world.running(id) {
                 machine.resume();
             }

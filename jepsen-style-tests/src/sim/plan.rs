@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rowlock_node::host::LogLength;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::engine::memory::SilentFault;
 
 use super::network::NetworkFaults;
@@ -71,6 +72,9 @@ pub enum Kind {
     /// A replica of one shard moves to the spare machine while the shard serves. The driver of the move dies at any
     /// step, and another one begins it again.
     ShardMove,
+    /// The next node is restarted with another program: all are upgraded, rolled back, and upgraded again. It is not in
+    /// [`Self::ALL`], because it is added to the faults of a plan instead of being drawn.
+    RollingUpgrade,
 }
 
 impl Kind {
@@ -129,6 +133,7 @@ impl Kind {
             Self::WipedDisk => "wiped-disk",
             Self::MembershipChange => "membership-change",
             Self::ShardMove => "shard-move",
+            Self::RollingUpgrade => "rolling-upgrade",
         }
     }
 }
@@ -153,11 +158,21 @@ pub enum Clocks {
     Any,
 }
 
+/// The cluster versions of a simulation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Versions {
+    /// All nodes run the newest program, and this version stays in force.
+    Fixed(ClusterVersion),
+    /// All nodes begin with a program that supports only version 1. From this time on, an operator tries to finalise.
+    Upgraded { finalize_from: Duration },
+}
+
 /// A whole simulation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Plan {
     pub shape: Shape,
     pub clocks: Clocks,
+    pub versions: Versions,
     pub network_faults: NetworkFaults,
     pub steps: Vec<Step>,
     /// Time at which the faults end.
@@ -195,15 +210,24 @@ const LASTS_MS: std::ops::Range<u64> = 200..5_000;
 const LEAD: Duration = Duration::from_millis(1_500);
 /// Of the seeds with faults of clocks, one in this many has them on most machines.
 const ANY_CLOCKS_EVERY: u64 = 4;
+/// One seed in this many has a rolling upgrade.
+const UPGRADE_EVERY: u64 = 3;
+/// Time for which a node is down while its program is replaced.
+const RESTART_MS: std::ops::Range<u64> = 20..400;
 /// Number of kinds of fault in one seed: few, so that they often coincide.
 const KINDS_OF_ONE: std::ops::RangeInclusive<usize> = 2..=6;
 
 impl Plan {
     pub fn of(seed: u64) -> Self {
-        Self::with(seed, None)
+        let plan = Self::with(seed, None);
+        if seed.is_multiple_of(UPGRADE_EVERY) {
+            plan.with_upgrade(seed)
+        } else {
+            Self { versions: Versions::Fixed(ClusterVersion::NEWEST), ..plan }
+        }
     }
 
-    /// The plan of a seed with faults of these kinds alone.
+    /// The plan of a seed with faults of these kinds alone, at cluster version 1.
     pub fn about(seed: u64, kinds: &[Kind]) -> Self {
         Self::with(seed, Some(kinds))
     }
@@ -263,6 +287,7 @@ impl Plan {
         Self {
             shape,
             clocks,
+            versions: Versions::Fixed(ClusterVersion::V1),
             network_faults,
             steps,
             length,
@@ -272,6 +297,26 @@ impl Plan {
             parts,
             sabotage,
         }
+    }
+
+    /// Adds a rolling upgrade. Its restarts take the first two thirds of the time, so that faults meet the finalising
+    /// too. In every other plan the operator tries to finalise all the time, which races with the rollback.
+    #[must_use]
+    pub fn with_upgrade(mut self, seed: u64) -> Self {
+        let mut random = StdRng::seed_from_u64(seed ^ 0x7570_6772_6164);
+        // The spare machine is upgraded too.
+        let restarts = 3 * (self.shape.nodes + 1);
+        let gap = (self.length * 2 / 3 - LEAD) / u32::try_from(restarts).unwrap_or(u32::MAX);
+        let mut at = LEAD;
+        for pick in 0..restarts {
+            let lasts = Duration::from_millis(random.random_range(RESTART_MS)).min(gap);
+            let (number, kind) = (self.steps.len(), Kind::RollingUpgrade);
+            self.steps.push(Step { number, kind, at, lasts, pick });
+            at += gap;
+        }
+        self.steps.sort_by_key(|step| step.at);
+        let finalize_from = if random.random() { Duration::ZERO } else { at };
+        Self { versions: Versions::Upgraded { finalize_from }, ..self }
     }
 
     /// Returns the plan with only the faults of these numbers.
@@ -298,7 +343,7 @@ mod tests {
     fn a_hundred_seeds_have_every_kind() {
         let kinds: BTreeSet<Kind> =
             (0..100).flat_map(|seed| Plan::of(seed).steps).map(|step| step.kind).collect();
-        assert_eq!(kinds, Kind::ALL.iter().copied().collect());
+        assert_eq!(kinds, Kind::ALL.iter().copied().chain([Kind::RollingUpgrade]).collect());
     }
 
     #[test]
@@ -311,7 +356,7 @@ mod tests {
 
     #[test]
     fn faults_can_be_left_out() {
-        let plan = Plan::of(3);
+        let plan = Plan::of(4);
         let kept = plan.clone().only(&[0, 2]);
         assert_eq!(kept.steps, [plan.steps[0], plan.steps[2]]);
     }

@@ -13,7 +13,8 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rowlock_node::config::{ClusterId, Config, Peers};
 use rowlock_node::host::LogLength;
-use rowlock_node::simulated::{Node, ReplicaStatus, World as Given};
+use rowlock_node::simulated::{Node, ReplicaStatus, RequiredVersion, World as Given};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::runtime::Machine;
@@ -21,7 +22,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 use super::network::{NetworkFaults, NodeNet};
-use super::plan::{Plan, Sabotage};
+use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
 
 /// Longest time for a node to open.
@@ -54,6 +55,9 @@ struct Running {
 struct Site {
     time: Arc<SkewedTime>,
     engine: MemEngine,
+    /// The newest cluster version that the installed program supports.
+    program: ClusterVersion,
+    required: RequiredVersion,
     running: Option<Running>,
     /// Longest duration of a sync.
     sync_us_max: u64,
@@ -71,6 +75,7 @@ struct Site {
 pub struct World {
     shape: Shape,
     pub sabotage: Option<Sabotage>,
+    initial_version: ClusterVersion,
     sites: Mutex<BTreeMap<NodeId, Site>>,
     network_faults: Mutex<NetworkFaults>,
     /// Shards of which a replica moves to the spare machine, with the machine that it leaves.
@@ -92,9 +97,15 @@ impl World {
         let (shape, sabotage) = (plan.shape, plan.sabotage);
         let mut random = StdRng::seed_from_u64(seed ^ 0x776f_726c_6400);
         let start = Instant::now();
+        let (program, initial_version) = match plan.versions {
+            Versions::Fixed(version) => (ClusterVersion::NEWEST, version),
+            Versions::Upgraded { .. } => (ClusterVersion::V1, ClusterVersion::NEWEST),
+        };
         let mut site = || Site {
             time: Arc::new(SkewedTime::new(start, off_us(&mut random))),
             engine: fresh_disk(sabotage),
+            program,
+            required: RequiredVersion::default(),
             running: None,
             sync_us_max: SYNC_US_MAX,
             trouble: false,
@@ -107,6 +118,7 @@ impl World {
         Arc::new(Self {
             shape,
             sabotage,
+            initial_version,
             sites: Mutex::new(sites),
             network_faults: Mutex::new(network_faults),
             moves: Mutex::default(),
@@ -250,6 +262,16 @@ impl World {
         self.site(id, |site| site.sync_us_max = us);
     }
 
+    /// Installs the program that the node runs from its next start on. Returns the one before.
+    pub fn install(&self, id: NodeId, program: ClusterVersion) -> ClusterVersion {
+        self.site(id, |site| std::mem::replace(&mut site.program, program))
+    }
+
+    /// Returns true if any node has recorded that it requires the newest cluster version.
+    pub fn is_version_required(&self) -> bool {
+        lock(&self.sites).values().any(|site| site.required.get() == ClusterVersion::NEWEST)
+    }
+
     /// Cuts the power of the machine: nothing runs, nothing is written.
     pub fn cut_power(&self, id: NodeId) {
         self.site(id, |site| {
@@ -280,7 +302,9 @@ impl World {
     /// Starts the machine again under its old ids, with an empty disk, although it counts as lost.
     pub async fn wipe(self: &Arc<Self>, id: NodeId) {
         self.lose(id);
-        self.site(id, |site| site.engine = MemEngine::new());
+        self.site(id, |site| {
+            (site.engine, site.required) = (MemEngine::new(), RequiredVersion::default())
+        });
         self.boot(id).await;
     }
 
@@ -300,6 +324,11 @@ impl World {
             site.starts += 1;
             (site.engine.clone(), Arc::clone(&site.time), site.full)
         });
+        let (version_max, required) = self.site(id, |site| {
+            // An earlier program refuses a directory that requires a later version. Its operator installs the later one.
+            site.program = site.program.max(site.required.get());
+            (site.program, site.required.clone())
+        });
         let machine = Machine::default();
         let network = Arc::new(NodeNet { world: Arc::downgrade(self), here: id });
         let log_length = self.shape.log_length;
@@ -309,8 +338,8 @@ impl World {
             network,
             log_length,
             spares: 1,
-            version_max: rowlock_proto::version::ClusterVersion::NEWEST,
-            required: Default::default(),
+            version_max,
+            required,
         };
         let config = self.config(id);
         let opening = machine.clone().run(Node::open(&config, given));
@@ -370,7 +399,7 @@ impl World {
             shards: self.shape.shards,
             replicas: self.shape.replicas,
             bootstrap: true,
-            initial_version: rowlock_proto::version::ClusterVersion::V1,
+            initial_version: self.initial_version,
             clock_bound: CLOCK_BOUND,
             event_cache_mib: 64,
             archive_pinned_mib: 64,

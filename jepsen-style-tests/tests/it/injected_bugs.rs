@@ -44,6 +44,8 @@ enum Who {
     Workers,
     Part(Part),
     Shoppers(u32),
+    /// An operator who upgrades, and callers of new commands.
+    Upgrade,
 }
 
 /// Prints a seed that reveals the injected fault, and the violation.
@@ -56,6 +58,7 @@ fn found(name: &str, kinds: &[Kind], who: Who, bug: Option<Bug>, sabotage: Optio
             Who::Workers => {}
             Who::Part(part) => plan.parts = vec![part],
             Who::Shoppers(count) => plan.shoppers = count,
+            Who::Upgrade => plan = plan.with_upgrade(seed),
         }
         // Without the injected fault there must be no violation.
         assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
@@ -215,6 +218,11 @@ fn a_hold_that_is_swept_before_its_time_is_found() {
 #[test]
 fn an_answer_before_its_commit_is_found() {
     product("answer before its commit", PARTITIONS, Bug::SilenceCounted);
+}
+
+#[test]
+fn a_leader_that_forgets_the_cluster_version_is_found() {
+    found("version gate forgotten", &[Kind::Kill], Who::Upgrade, Some(Bug::GateForgotten), None);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use rowlock_jepsen::history::Kind;
 use rowlock_jepsen::sim::parts::Part;
-use rowlock_jepsen::sim::{Plan, Sweep, simulate, sweep};
+use rowlock_jepsen::sim::{Kind as Fault, Plan, Sweep, simulate, sweep};
 
 use crate::machine;
 
@@ -20,6 +20,17 @@ fn a_seed_gives_the_same_run_twice() {
     assert_eq!(first.entries, second.entries);
     assert_eq!(first.trace, second.trace);
     assert_ne!(first.trace, simulate(seed + 1, &Plan::of(seed + 1)).trace);
+}
+
+/// The general sweep has upgrades beside all other faults.
+#[test]
+fn p10_upgrade_is_rolled_back_and_forward_and_finalised_while_leaders_change() {
+    let seed = 2;
+    let plan = Plan::about(seed, &[Fault::IsolateLeader, Fault::Snapshot]).with_upgrade(seed);
+    let outcome = simulate(seed, &plan);
+    assert_eq!(outcome.violations, []);
+    assert_eq!(outcome.faults[&Fault::RollingUpgrade], 3 * (plan.shape.nodes + 1));
+    assert!(outcome.is_finalized);
 }
 
 /// The general sweep runs each part in some seeds only.
@@ -52,6 +63,7 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     let swept = sweep(&seeds).unwrap();
     assert_eq!(swept.verdict.failures, []);
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
+    assert!(swept.verdict.faults.contains_key("rolling-upgrade"));
     let count = usize::try_from(SEEDS).unwrap();
     assert_eq!(swept.traces.len(), count);
     let operations = swept.verdict.operations;
