@@ -114,6 +114,8 @@ pub(crate) struct Reading {
     pub(crate) sampled: Duration,
     /// Time since the node learned of the last change of members or placement.
     pub(crate) record_age: Duration,
+    /// 0 if it is not known.
+    pub(crate) store_bytes: u64,
 }
 
 /// The answers of all nodes to one round of questions.
@@ -156,6 +158,7 @@ async fn read(map: &v1::ClusterMap, node: &v1::NodeEntry) -> Result<Reading, Sil
         metrics: Metrics::parse(&metrics.text),
         sampled: Duration::from_micros(metrics.uptime_us),
         record_age: Duration::from_millis(metrics.record_age_ms),
+        store_bytes: metrics.store_bytes,
     })
 }
 

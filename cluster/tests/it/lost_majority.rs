@@ -15,6 +15,7 @@ use rowlock_cluster::backup::Manifest;
 use rowlock_cluster::workload::setup;
 use serde_json::Value;
 
+use crate::diagnosis::await_diagnosis;
 use crate::node::Node;
 use crate::playground::{PATIENCE, Running, client, free_ports, json};
 use crate::{beside, require_servers, rowctl};
@@ -137,6 +138,9 @@ async fn sales_survive_the_deletion_of_two_of_three_machines() {
     while !is_explained(&fails(&["status"], data)) {
         assert!(began.elapsed() < PATIENCE, "{}", fails(&["status"], data));
     }
+    let cause = await_diagnosis(&["--data", data.to_str().unwrap()], Some("majority-lost"));
+    assert_eq!(cause["nodes"], serde_json::json!([2, 3]));
+    assert!(cause["steps"].to_string().contains("rowctl backup create --from-survivor"), "{cause}");
     std::thread::scope(|scope| {
         for command in commands {
             scope.spawn(move || {
@@ -197,6 +201,11 @@ async fn sales_survive_the_deletion_of_two_of_three_machines() {
     let file = |name: &str| dir.join("new-certs").join(name);
     let files = Files { ca: file("ca.crt"), cert: file("api-shop.crt"), key: file("api-shop.key") };
     let endpoints = vec![format!("127.0.0.1:{port}")];
+    let [ca, cert, key] = ["ca.crt", "operator-alice.crt", "operator-alice.key"]
+        .map(|name| file(name).display().to_string());
+    let new =
+        ["--endpoints", &endpoints[0], "--tls-ca", &ca, "--tls-cert", &cert, "--tls-key", &key];
+    await_diagnosis(&new, None);
     let config = Config { endpoints, call_timeout: PATIENCE, connect_timeout: PATIENCE };
     let buyers = Client::connect_with(config, Some(Tls::open(files).unwrap())).await.unwrap();
     let mut stored = BTreeSet::new();

@@ -1,5 +1,6 @@
 //! The `Diagnosis` service: metrics, busy events, the node's part of a debug bundle, and the log level.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -41,6 +42,7 @@ impl Diagnosis for Service {
                 uptime_us: u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX),
                 text: node.metrics_text(&turn),
                 record_age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX),
+                store_bytes: bytes_in(&node.data.join("store")),
             }
         });
         Ok(Response::new(reply.await?))
@@ -104,6 +106,12 @@ impl Diagnosis for Service {
     }
 }
 
+/// Returns the size of the files in a directory. A compaction may delete some meanwhile.
+fn bytes_in(dir: &Path) -> u64 {
+    let entries = dir.read_dir().into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.metadata().ok()).map(|file| file.len()).sum()
+}
+
 fn level() -> Result<&'static Level, Status> {
     log::level().ok_or_else(|| Status::failed_precondition("the node has no log of its own"))
 }
@@ -131,6 +139,8 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("event-cache-mib", config.event_cache_mib.to_string()),
         ("feed-pinned-mib", config.feed_pinned_mib.to_string()),
         ("feed-changes", config.feed_changes.to_string()),
+        ("archive-pinned-mib", config.archive_pinned_mib.to_string()),
+        ("initial-cluster-version", config.initial_version.to_string()),
         ("tls", tls.unwrap_or("off").to_owned()),
     ];
     settings.map(|(name, value)| v1::NodeSetting { name: name.to_owned(), value }).into()

@@ -25,7 +25,7 @@ const LINE_BYTES_MAX: usize = 1_000;
 /// Fields that describe the cluster, wherever they are logged.
 const TEXT_FIELDS: &[&str] = &[
     "at", "call", "cluster", "filter", "leader", "node", "nodes", "replica", "retry", "shard",
-    "step", "task", "until",
+    "step", "task", "until", "version",
 ];
 /// Fields that are safe in these modules, which never see commands or users. Elsewhere an error may quote a command.
 const TEXT_FIELDS_OF_MODULES: &[(&str, &[&str])] = &[

@@ -7,6 +7,7 @@ use super::{Checks, Finding, Severity, span};
 use crate::diagnosis::facts::quoted;
 use crate::diagnosis::metrics::Series;
 use crate::majority::named;
+use crate::upgrade::{Stage, Survey};
 
 const DAY_S: f64 = 86_400.0;
 // These are the thresholds of the alerts on the same subjects.
@@ -18,7 +19,6 @@ const CONSUMER_LAG_S_MAX: f64 = 300.0;
 const OPEN_FILES_SHARE_MAX: f64 = 0.8;
 /// These consumers wait on purpose.
 const PATIENT_CONSUMERS: [&str; 2] = ["webhook-retries", "user-lists.reading"];
-const UPGRADES: &str = "UPGRADES.md";
 
 impl<'a> Checks<'a> {
     /// Returns the series of a metric on all nodes.
@@ -109,12 +109,11 @@ impl<'a> Checks<'a> {
             let (lag, place) = (self.since(covered), quoted(location));
             let archive = self.rowctl(&format!("backup archive {place}"));
             let finding = if is_broken {
-                let why = "Entries were purged before they were archived. No later moment can be restored without a new \
-                           backup.";
+                let why = "It has a gap after the newest backup, or there is no backup. Recent times can't be restored.";
                 Finding::new(
                     "archive-broken",
                     manual,
-                    &format!("the log archive in {location} has a gap"),
+                    &format!("the log archive in {location} is broken"),
                     why,
                 )
                 .step(
@@ -170,17 +169,7 @@ impl<'a> Checks<'a> {
             let build = format!("{} {}", reading.status.version, reading.status.commit);
             builds.entry(build.trim().to_owned()).or_default().push(node);
         }
-        let statuses = || facts.later.readings().map(|(_, reading)| &reading.status);
-        // Earlier programs send 0 for version 1.
-        let supported =
-            statuses().map(|status| status.cluster_version_max.max(1)).min().unwrap_or(1);
-        // A replica that is behind has not applied the raise yet, so each shard's highest version counts.
-        let mut in_force = BTreeMap::<u32, u32>::new();
-        for replica in statuses().flat_map(|it| &it.replicas).filter(|it| it.applied_index > 0) {
-            let version = in_force.entry(replica.shard).or_insert(1);
-            *version = replica.cluster_version.max(*version);
-        }
-        let lowest = in_force.values().copied().min().unwrap_or(supported);
+        let survey = Survey::of(&facts.map, &facts.later.known());
         let finding = if builds.len() > 1 {
             let each =
                 builds.iter().map(|(build, nodes)| format!("{build} on {}", named("node", nodes)));
@@ -188,20 +177,25 @@ impl<'a> Checks<'a> {
                 "They run {}. This is normal only during an upgrade.",
                 each.collect::<Vec<_>>().join("; ")
             );
-            Finding::new("mixed-versions", UPGRADES, "the nodes run different builds", &why).step(
+            Finding::new(
+                "mixed-versions",
+                "UPGRADES.md#upgrading",
+                "the nodes run different builds",
+                &why,
+            )
+            .step(
                 "Finish the upgrade node by node, or roll it back",
                 &self.rowctl("upgrade status"),
             )
-        } else if lowest < supported && statuses().count() == facts.map.nodes.len() {
-            let why = format!(
-                "All nodes support cluster version {supported}, but version {lowest} is in force. Newer features are \
-                 refused until then."
-            );
-            Finding::new("upgrade-not-finalized", UPGRADES, "an upgrade is not finalised", &why)
-                .step(
-                    "Once the API servers are upgraded too, and you no longer want to roll back",
-                    &self.rowctl("upgrade finalize"),
-                )
+        } else if matches!(survey.stage, Stage::Ready | Stage::Finalizing)
+            // A shard that has not begun has no version yet, and one without a leader can't be raised.
+            && self.explained_shards.is_empty()
+        {
+            let (what, why) = ("an upgrade is not finalised", survey.advice());
+            Finding::new("upgrade-not-finalized", "UPGRADES.md#finalising", what, &why).step(
+                "Once the API servers are upgraded too, and you no longer want to roll back",
+                &self.rowctl("upgrade finalize"),
+            )
         } else {
             return;
         };
