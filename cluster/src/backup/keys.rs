@@ -92,11 +92,14 @@ fn is_secret(key: &str) -> bool {
 
 fn parse(key: &str) -> anyhow::Result<Recipient> {
     ensure!(!is_secret(key), "--recipient takes a public key (the .pub file), not the secret one");
+    #[expect(deprecated, reason = "operators have such keys already; `backup keygen` makes none")]
+    if let Ok(recipient) = key.parse::<age::x25519::Recipient>() {
+        return Ok(Arc::new(recipient));
+    }
     match key.parse::<pq::Recipient>() {
         Ok(recipient) => Ok(Arc::new(recipient)),
         Err(_) => bail!(
-            "a recipient is not a post-quantum age key (age1pq1…); `rowctl backup keygen` or `age-keygen -pq` \
-             makes one"
+            "a recipient is not an age public key (age1…); `rowctl backup keygen` or `age-keygen` makes one"
         ),
     }
 }
