@@ -7,6 +7,7 @@ use anyhow::Context;
 use api_app::app::{App, Options};
 use api_app::http::serve::{Limits, serve};
 use api_app::notify::{self, Transport};
+use api_app::payment::after_restore;
 use api_app::payment::reconcile::Reconciler;
 use api_app::supervisor::supervise;
 use api_app::tokens::Tokens;
@@ -150,6 +151,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let reconciler = Reconciler::default();
     let searches = indexer::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
+    tokio::spawn(after_restore::run(app.clone(), background.clone()));
     let watched = app.clone();
     let watch = move |_| watched.clone().watch_load().boxed();
     tokio::spawn(supervise(app.clone(), "overload", watch));

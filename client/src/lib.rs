@@ -100,6 +100,7 @@ mod places;
 mod principal;
 mod queries;
 pub mod queue;
+pub mod restores;
 pub mod returns;
 pub mod risk;
 mod route;

@@ -39,7 +39,7 @@ pub struct Organisation {
 
 /// The running number of a receipt or a credit note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = PaperNumber)]
+#[wire(message = PaperNumber, except(series))]
 pub struct PaperNumber {
     /// Index of the receipt among those of its booking.
     pub place: u32,
@@ -206,14 +206,19 @@ impl Client {
         self.of_organisation(seller, ask, CLUSTER, key::request_key()).await
     }
 
-    /// Returns the running numbers of a booking's receipts.
+    /// Returns the running numbers of a booking's receipts, without those of a series that began after a restore.
+    /// [`Self::receipt_numbers`] returns all.
     pub async fn paper_numbers(
         &self,
         seller: OrganisationId,
         booking: BookingId,
     ) -> Result<Answered<Vec<PaperNumber>>, Error> {
         let (organisation, booking) = (seller.into_wire(), booking.into_wire());
-        let kind = Query::GetPaperNumbers(v1::GetPaperNumbers { organisation, booking });
+        let kind = Query::GetPaperNumbers(v1::GetPaperNumbers {
+            organisation,
+            booking,
+            all_series: false,
+        });
         self.read(seller.slot(), kind, case!(Found::PaperNumbers(all) => all.numbers)).await
     }
 

@@ -305,6 +305,15 @@ groups:
         annotations:
           summary: "{{ $value }} bookings have waited half an hour for money that goes back"
 
+      - alert: RestoreNotReconciled
+        expr: |
+          max(rowlock_restore_pending) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Payments since the restored moment are not compared with the provider's yet"
+
       # The first one makes the series, which increase() does not count.
       - alert: RefundFailed
         expr: |

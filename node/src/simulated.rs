@@ -398,6 +398,28 @@ impl Node {
         Ok(version::raise(&self.raft.here.versions, cluster, &group, to).await?)
     }
 
+    /// Begins a shard that only this node has with the chunks of a backup, which was made at `moment_ms`.
+    pub async fn restore(
+        &self,
+        shard: ShardId,
+        chunks: &[Bytes],
+        moment_ms: u64,
+    ) -> anyhow::Result<()> {
+        let known = self.map.shards.iter().find(|known| known.id == shard);
+        let Some((known, group)) = known.zip(self.groups.get(shard)) else {
+            anyhow::bail!("no replica is here")
+        };
+        let mut members = host::founders(known, &self.map);
+        members.values_mut().for_each(|member| member.incarnation = self.incarnation());
+        let mut receiver = group.state().receive_snapshot();
+        for chunk in chunks {
+            receiver.push(chunk)?;
+        }
+        let (vote, snapshot) = receiver.finish_as_bootstrap(members, moment_ms)?;
+        group.raft().install_full_snapshot(vote, snapshot).await?;
+        Ok(())
+    }
+
     /// Elects this node in all its groups at once, and returns when it leads them. For a cluster of one, which
     /// need not wait for an election timeout.
     pub async fn lead(&self) -> anyhow::Result<()> {

@@ -9,8 +9,16 @@ use std::io::{self, Read, Write};
 /// A restored shard continues this many revisions after its backup. Search indexes, webhooks and the lists of users in
 /// other shards remember revisions from after the backup, and none of these may name another change now.
 pub const REVISIONS_SKIPPED: u64 = 1 << 40;
+/// A restore registers a consumer with this prefix and the restored moment, in milliseconds since 1970, as its name.
+/// API servers unregister it once they have compared the payments since that moment with the provider's.
+pub const RESTORE_CONSUMER: &str = "restore-";
 /// Limits the memory that a damaged length can allocate.
 const CHUNK_BYTES_MAX: usize = 64 << 20;
+
+/// Returns the number of restores that a shard at this revision has been through.
+pub const fn restores(revision: u64) -> u64 {
+    revision / REVISIONS_SKIPPED
+}
 
 pub fn write_chunk(chunk: &[u8], to: &mut impl Write) -> io::Result<()> {
     let len = u32::try_from(chunk.len()).map_err(io::Error::other)?;

@@ -11,25 +11,38 @@
 //! Heads are computed when the state is flushed, from the changes of that flush: a head depends only on the changes
 //! before it, not on when they were flushed. Heads are rows of the state, in the same batch, so a snapshot contains
 //! them and a restart continues from them.
+//!
+//! A restore keeps a copy of each head, since the changes before it are in no feed of the new cluster. The copies are
+//! chain rows under slot numbers that no event has. Programs of cluster version 1 carry such rows along without reading
+//! them, so a restore can write them under any version.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::ControlFlow;
 
 use rowlock_core::codec::ChainRecord;
 use rowlock_core::codec::record_key::EventNo;
 use rowlock_core::{RecordKey, codec};
+use rowlock_proto::backup::restores;
 use rowlock_proto::ids::EventId;
-use rowlock_proto::shard::ShardId;
+use rowlock_proto::shard::{SLOTS, ShardId};
 use rowlock_types::{About, Change};
 use sha2::{Digest as _, Sha256};
 
 use crate::engine::Batch;
 use crate::fault::{Disk, Fault};
 use crate::keys;
-use crate::keys::{Generation, Space};
+use crate::keys::{Generation, KeyRange, Space};
 
 /// Heads that are kept in memory between two flushes.
 const HEADS_MAX: usize = 4_096;
+
+/// Added to an event's slot in the key of its head at the last restore.
+const AT_RESTORE: u16 = 0x8000;
+/// Slot of the rows that list the restores. Row n has the last revision of the backup that the nth restore began with.
+const RESTORES: u16 = u16::MAX;
+
+const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS <= RESTORES);
 
 /// Function that returns the bytes of a change to hash.
 #[derive(Clone, Copy)]
@@ -70,6 +83,15 @@ pub struct Head {
     pub revision: u64,
 }
 
+/// The restores of a shard, and an event's chain at the last one.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Restores {
+    /// The last revision of each backup that was restored, oldest first.
+    pub backup_revisions: Vec<u64>,
+    /// Empty if the event was created since.
+    pub chain: ChainRecord,
+}
+
 /// Returns the head after one more change, given that change's hash.
 pub fn fold(head: &[u8; 32], change: &[u8; 32]) -> [u8; 32] {
     Sha256::new().chain_update(head).chain_update(change).finalize().into()
@@ -99,6 +121,52 @@ pub(crate) fn read_head(
         Some(bytes) => ChainRecord::decode(&bytes)
             .map_err(|error| disk.raise("read an audit chain", Corruption(no.0, no.1, error))),
     }
+}
+
+/// Reads the restores of a shard at `revision`. Those by programs that recorded nothing are left out.
+pub(crate) fn read_restores(
+    disk: &Disk,
+    group: ShardId,
+    generation: Generation,
+    (slot, no): EventNo,
+    revision: u64,
+) -> Result<Restores, Fault> {
+    let mut backup_revisions = Vec::new();
+    for number in 1..=restore_number(revision) {
+        let row = read_head(disk, group, generation, (RESTORES, number))?;
+        backup_revisions.extend((row.changes > 0).then_some(row.revision));
+    }
+    let chain = read_head(disk, group, generation, (slot + AT_RESTORE, no))?;
+    Ok(Restores { backup_revisions, chain })
+}
+
+/// Adds the rows to the batch that record the restore of a backup whose last revision is `revision`.
+pub(crate) fn record_restore(
+    disk: &Disk,
+    group: ShardId,
+    generation: Generation,
+    revision: u64,
+    batch: &mut Batch,
+) -> Result<(), Fault> {
+    let prefix = keys::generation(group, generation);
+    let row = |no| [&prefix[..], &RecordKey::Chain(no).to_bytes()[..]].concat();
+    let heads = KeyRange { from: row((0, 0)), to: row((AT_RESTORE, 0)) };
+    disk.scan(Space::State, &heads, &mut |key, head| {
+        let key = key.strip_prefix(&prefix[..]).and_then(RecordKey::from_bytes);
+        if let Some(RecordKey::Chain((slot, no))) = key {
+            batch.put(Space::State, &row((slot + AT_RESTORE, no)), head);
+        }
+        ControlFlow::Continue(())
+    })?;
+    // `changes` tells this row from an absent one, since the revision may be 0.
+    let restore = ChainRecord { head: [0; 32], changes: 1, revision };
+    let number = restore_number(revision).saturating_add(1);
+    batch.put(Space::State, &row((RESTORES, number)), &restore.encode());
+    Ok(())
+}
+
+fn restore_number(revision: u64) -> u32 {
+    u32::try_from(restores(revision)).unwrap_or(u32::MAX)
 }
 
 impl Chains {

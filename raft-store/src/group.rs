@@ -386,6 +386,15 @@ impl Group {
         Ok(audit::Head { head, changes, revision })
     }
 
+    pub(crate) fn restores(&self, no: EventNo) -> Result<audit::Restores, residency::Error> {
+        let disk_state = self.disk_state();
+        if disk_state.installing {
+            return Err(residency::Error::Installing);
+        }
+        let Applied { generation, revision, .. } = disk_state.applied;
+        Ok(audit::read_restores(&self.disk, self.id, generation, no, revision)?)
+    }
+
     /// Up to `max` changes after `revision`.
     pub(crate) fn feed_after(
         &self,

@@ -192,6 +192,11 @@ impl StateHandle {
         no.map(|no| self.group.audit_head(no)).transpose()
     }
 
+    /// Returns the shard's restores, with the audit chain that an event had at the last one.
+    pub fn restores(&self, event: (u16, u32)) -> Result<audit::Restores, residency::Error> {
+        self.group.restores(event)
+    }
+
     /// Returns the feed's disk usage as of the last flush.
     pub fn feed_usage(&self) -> feed::Usage {
         self.group.read().feed

@@ -29,7 +29,7 @@ use crate::layout::Layouts;
 use crate::metrics::Metrics;
 use crate::overload::Overload;
 use crate::passwords::Passwords;
-use crate::payment_state::{PendingRefunds, RunningPayments};
+use crate::payment_state::{PendingRefunds, PendingRestore, RunningPayments};
 use crate::proof_of_work::ProofOfWork;
 use crate::quorum::QuorumCheck;
 use crate::risk::Risk;
@@ -139,6 +139,7 @@ pub struct Parts {
     pub idempotency_cache: IdempotencyCache,
     pub running_payments: RunningPayments,
     pub(crate) pending_refunds: PendingRefunds,
+    pub(crate) pending_restore: PendingRestore,
     pub limiter: Arc<Limiter>,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
@@ -200,6 +201,7 @@ impl App {
             idempotency_cache: IdempotencyCache::default(),
             running_payments: RunningPayments::default(),
             pending_refunds: PendingRefunds::default(),
+            pending_restore: PendingRestore::default(),
             limiter: Arc::new(Limiter::new(options.rate_limit)),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),

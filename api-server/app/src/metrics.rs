@@ -87,6 +87,7 @@ pub struct Metrics {
     payment_seconds: Histogram,
     provider_up: Family<ProviderLabels, Gauge>,
     refunds_owed: Gauge,
+    restore_pending: Gauge,
     task_panics: Family<TaskLabels, Counter>,
     overloaded: Gauge,
     streams: Gauge,
@@ -144,6 +145,10 @@ impl Default for Metrics {
             "Bookings that money has to go back for, as far as this server knows",
             refunds_owed.clone(),
         );
+        let restore_pending = Gauge::default();
+        let what =
+            "1 until the payments since the restored moment are compared with the provider's";
+        registry.register("rowlock_restore_pending", what, restore_pending.clone());
         let what = "Panics of tasks that work beside requests; each began again";
         registry.register("rowlock_task_panics", what, task_panics.clone());
         let overloaded = Gauge::default();
@@ -181,6 +186,7 @@ impl Default for Metrics {
             payment_seconds,
             provider_up,
             refunds_owed,
+            restore_pending,
             task_panics,
             overloaded,
             streams,
@@ -233,6 +239,10 @@ impl Metrics {
 
     pub(crate) fn set_refunds_owed(&self, bookings: usize) {
         self.refunds_owed.set(i64::try_from(bookings).unwrap_or(i64::MAX));
+    }
+
+    pub(crate) fn set_restore_pending(&self, is_pending: bool) {
+        self.restore_pending.set(i64::from(is_pending));
     }
 
     /// Adds `times` to the panic counter of a background task.

@@ -1,6 +1,7 @@
 //! This server's in-memory payment state: the payments that it is running, and refunds that are pending at a provider.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rowlock_client::types::BookingId;
@@ -53,5 +54,27 @@ impl PendingRefunds {
     /// Removes a booking. Returns true if the set contained it.
     pub(crate) fn remove(&self, booking: BookingId) -> bool {
         self.lock().remove(&booking)
+    }
+}
+
+/// Start of the period whose payments are not reconciled yet after a restore, as this server last read it.
+#[derive(Debug, Default)]
+pub(crate) struct PendingRestore {
+    is_known: AtomicBool,
+    since_ms: Mutex<Option<u64>>,
+}
+
+impl PendingRestore {
+    pub(crate) fn set(&self, since_ms: Option<u64>) {
+        *self.since_ms.lock().unwrap_or_else(PoisonError::into_inner) = since_ms;
+        self.is_known.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn is_known(&self) -> bool {
+        self.is_known.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn since_ms(&self) -> Option<u64> {
+        *self.since_ms.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

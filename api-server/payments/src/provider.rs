@@ -139,7 +139,7 @@ pub struct FraudSignals {
 }
 
 /// A request to refund a charge, fully or in part.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct NewRefund {
     /// Idempotency key: the same key pays the same refund.
     pub key: String,
@@ -147,6 +147,61 @@ pub struct NewRefund {
     /// Amount in minor units; `None` refunds all that is left of the charge.
     pub amount: Option<u64>,
     pub before: PriorRefunds,
+    /// Text that the provider stores with the refund, so that its tickets are known after a restore. May be empty.
+    pub note: String,
+    /// The provider's refunds that the booking has recorded, each with its number there. After a restore, that may
+    /// differ from the number in its key.
+    pub recorded: Vec<(String, u32)>,
+    /// True if the booking can have no later refund.
+    pub is_last: bool,
+}
+
+/// A refund in a provider's ledger.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Entry {
+    pub id: String,
+    /// Our idempotency key, if we requested the refund. Other refunds can have any text here.
+    pub name: String,
+    /// The [`NewRefund::note`], if we requested the refund.
+    pub note: String,
+    /// Refunded amount in minor units.
+    pub amount: u64,
+    /// Time at which the refund was requested; `None` if the provider does not say.
+    pub created_ms: Option<u64>,
+    /// True if the refund is paid or pending; false if it has failed.
+    pub is_effective: bool,
+    /// True if the refund is accepted but not paid yet, and may still fail.
+    pub is_pending: bool,
+}
+
+/// A charge in a provider's ledger, with all its refunds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Charge {
+    /// Charged amount in minor units.
+    pub amount: u64,
+    pub currency: String,
+    /// The smallest unit that the provider pays in this currency, in minor units. Every amount must be a multiple of
+    /// it.
+    pub amount_step: u64,
+    pub refunds: Vec<Entry>,
+    /// True if `refunds` contains chargebacks too.
+    pub lists_chargebacks: bool,
+}
+
+/// A page of the payments that were charged or refunded since some time.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Activity {
+    /// Ids for [`Provider::retrieve`]. An id may occur more than once.
+    pub payments: Vec<ActivePayment>,
+    /// Cursor of the next page: at most 64 bytes, without spaces. `None` on the last page.
+    pub next: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ActivePayment {
+    pub intent: String,
+    /// The intent's booking, if the provider lists the payment only because it was charged, and names the booking.
+    pub charged_for: Option<String>,
 }
 
 /// Refunds and chargebacks of a charge that precede a refund, in minor units.
@@ -311,5 +366,19 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// Returns the refunds of an intent, as the provider records them.
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
+    }
+    /// Returns the charge of an intent, with each of its refunds.
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        Box::pin(async move { Err(Error::NoIntent(intent.to_owned())) })
+    }
+    /// Returns a page of the payments that were charged or refunded since `since_ms`. The first page has an empty
+    /// `cursor`.
+    fn activity<'a>(&'a self, _since_ms: u64, _cursor: &'a str) -> Answer<'a, Activity> {
+        Box::pin(async { Ok(Activity::default()) })
+    }
+    /// Returns true if `activity` would list a refund of this intent, or with `None` of any intent. Otherwise each
+    /// charge has to be read.
+    fn lists_refunds(&self, _intent: Option<&str>) -> bool {
+        true
     }
 }

@@ -13,46 +13,20 @@
 //! - A refund was accepted, but waits for funds in the organiser's account: it stays owed until paid, since it may
 //!   fail.
 //! - A larger amount was refused, and the provider replays that refusal: the remainder is requested under a new key.
+//! - A restore lost a refund, and a new one has its key: the lost one counts for the refund that has recorded it. If
+//!   none has, it counts only with its amount, and the rest is requested under a new key.
 //!
 //! Invariants:
 //! - Our payments never bring the refunded amount above what was decided.
 //! - Once all refunds are settled, the refunded amount is what was decided, except for a fraction that can't be paid.
 //!   A full refund has no such fraction, since the amount could be charged.
 
-use crate::provider::{Error, NewRefund};
+use crate::provider::{Charge, Entry, Error, NewRefund};
 
 /// Reference of a refund that needed no payment.
 pub const NOTHING_TO_PAY: &str = "nothing to pay";
 /// Reference of a refund that was paid manually; also appended to the reference of one that was partly paid manually.
 const ELSEWHERE: &str = "refunded elsewhere";
-
-/// A refund in a provider's ledger.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) id: String,
-    /// Our idempotency key, if we requested the refund. Other refunds can have any text here.
-    pub(crate) name: String,
-    /// Refunded amount in minor units.
-    pub(crate) amount: u64,
-    /// True if the refund is paid or pending; false if it has failed.
-    pub(crate) is_effective: bool,
-    /// True if the refund is accepted but not paid yet, and may still fail.
-    pub(crate) is_pending: bool,
-}
-
-/// A charge in a provider's ledger, with all its refunds.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Charge {
-    /// Charged amount in minor units.
-    pub(crate) amount: u64,
-    pub(crate) currency: String,
-    /// The smallest unit that the provider pays in this currency, in minor units. Every amount must be a multiple of
-    /// it.
-    pub(crate) amount_step: u64,
-    pub(crate) refunds: Vec<Entry>,
-    /// True if `refunds` contains chargebacks too.
-    pub(crate) lists_chargebacks: bool,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
@@ -73,34 +47,54 @@ pub(crate) struct RefundRequest {
     pub(crate) is_remainder: bool,
 }
 
+impl NewRefund {
+    /// Returns the key of the booking's refund that an entry pays.
+    fn key_of(&self, entry: &Entry) -> String {
+        let recorded = self.recorded.iter().find(|(id, _)| *id == entry.id);
+        match recorded.zip(split_key(&self.key)) {
+            Some(((_, number), (of, _))) => format!("{of}:{number}"),
+            None => entry.name.clone(),
+        }
+    }
+}
+
 impl Charge {
+    /// Returns the sum of the refunds that are paid or pending.
+    pub fn refunded(&self) -> u64 {
+        effective_total(self.refunds.iter())
+    }
+
     /// Returns the next step to pay `new`. `refused` is true if the provider has just refused this refund.
     pub(crate) fn next_step(&self, new: &NewRefund, refused: bool) -> Next {
-        let named = |refund: &&Entry| refund.name == new.key;
-        if let Some(paid) = self.refunds.iter().filter(named).find(|refund| refund.is_effective) {
-            return match paid.is_pending {
-                true => Next::Wait(paid.id.clone()),
-                false => Next::Settle(self.paid_refund_reference(new, paid)),
-            };
+        let effective = self.refunds.iter().filter(|refund| refund.is_effective);
+        let (own, others): (Vec<&Entry>, Vec<&Entry>) =
+            effective.partition(|refund| new.key_of(refund) == new.key);
+        if let Some(pending) = own.iter().find(|refund| refund.is_pending) {
+            return Next::Wait(pending.id.clone());
         }
-        let mut key = retry_key(&new.key, self.refunds.iter().filter(named).count());
+        let settle = |otherwise: &str| match own.as_slice() {
+            [] => Next::Settle(otherwise.to_owned()),
+            paid => Next::Settle(self.paid_refund_reference(new, paid)),
+        };
+        let used = self.refunds.iter().filter(|refund| refund.name == new.key).count();
+        let mut key = retry_key(&new.key, used);
         let Some((before, after)) = self.decided_totals(new) else {
-            let refunded = effective_total(self.refunds.iter());
-            return if refunded > 0 && refunded >= self.amount {
-                Next::Settle(ELSEWHERE.to_owned())
+            let refunded = self.refunded();
+            return if !own.is_empty() || (refunded > 0 && refunded >= self.amount) {
+                settle(ELSEWHERE)
             } else {
                 Next::Request(RefundRequest { amount: None, key, is_remainder: false })
             };
         };
         if before == after {
-            return Next::Settle(NOTHING_TO_PAY.to_owned());
+            return settle(NOTHING_TO_PAY);
         }
-        let refunded = effective_total(
-            self.refunds.iter().filter(|refund| !is_later_refund(&refund.name, &new.key)),
-        );
-        let due = after.saturating_sub(refunded.max(before));
+        let is_earlier = |it: &&Entry| new.is_last || !is_later_refund(&new.key_of(it), &new.key);
+        let refunded = effective_total(others.into_iter().filter(is_earlier));
+        let covered = refunded.max(before).saturating_add(effective_total(own.iter().copied()));
+        let due = after.saturating_sub(covered);
         if due == 0 {
-            return Next::Settle(ELSEWHERE.to_owned());
+            return settle(ELSEWHERE);
         }
         let is_remainder = due < after - before;
         if is_remainder && refused {
@@ -119,7 +113,7 @@ impl Charge {
         match made {
             Entry { is_effective: false, .. } => Err(Error::Refused(format!("{} failed", made.id))),
             Entry { is_pending: true, .. } => Err(Error::Pending(made.id.clone())),
-            Entry { .. } => Ok(self.paid_refund_reference(new, made)),
+            Entry { .. } => Ok(self.paid_refund_reference(new, &[made])),
         }
     }
 
@@ -137,12 +131,15 @@ impl Charge {
 
     /// Returns the reference of a paid refund. Every server must compute the same one, since a refund can be settled
     /// with only one reference.
-    fn paid_refund_reference(&self, new: &NewRefund, paid: &Entry) -> String {
+    fn paid_refund_reference(&self, new: &NewRefund, paid: &[&Entry]) -> String {
+        let mut ids: Vec<&str> = paid.iter().map(|refund| refund.id.as_str()).collect();
+        ids.sort_unstable();
+        let (ids, amount) = (ids.join(", "), effective_total(paid.iter().copied()));
         match self.decided_totals(new) {
-            Some((before, after)) if paid.amount < after - before => {
-                format!("{}, the rest {ELSEWHERE}", paid.id)
+            Some((before, after)) if amount < after - before => {
+                format!("{ids}, the rest {ELSEWHERE}")
             }
-            Some(_) | None => paid.id.clone(),
+            Some(_) | None => ids,
         }
     }
 }
@@ -163,11 +160,11 @@ fn split_key(key: &str) -> Option<(&str, u32)> {
     Some((of, number.parse().ok()?))
 }
 
-/// Returns the idempotency key for a refund that has failed `failed` times. Each retry needs a new key, since the
-/// provider would replay the failure for the old one. All servers count the same failures, so the refund is paid only
-/// once.
-fn retry_key(key: &str, failed: usize) -> String {
-    if failed == 0 { key.to_owned() } else { format!("{key}:{failed}") }
+/// Returns the idempotency key for a refund whose key the provider has `used` times, for a failed or a lost refund. Each
+/// retry needs a new key, since the provider would replay its answer for the old one. All servers count the same
+/// refunds, so this one is paid only once.
+fn retry_key(key: &str, used: usize) -> String {
+    if used == 0 { key.to_owned() } else { format!("{key}:{used}") }
 }
 
 #[cfg(test)]

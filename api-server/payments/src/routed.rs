@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, FraudSignals, Intent, NewIntent, NewRefund, Provider,
-    ProviderWebhook, RefundSummary, WebhookError,
+    Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, NewIntent, NewRefund,
+    Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::saga::METHOD_UNKNOWN;
 
@@ -179,5 +179,27 @@ impl Provider for Routed {
     }
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         self.call_owner(intent, |it| it.refund_summary(intent))
+    }
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        self.call_owner(intent, |it| it.charge_of(intent))
+    }
+    /// Lists one provider after the other. The cursor is the provider's name, a colon, and that provider's cursor.
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        Box::pin(async move {
+            let (name, cursor) = cursor.split_once(':').unwrap_or_default();
+            let known = self.all.iter().position(|it| it.name() == name);
+            let (at, cursor) = known.map_or((0, ""), |at| (at, cursor));
+            let Some(provider) = self.all.get(at) else { return Ok(Activity::default()) };
+            let Activity { payments, next } = provider.activity(since_ms, cursor).await?;
+            let next = match next {
+                Some(next) => Some(format!("{}:{next}", provider.name())),
+                None => self.all.get(at + 1).map(|it| format!("{}:", it.name())),
+            };
+            Ok(Activity { payments, next })
+        })
+    }
+    fn lists_refunds(&self, intent: Option<&str>) -> bool {
+        let mut owners = self.all.iter().filter(|it| intent.is_none_or(|id| it.owns(id)));
+        owners.all(|it| it.lists_refunds(intent))
     }
 }

@@ -14,11 +14,15 @@ use api_base::secret::Secret;
 use serde::{Deserialize, Serialize};
 
 use crate::provider::{
-    Action, Answer, Error, FraudSignals, Intent, IntentState, NewIntent, NewRefund, Provider,
+    Action, ActivePayment, Activity, Answer, Charge, Entry, Error, FraudSignals, Intent,
+    IntentState, NewIntent, NewRefund, Provider,
 };
+use crate::refund_plan::Next;
 
 /// Prefix of the sandbox's intent ids. No other provider uses it.
 pub(crate) const INTENT: &str = "pi_sandbox_";
+/// Number of payments on a page of activity.
+const PAGE: usize = 100;
 
 #[derive(Clone, Debug)]
 pub struct Sandbox(Arc<Mutex<Ledger>>);
@@ -31,9 +35,10 @@ struct Ledger {
     intents: HashMap<String, Intent>,
     by_key: HashMap<String, String>,
     by_request: HashMap<String, Vec<String>>,
-    /// Amount that was refunded of each intent.
-    refunded: HashMap<String, u64>,
-    refund_by_key: HashMap<String, String>,
+    /// Refunds by intent.
+    refunds: HashMap<String, Vec<Entry>>,
+    /// Charges and refunds with their times, in the order of the file.
+    activity: Vec<(u64, ActivePayment)>,
 }
 
 /// One line of the ledger file.
@@ -78,6 +83,8 @@ enum Line {
         refund: String,
         #[serde(default)]
         key: String,
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        note: String,
         intent: String,
         amount: u64,
         at: String,
@@ -93,8 +100,8 @@ impl Sandbox {
             intents: HashMap::new(),
             by_key: HashMap::new(),
             by_request: HashMap::new(),
-            refunded: HashMap::new(),
-            refund_by_key: HashMap::new(),
+            refunds: HashMap::new(),
+            activity: Vec::new(),
         }))))
     }
 
@@ -192,14 +199,23 @@ impl Ledger {
                 let action = Action { redirect_url, client_secret: Secret::new(secret) };
                 self.set_state(&intent, IntentState::RequiresAction(action));
             }
-            Line::Succeed { intent, .. } => self.set_state(&intent, IntentState::Succeeded),
+            Line::Succeed { intent, at, amount: _ } => {
+                self.set_state(&intent, IntentState::Succeeded);
+                let charged_for = self.intents.get(&intent).map(|it| it.booking.clone());
+                let at_ms = api_base::time::parse(&at).unwrap_or(u64::MAX);
+                self.activity.push((at_ms, ActivePayment { intent, charged_for }));
+            }
             Line::Decline { intent, reason, .. } => {
                 self.set_state(&intent, IntentState::Declined(reason));
             }
             Line::Cancel { intent, .. } => self.set_state(&intent, IntentState::Canceled),
-            Line::Refund { refund, key, intent, amount, at: _ } => {
-                *self.refunded.entry(intent).or_default() += amount;
-                self.refund_by_key.insert(key, refund);
+            Line::Refund { refund: id, key: name, note, intent, amount, at } => {
+                let (created_ms, is_effective, is_pending) =
+                    (api_base::time::parse(&at), true, false);
+                let entry = Entry { id, name, note, amount, created_ms, is_effective, is_pending };
+                self.refunds.entry(intent.clone()).or_default().push(entry);
+                let payment = ActivePayment { intent, charged_for: None };
+                self.activity.push((created_ms.unwrap_or(u64::MAX), payment));
             }
         }
     }
@@ -297,29 +313,46 @@ impl Ledger {
         self.get(id)
     }
 
-    fn refund(&mut self, new: NewRefund) -> Result<String, Error> {
-        if let Some(known) = self.refund_by_key.get(&new.key) {
-            return Ok(known.clone());
+    fn charge_of(&self, intent: &str) -> Result<Charge, Error> {
+        let Intent { state, amount, currency, .. } = self.get(intent)?;
+        if state != IntentState::Succeeded {
+            return Err(Error::Refused(format!("{intent} was not charged")));
         }
-        let charge = self.get(&new.intent)?;
-        if charge.state != IntentState::Succeeded {
-            return Err(Error::Refused(format!("{} was not charged", charge.id)));
-        }
-        let left = charge.amount - self.refunded.get(&charge.id).copied().unwrap_or(0);
-        let amount = new.amount.unwrap_or(left);
+        let refunds = self.refunds.get(intent).cloned().unwrap_or_default();
+        Ok(Charge { amount, currency, amount_step: 1, refunds, lists_chargebacks: false })
+    }
+
+    fn refund(&mut self, new: &NewRefund) -> Result<String, Error> {
+        let charge = self.charge_of(&new.intent)?;
+        let planned = match charge.next_step(new, false) {
+            Next::Settle(reference) | Next::Wait(reference) => return Ok(reference),
+            Next::Request(planned) => planned,
+        };
+        let left = charge.amount.saturating_sub(charge.refunded());
+        let amount = planned.amount.unwrap_or(left);
         if amount > left {
-            return Err(Error::Refused(format!("{left} are left of {}, not {amount}", charge.id)));
+            return Err(Error::Refused(format!("{left} are left of {}, not {amount}", new.intent)));
         }
-        let refund = format!("re_{}", hex::encode(rand::random::<[u8; 12]>()));
-        let (key, intent) = (new.key, charge.id);
+        let id = format!("re_{}", hex::encode(rand::random::<[u8; 12]>()));
         self.write(Line::Refund {
-            refund: refund.clone(),
-            key,
-            intent,
+            refund: id.clone(),
+            key: new.key.clone(),
+            note: new.note.clone(),
+            intent: new.intent.clone(),
             amount,
             at: now_rfc3339(),
         })?;
-        Ok(refund)
+        let made = Entry { id, amount, is_effective: true, ..Entry::default() };
+        charge.settlement_reference(new, &made)
+    }
+
+    /// Returns the newest page of the activity before position `end`. Going backwards ends although the file grows.
+    fn activity(&self, since_ms: u64, end: usize) -> Activity {
+        let earlier = self.activity.iter().enumerate().take(end).rev();
+        let page: Vec<_> =
+            earlier.filter(|(_, (at_ms, _))| *at_ms >= since_ms).take(PAGE).collect();
+        let next = page.get(PAGE - 1).map(|(position, _)| position.to_string());
+        Activity { payments: page.into_iter().map(|(_, (_, it))| it.clone()).collect(), next }
     }
 }
 
@@ -373,7 +406,15 @@ impl Provider for Sandbox {
         })
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
-        self.with_ledger(move |ledger| ledger.refund(new))
+        self.with_ledger(move |ledger| ledger.refund(&new))
+    }
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        let intent = intent.to_owned();
+        self.with_ledger(move |ledger| ledger.charge_of(&intent))
+    }
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        let end = cursor.parse().unwrap_or(usize::MAX);
+        self.with_ledger(move |ledger| Ok(ledger.activity(since_ms, end)))
     }
     fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         let intent = intent.to_owned();

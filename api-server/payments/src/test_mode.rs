@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, FraudSignals, Intent, IntentChain, NewIntent, NewRefund,
-    Provider, ProviderWebhook, RefundSummary, WebhookError,
+    Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
+    NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::sandbox;
 
@@ -162,6 +162,21 @@ impl Provider for TestMode {
     }
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         self.inner.refund_summary(strip_test_prefix(intent))
+    }
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        self.inner.charge_of(strip_test_prefix(intent))
+    }
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        Box::pin(async move {
+            let mut page = self.inner.activity(since_ms, cursor).await?;
+            for payment in &mut page.payments {
+                payment.intent = add_test_prefix(std::mem::take(&mut payment.intent));
+            }
+            Ok(page)
+        })
+    }
+    fn lists_refunds(&self, intent: Option<&str>) -> bool {
+        self.inner.lists_refunds(intent.map(strip_test_prefix))
     }
 }
 

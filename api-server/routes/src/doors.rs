@@ -5,6 +5,7 @@ use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::SeatLabel;
+use api_app::payment::after_restore;
 use api_base::places::{BookedPlace, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -155,8 +156,9 @@ async fn resolve_scan(
     if let Some(id) = event_id {
         require_event(app, caller, stub.event, id).await?;
     }
-    let booking =
-        access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?.value;
+    let found = access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?;
+    after_restore::check_booking(app, &found).await;
+    let booking = found.value;
     if is_test_ticket_in_live_mode(app, &stub, &booking) {
         let detail = "the ticket was paid in test mode";
         return Err(Problem::new(ErrorCode::TicketVoid, detail));

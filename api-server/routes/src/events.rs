@@ -336,7 +336,7 @@ pub(crate) async fn create_draft(
     }
     let layout = app.layouts.get(&app.inventory, venue.id.slot(), venue.venue.map).await?;
     let prices = parse_prices(&new.prices, &layout, &new.currency)?;
-    let id = EventId(request.id());
+    let (id, currency) = (EventId(request.id()), new.currency.clone());
     let spec = EventSpec {
         name: new.name,
         description: new.description,
@@ -369,7 +369,15 @@ pub(crate) async fn create_draft(
         // body.
         Err(error) if error.code() == Some(ErrorCode::EventExists) && request.repeatable => {
             let existing = app.inventory.event(id).await?;
-            let same = app.idempotency_cache.was_applied(key, existing.at).await?;
+            let subject = (id.slot(), id.0);
+            let known =
+                app.idempotency_cache.is_request_of(&app.inventory, subject, key, existing.at);
+            // If the first key is unknown, the bodies are compared in what no edit can change.
+            let first = &existing.value.spec;
+            let same = known.await?.unwrap_or_else(|| {
+                (first.venue, first.organisation, &first.currency)
+                    == (venue.id, organisation, &currency)
+            });
             if same { Ok(id) } else { Err(Problem::key_reused()) }
         }
         Err(error) => Err(error.into()),

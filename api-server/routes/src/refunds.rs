@@ -3,6 +3,7 @@
 use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::payment::after_restore;
 use api_app::payment::refunds::{is_refused, pay_owed};
 use api_base::money::Amount;
 use api_base::problem::Problem;
@@ -72,6 +73,7 @@ pub(crate) async fn refund(
     let needs_staff = body.value.block;
     let (found, is_staff) =
         access::own_or_managed_booking(&app, &id, &caller, Permission::Manage, needs_staff).await?;
+    after_restore::check_booking(&app, &found).await;
     let booking = found.value;
     let request = key.request(&caller.subject, &format!("POST /bookings/{}/refund", booking.id));
     app.recent_requests.check(&request, body.fingerprint)?;

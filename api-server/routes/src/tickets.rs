@@ -271,7 +271,12 @@ pub(crate) async fn transfer(
     } else if holder == to
         && version > 0
         && request.repeatable
-        && app.idempotency_cache.was_applied(request.key(), at).await?
+        && app
+            .idempotency_cache
+            .is_request_of(&app.inventory, (ticket.slot(), ticket.0), request.key(), at)
+            .await?
+            // If the key is unknown, only the first transfer has a known sender: the buyer.
+            .unwrap_or(version == 1 && caller.user == booking.user)
     {
         // This is a retry of a successful transfer. Other callers must not learn who holds the
         // ticket.

@@ -2,6 +2,7 @@
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
+use api_app::caches::idempotency::venue_edit_key;
 use api_app::find;
 use api_app::http::body::VENUE_BYTES_MAX;
 use api_app::http::cache::CachePolicy;
@@ -13,8 +14,8 @@ use api_base::time;
 use axum::extract::{FromRequest, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use rowlock_client::Error;
 use rowlock_client::types::{Venue, VenueEntry, VenueId};
-use rowlock_client::{Error, key};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -216,12 +217,16 @@ pub(crate) async fn create(
     // and the venue was edited since, or the key was reused with another body.
     let created = match app.inventory.venue(id).await {
         Ok(found) if found.value == entry => found,
-        Ok(found)
-            if request.repeatable && app.idempotency_cache.was_applied(key, found.at).await? =>
-        {
+        Ok(found) => {
+            let subject = (id.slot(), id.0);
+            let known = app.idempotency_cache.is_request_of(&app.inventory, subject, key, found.at);
+            // If the first key is unknown, the bodies are compared in what no edit can change.
+            let first = &found.value.venue;
+            if !known.await?.unwrap_or((first.map, first.organisation) == (hash, organisation)) {
+                return Err(Problem::key_reused());
+            }
             found
         }
-        Ok(_) => return Err(Problem::key_reused()),
         Err(Error::Refused(_)) => {
             let doc = entry.venue.clone();
             let put = app.inventory.put_venue(id, doc, caller.user, key).await?;
@@ -284,7 +289,7 @@ pub(crate) async fn update(
         ..venue
     };
     check_text_fields(&venue.name, &venue.city, &venue.country, &venue.address)?;
-    let put = app.inventory.put_venue(id, venue.clone(), caller.user, key::request_key()).await?;
+    let put = app.inventory.put_venue(id, venue.clone(), caller.user, venue_edit_key()).await?;
     let entry = VenueEntry { id, venue };
     events::apply_venue_change(&app, &entry, &caller).await.map_err(Problem::after_side_effect)?;
     Ok(reply::json_at(StatusCode::OK, put.at, &VenueView::of(&app, &entry)))

@@ -311,10 +311,11 @@ type Fields = BTreeMap<String, String>;
 
 fn router(psp: Psp) -> Router {
     Router::new()
-        .route("/v1/payment_intents", post(create_intent))
+        .route("/v1/payment_intents", post(create_intent).get(list_intents))
         .route("/v1/payment_intents/{id}", get(get_intent))
         .route("/v1/payment_intents/{id}/{operation}", post(update_intent))
         .route("/v1/refunds", post(create_refund).get(list_refunds))
+        .route("/v1/refunds/{id}", post(update_refund))
         .route("/v1/disputes/{id}", get(get_dispute))
         .with_state(psp)
 }
@@ -697,17 +698,53 @@ async fn create_refund(State(psp): State<Psp>, headers: HeaderMap, body: String)
     .await
 }
 
+async fn update_refund(
+    State(psp): State<Psp>,
+    headers: HeaderMap,
+    Path(id): Path<String>,
+    body: String,
+) -> Response {
+    psp.answer("note", &headers, move |ledger| {
+        match ledger.refunds.iter_mut().find(|it| it.id == id) {
+            Some(refund) => {
+                refund.metadata.extend(metadata_fields(&parse_form(&body)));
+                (200, json!({"id": id, "object": "refund"}))
+            }
+            None => error_reply(404, "invalid_request_error", "resource_missing", None),
+        }
+    })
+    .await
+}
+
+/// Returns a page of `all`, newest first. Lists by time have pages of two, so that a few objects need several.
+fn list_page(mut all: Vec<Value>, query: &Fields) -> Reply {
+    all.reverse();
+    let after =
+        query.get("starting_after").and_then(|id| all.iter().position(|it| it["id"] == *id));
+    let rest = all.split_off(after.map_or(0, |at| at + 1));
+    let size = if query.contains_key("created[gte]") { 2 } else { rest.len() };
+    let page: Vec<_> = rest.iter().take(size).collect();
+    (200, json!({"object": "list", "data": page, "has_more": rest.len() > size}))
+}
+
+async fn list_intents(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) -> Response {
+    let query = parse_form(&query.0.unwrap_or_default());
+    psp.answer("intents", &headers, move |ledger| {
+        list_page(ledger.intents.iter().map(PspIntent::to_json).collect(), &query)
+    })
+    .await
+}
+
 async fn list_refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) -> Response {
-    let of = parse_form(&query.0.unwrap_or_default()).remove("payment_intent").unwrap_or_default();
+    let query = parse_form(&query.0.unwrap_or_default());
     psp.answer("refunds", &headers, move |ledger| {
-        let found = ledger.refunds.iter().filter(|refund| refund.intent == of);
-        let shown: Vec<_> = found
-            .map(|refund| {
-                json!({"id": refund.id, "amount": refund.amount, "currency": "usd", "status": refund.status,
-                    "metadata": refund.metadata})
-            })
-            .collect();
-        (200, json!({"object": "list", "data": shown, "has_more": false}))
+        let of = query.get("payment_intent");
+        let found = ledger.refunds.iter().filter(|refund| of.is_none_or(|of| refund.intent == *of));
+        let shown = found.map(|refund| {
+            json!({"id": refund.id, "amount": refund.amount, "currency": "usd", "status": refund.status,
+                "payment_intent": refund.intent, "metadata": refund.metadata})
+        });
+        list_page(shown.collect(), &query)
     })
     .await
 }

@@ -192,6 +192,7 @@ async fn p6_refund_is_paid_once_if_provider_ignores_idempotency_keys() {
         intent: paid.text_at("/paymentId").to_owned(),
         amount: Some(8_000),
         before: PriorRefunds::default(),
+        ..NewRefund::default()
     };
     let first = server.provider().refund(new.clone()).await.unwrap();
     assert_eq!(server.provider().refund(new).await.unwrap(), first);

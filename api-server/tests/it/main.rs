@@ -60,6 +60,7 @@ mod receipts;
 mod reconcile;
 mod refunds;
 mod reported_issues;
+mod restores;
 mod route_cases;
 mod saga;
 mod sales;

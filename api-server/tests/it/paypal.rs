@@ -9,7 +9,7 @@ use api_app::payment::reconcile::run_round_ahead;
 use api_base::secret::Secret;
 use api_payments::paypal::{CALL_TIME_MAX, Config, PayPal};
 use api_payments::provider::Provider;
-use axum::extract::{Path, State};
+use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -136,6 +136,7 @@ impl Fake {
             .route("/v2/payments/authorizations/{id}/{deed}", post(end))
             .route("/v2/payments/captures/{id}", get(capture))
             .route("/v2/payments/captures/{id}/refund", post(refund))
+            .route("/v1/reporting/transactions", get(search))
             .route("/v1/customer/disputes/{id}", get(dispute))
             .with_state(fake.clone());
         tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
@@ -197,6 +198,23 @@ impl Fake {
         let mut books = self.books.lock().unwrap();
         books.orders.iter_mut().for_each(|order| order.approved = true);
     }
+}
+
+/// Lists the captures, one on each page.
+async fn search(State(fake): State<Fake>, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap();
+    let query: BTreeMap<_, _> = query.split('&').filter_map(|it| it.split_once('=')).collect();
+    assert!(
+        query["start_date"] <= query["end_date"] && !query["start_date"].contains('.'),
+        "{query:?}"
+    );
+    let books = fake.books.lock().unwrap();
+    let captured = books.orders.iter().enumerate().filter(|(_, order)| order.captured);
+    let info = |(number, _)| json!({"transaction_id": format!("C{number}"), "transaction_event_code": "T0006"});
+    let all: Vec<Value> = captured.map(|it| json!({"transaction_info": info(it)})).collect();
+    let page: Vec<_> =
+        all.iter().skip(query["page"].parse::<usize>().unwrap() - 1).take(1).collect();
+    told((200, json!({"transaction_details": page, "total_pages": all.len()})))
 }
 
 async fn token(State(fake): State<Fake>, headers: HeaderMap) -> Response {
@@ -321,6 +339,7 @@ async fn refund(
             return issue("REFUND_AMOUNT_EXCEEDED");
         }
         let mut made = order.pay_back(&body.0["custom_id"], amount);
+        order.refunds.last_mut().unwrap()["invoice_id"] = body.0["invoice_id"].clone();
         if fails {
             made["status"] = json!("FAILED");
             order.refunds.last_mut().unwrap().clone_from(&made);

@@ -192,7 +192,7 @@ async fn left_owed(asked: bool) {
     let intent = decided.unwrap().value.booking.intent;
     if asked {
         let (key, before) = (format!("{id}:refund:0"), PriorRefunds::default());
-        let new = NewRefund { key, intent, amount: Some(16_000), before };
+        let new = NewRefund { key, intent, amount: Some(16_000), before, ..NewRefund::default() };
         server.provider().refund(new).await.unwrap();
     }
     let working = async {

@@ -14,6 +14,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::life::LATE_REFUND;
 use crate::money::MoneyChange;
+use crate::restores::Restores;
 use crate::terms::TermsChange;
 use crate::types::{BookingState, Change, ChangeKind, EventState, SeatsReturned};
 use crate::watch::WatchError;
@@ -295,20 +296,29 @@ struct Fold {
     was: EventAsOf,
     /// Changes up to this revision are deleted; 0: none are.
     floor: u64,
+    restores: Restores,
 }
 
 impl Fold {
     fn is_done(&self) -> bool {
-        self.was.revision >= self.end
+        self.position() >= self.end
+    }
+
+    /// Returns the revision that the next change follows.
+    fn position(&self) -> u64 {
+        self.restores.continues_after(self.was.revision)
     }
 
     /// Takes the shard's next change; `false`: it is past the end, as are all that follow.
     fn take(&mut self, change: &Change) -> Result<bool, AsOfError> {
+        if self.restores.is_lost(change.revision) {
+            return Ok(true);
+        }
         let late = matches!(self.until, Until::Time(at_ms) if change.time_ms > at_ms);
         if late || change.revision > self.end {
             return Ok(false);
         }
-        if change.revision > self.was.revision + 1 {
+        if change.revision > self.position() + 1 {
             self.skip_to(change.revision - 1)?;
         }
         let is_its = self.chain.is_about(&change.kind).ok_or(AsOfError::Kind(change.revision))?;
@@ -351,7 +361,7 @@ impl Client {
     }
 
     /// Like [`Self::event_as_of`], with changes of the event's shard that were kept elsewhere, in their order. The
-    /// feed need only have those that followed.
+    /// feed need only have those that followed. Changes that a restore lost are skipped.
     pub async fn event_as_of_with(
         &self,
         event: EventId,
@@ -367,13 +377,14 @@ impl Client {
             Until::Time(_) => newest,
         };
         let (shard, chain) = (self.shard_of(event.slot()), Chain::of(event, event_no));
-        let mut fold = Fold { event, chain, until, end, was: EventAsOf::default(), floor: 0 };
+        let (was, restores) = (EventAsOf::default(), self.restores(event).await?.value);
+        let mut fold = Fold { event, chain, until, end, was, floor: 0, restores };
         for change in kept {
             if !fold.take(&change?)? {
                 return fold.end();
             }
         }
-        let mut feed = self.watch(shard, fold.was.revision);
+        let mut feed = self.watch(shard, fold.position());
         while !fold.is_done() {
             let batch = match feed.next().await {
                 Ok(batch) => batch,

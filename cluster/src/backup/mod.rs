@@ -17,6 +17,7 @@ pub mod catalog;
 pub mod check;
 pub mod create;
 pub mod destination;
+pub mod differences;
 pub mod keys;
 pub mod log_archive;
 mod origin;

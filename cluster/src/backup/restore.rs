@@ -23,6 +23,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{backup, v1};
 use serde::Serialize;
 
+use super::differences::{self, Difference};
 use super::{Manifest, Shard, check, mib, origin};
 use crate::members::{self, Standing, View};
 use crate::output::Output;
@@ -40,6 +41,9 @@ pub struct Restored {
     /// The new cluster's id, in hexadecimal digits.
     pub cluster: String,
     pub shards: Vec<RestoredShard>,
+    /// Everything that was acknowledged before this moment is in the cluster.
+    pub moment: jiff::Timestamp,
+    pub differences: Vec<Difference>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -69,7 +73,13 @@ pub async fn begin(endpoints: &[String], dir: &Path, output: Output) -> anyhow::
     let shards = restore(&map, dir, &manifest, &progress).await?;
     progress.finish_and_clear();
     let shards = spread(&map, shards, output).await;
-    Ok(Restored { cluster: hex::encode(&map.cluster), shards })
+    let nodes = with_retries(|| statuses(&map)).await?;
+    let mut replicas = nodes.values().flat_map(|node| &node.replicas);
+    let is_version_1 = replicas.any(|it| it.applied_index > 0 && it.cluster_version < 2);
+    let moments = manifest.shards.iter().map(|shard| manifest.moment_of(shard.shard));
+    let moment = moments.min().unwrap_or(manifest.began);
+    let differences = differences::after_restore(is_version_1);
+    Ok(Restored { cluster: hex::encode(&map.cluster), shards, moment, differences })
 }
 
 async fn restore(

@@ -3,6 +3,9 @@
 //!
 //! The cluster keeps a hash over all changes of an event. `show` and `verify` compute it again from the feed, from the
 //! event's beginning or from a head that was saved by somebody who does not trust the cluster.
+//!
+//! A restored cluster has no changes from before its backup, but it has each event's head at the restore. The check
+//! begins there, unless an archive of the old cluster has the earlier changes; the result says what was left out.
 
 mod as_of;
 
@@ -10,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use rowlock_client::audit::{AuditHead, Chain};
+use rowlock_client::restores::Restores;
 use rowlock_client::types::{Change, EventId};
 use rowlock_client::{Client, WatchError};
 use serde::{Deserialize, Serialize};
@@ -46,9 +50,10 @@ struct Which {
     /// Save the resulting head in this file.
     #[arg(long)]
     keep: Option<PathBuf>,
-    /// Read changes from this archive, and only those that it lacks from the cluster.
+    /// Read changes from this archive, and only those that it lacks from the cluster. After a restore, name the old
+    /// cluster's archive first, and repeat the flag for the new one's.
     #[arg(long, value_name = "DIR")]
-    from: Option<PathBuf>,
+    from: Vec<PathBuf>,
 }
 
 /// A head, as it is kept in a file.
@@ -67,6 +72,8 @@ struct Verified {
     /// Changes that were looked at.
     looked_at: u64,
     matches: bool,
+    /// Changes of the event from before a restore that were not available, and so were not checked.
+    unchecked: u64,
     trail: Vec<Line>,
 }
 
@@ -85,7 +92,7 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     let (which, shown) = match args.command {
         Verb::Show { which, moment } => match moment.until() {
             Some(until) => {
-                return as_of::show(which.event, until, which.from.as_deref(), context).await;
+                return as_of::show(which.event, until, &which.from, context).await;
             }
             None => (which, true),
         },
@@ -118,29 +125,47 @@ async fn verify(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
     let event = which.event;
     let from = which.since.as_deref().map(|file| read_saved_head(file, event)).transpose()?;
     let (expected, event_no) = client.audit_head(event).await.context("ask for the head")?.value;
-    let mut chain = Chain::from(event, event_no, from.unwrap_or_default());
-    let begin = chain.head().revision;
-    let (mut trail, shard) = (Vec::new(), client.shard_of(event.slot()));
-    if let Some(dir) = &which.from {
-        for change in Archive::open(dir)?.changes(shard, begin)? {
+    let restores = client.restores(event).await.context("ask for the restores")?.value;
+    let chain = Chain::from(event, event_no, from.unwrap_or_default());
+    let (trail, shard) = (shown.then(Vec::new), client.shard_of(event.slot()));
+    let mut walk = Walk {
+        event,
+        event_no,
+        chain,
+        restores,
+        looked_at: 0,
+        unchecked: 0,
+        is_linked: true,
+        trail,
+    };
+    walk.begin(which.since.as_deref())?;
+    for dir in &which.from {
+        for change in Archive::open(dir)?.changes(shard, walk.revision())? {
             let change =
                 change.with_context(|| format!("read the archive in {}", dir.display()))?;
-            if change.revision > expected.revision {
+            if change.revision > expected.revision || walk.restores.is_lost(change.revision) {
                 break;
             }
-            if chain.take(&change)? && shown {
-                trail.push(line(&change));
-            }
+            walk.take(&change)?;
         }
     }
-    let mut feed = client.watch(shard, chain.head().revision).with_encoded();
-    while chain.head().revision < expected.revision {
+    walk.skip_to_restore();
+    if let (Some(file), 1..) = (&which.since, walk.unchecked) {
+        bail!(
+            "{} changes of the event between the head in {} and the restore are not in this cluster: name the old \
+             cluster's archive with --from, or verify without --since",
+            walk.unchecked,
+            file.display()
+        );
+    }
+    let mut feed = client.watch(shard, walk.revision()).with_encoded();
+    while walk.revision() < expected.revision {
         let batch = match feed.next().await {
             Ok(batch) => batch,
             Err(WatchError::Compacted { oldest }) => bail!(
                 "changes after revision {} are gone, the feed begins at {}: verify from a head \
                  that was kept since (--since), or with an archive (--from)",
-                chain.head().revision,
+                walk.revision(),
                 oldest.unwrap_or(0)
             ),
             Err(error) => return Err(error).context("follow the feed"),
@@ -149,15 +174,86 @@ async fn verify(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
             if change.revision > expected.revision {
                 break;
             }
-            if chain.take(change)? && shown {
-                trail.push(line(change));
-            }
+            walk.take(change)?;
         }
     }
-    let AuditHead { head, changes, revision } = chain.head();
-    let matches = (head, changes) == (expected.head, expected.changes);
+    let AuditHead { head, changes, revision } = walk.chain.head();
+    let matches = walk.is_linked && (head, changes) == (expected.head, expected.changes);
     let head = SavedHead { event: event.to_string(), head: hex::encode(head), changes, revision };
-    Ok(Verified { head, looked_at: revision.saturating_sub(begin), matches, trail })
+    let Walk { looked_at, unchecked, trail, .. } = walk;
+    Ok(Verified { head, looked_at, matches, unchecked, trail: trail.unwrap_or_default() })
+}
+
+/// An event's chain, computed across the restores of its shard.
+struct Walk {
+    event: EventId,
+    event_no: u32,
+    chain: Chain,
+    restores: Restores,
+    looked_at: u64,
+    unchecked: u64,
+    /// False if the changes before the last restore contradict the head that it recorded.
+    is_linked: bool,
+    trail: Option<Vec<Line>>,
+}
+
+impl Walk {
+    const fn revision(&self) -> u64 {
+        self.chain.head().revision
+    }
+
+    /// Refuses a saved head that covers changes which a restore lost.
+    fn begin(&mut self, file: Option<&Path>) -> anyhow::Result<()> {
+        let head = self.chain.head();
+        // The revision at which a restored cluster began is no change, so a head may have it.
+        let is_lost =
+            self.restores.is_lost(head.revision) && self.restores.is_lost(head.revision + 1);
+        if let Some(file) = file.filter(|_| is_lost)
+            && self.restores.head.is_none_or(|restored| restored.head != head.head)
+        {
+            bail!(
+                "the head in {} was saved after the moment that the cluster was restored to, and is not the event's \
+                 head at the restore: verify from an earlier head, or without --since",
+                file.display()
+            );
+        }
+        self.cross_restore();
+        Ok(())
+    }
+
+    fn take(&mut self, change: &Change) -> anyhow::Result<()> {
+        if self.restores.head.is_some_and(|restored| change.revision > restored.revision) {
+            self.skip_to_restore();
+        }
+        if self.chain.take(change)?
+            && let Some(trail) = &mut self.trail
+        {
+            trail.push(line(change));
+        }
+        self.looked_at += 1;
+        self.cross_restore();
+        Ok(())
+    }
+
+    /// Continues in the restored cluster, if the chain has reached the end of a backup.
+    fn cross_restore(&mut self) {
+        let head = self.chain.head();
+        let revision = self.restores.continues_after(head.revision);
+        if revision != head.revision {
+            self.chain = Chain::from(self.event, self.event_no, AuditHead { revision, ..head });
+        }
+    }
+
+    /// Continues at the head of the last restore, unless the chain has reached it.
+    fn skip_to_restore(&mut self) {
+        let head = self.chain.head();
+        let Some(restored) = self.restores.head.filter(|it| it.revision > head.revision) else {
+            return;
+        };
+        self.unchecked = restored.changes.saturating_sub(head.changes);
+        self.is_linked = self.unchecked > 0 || restored.head == head.head;
+        self.chain = Chain::from(self.event, self.event_no, restored);
+    }
 }
 
 fn line(change: &Change) -> Line {
@@ -174,12 +270,18 @@ fn line(change: &Change) -> Line {
 }
 
 fn text(verified: &Verified) -> String {
-    let Verified { head, looked_at, matches, trail } = verified;
+    let Verified { head, looked_at, matches, unchecked, trail } = verified;
     let is = if *matches { "is the cluster's" } else { "IS NOT THE CLUSTER'S" };
-    let summary = format!(
+    let mut summary = format!(
         "head {} at revision {} over {} changes {is}; {looked_at} changes of the shard were looked at",
         head.head, head.revision, head.changes
     );
+    if *unchecked > 0 {
+        summary += &format!(
+            "\n{unchecked} of the event's changes are from before a restore and were NOT CHECKED: the check trusts \
+             the head that the backup had. To check them too, name the old cluster's feed archive with --from"
+        );
+    }
     if trail.is_empty() {
         return summary;
     }

@@ -360,5 +360,8 @@ fn text_of_restored(restored: &Restored) -> String {
         vec![shard.shard.to_string(), shard.revision.to_string(), nodes.join(", ")]
     });
     let shards = table(&["SHARD", "REVISION", "NODES"], rows);
-    format!("{shards}\n\nThe cluster serves. `rowctl verify` compares its replicas.")
+    let differences = crate::backup::differences::text(restored.moment, &restored.differences);
+    format!(
+        "{shards}\n\n{differences}\n\nThe cluster serves. `rowctl verify` compares its replicas."
+    )
 }

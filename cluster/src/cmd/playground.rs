@@ -65,6 +65,10 @@ pub struct Args {
     /// Return when the cluster serves.
     #[arg(long)]
     detach: bool,
+    /// With --restore: the playground that the backup is of, whose keys and sandbox ledger are copied [default: looked
+    /// for beside --data].
+    #[arg(long, value_name = "DIR", requires = "restore")]
+    old_data: Option<PathBuf>,
     /// Limit how often callers may ask.
     #[arg(long)]
     rate_limit: bool,
@@ -156,6 +160,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         http_port: args.http_port,
         initial_version: args.initial_cluster_version,
         grpc_port: args.grpc_port,
+        old_data: args.old_data,
         rate_limit: args.rate_limit,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
         tls: !args.without_tls,

@@ -6,6 +6,7 @@
 //! line before it is signalled.
 
 pub mod certs;
+mod inherit;
 pub mod ports;
 pub mod process;
 pub mod secrets;

@@ -39,6 +39,8 @@ pub struct Request {
     pub rate_limit: bool,
     /// The backup that a new cluster begins with.
     pub restore: Option<PathBuf>,
+    /// The playground that the backup is of; `None`: look for it.
+    pub old_data: Option<PathBuf>,
     pub tls: bool,
 }
 
@@ -57,6 +59,13 @@ pub async fn start(directory: &Directory, request: &Request) -> anyhow::Result<R
         process::beside("rowlock-api")?;
     }
     std::fs::create_dir_all(root).with_context(|| format!("make {}", root.display()))?;
+    if let Some(backup) = &request.restore
+        && state::read_plan(directory)?.is_none()
+    {
+        let (named, cluster) = (request.old_data.as_deref(), Manifest::read(backup)?.cluster);
+        let note = super::inherit::from_old_playground(directory, named, backup, &cluster)?;
+        note.iter().for_each(|note| Output::Table.note(note));
+    }
     secrets::ensure(directory)?;
     let mut plan = plan(directory, request)?;
     let mut running = Running::default();

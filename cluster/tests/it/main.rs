@@ -22,6 +22,7 @@ mod point_in_time;
 mod ports;
 mod publish;
 mod restore;
+mod restored;
 mod schema;
 mod season;
 mod shop;

@@ -67,7 +67,11 @@ pub(crate) enum Query {
     ReceiptNumbers {
         seller: OrganisationId,
         booking: BookingId,
+        /// False: only those from before the first restore.
+        all_series: bool,
     },
+    /// By the id of a venue, an event or a ticket.
+    RequestKey(u128),
     /// Tills of a seller in this shard.
     Tills(OrganisationId),
     Shifts {
@@ -181,7 +185,8 @@ pub(crate) enum Found {
     Revenue(Box<Revenue>),
     Consumers(Vec<ConsumerView>),
     /// Head of the audit chain, and the number of the event in its slot.
-    AuditHead(audit::Head, u32),
+    AuditHead(audit::Head, u32, Box<audit::Restores>),
+    RequestKey(Option<RequestKey>),
     Stats(ShardStats),
     ClusterVersion(u32),
     Flag(bool),
@@ -255,6 +260,7 @@ impl Query {
             | Self::Organisations { .. }
             | Self::Memberships(_)
             | Self::ReceiptNumbers { .. }
+            | Self::RequestKey(_)
             | Self::Tills(_)
             | Self::Shifts { .. }
             | Self::UserList { .. }
@@ -319,9 +325,12 @@ impl Query {
             Self::Receipts(id) => {
                 Ok(Found::Receipts(state.receipts(id).ok_or(ErrorCode::BookingNotFound)?))
             }
-            Self::ReceiptNumbers { seller, booking } => {
-                Ok(Found::ReceiptNumbers(state.receipt_numbers(seller, booking)))
+            Self::ReceiptNumbers { seller, booking, all_series } => {
+                let mut numbers = state.receipt_numbers(seller, booking);
+                numbers.retain(|(_, number)| all_series || number.series == 0);
+                Ok(Found::ReceiptNumbers(numbers))
             }
+            Self::RequestKey(subject) => Ok(Found::RequestKey(state.request_key(subject))),
             Self::Tills(seller) => Ok(Found::Tills(state.tills(seller))),
             Self::Shifts { seller, clerk, opened_ms } => {
                 Ok(Found::Shifts(state.shifts(seller, clerk, opened_ms)))

@@ -155,11 +155,11 @@ fn audit_head(
     let inspect = |state: &State| (state.clock_ms(), state.event_number(event));
     let (clock_ms, no) = handle.read(inspect)?;
     let found = match (no, handle.audit_head(event)?) {
-        (Some((_, no)), Some(head)) => Ok(Found::AuditHead(head, no)),
+        (Some(no), Some(head)) => Ok(Found::AuditHead(head, no.1, Box::new(handle.restores(no)?))),
         _ => Err(ErrorCode::EventNotFound),
     };
     let revision = match &found {
-        Ok(Found::AuditHead(head, _)) => head.revision,
+        Ok(Found::AuditHead(head, ..)) => head.revision,
         _ => handle.progress().revision,
     };
     Ok((revision, clock_ms, found))

@@ -160,7 +160,8 @@ impl Backup for Service {
         let required =
             version::require_of(&self.versions, &self.transports, others, receiver.version());
         required.await.map_err(|error| Status::failed_precondition(error.to_string()))?;
-        let beginning = blocking(move || receiver.finish_as_bootstrap(members)).await?;
+        let moment_ms = head.moment_unix_ms;
+        let beginning = blocking(move || receiver.finish_as_bootstrap(members, moment_ms)).await?;
         let (vote, snapshot) = beginning.map_err(|error| damaged(&error))?;
         let installed = group.raft().install_full_snapshot(vote, snapshot).await;
         installed.map_err(|error| Status::internal(error.to_string()))?;

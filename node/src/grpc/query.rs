@@ -102,7 +102,12 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
         Kind::GetPaperNumbers(wire) => Query::ReceiptNumbers {
             seller: field("organisation", wire.organisation)?,
             booking: field("booking", wire.booking)?,
+            all_series: wire.all_series,
         },
+        Kind::GetRequestKey(wire) => {
+            let id = wire.subject.as_ref().try_into().map_err(|_| malformed("subject is no id"))?;
+            Query::RequestKey(u128::from_be_bytes(id))
+        }
         Kind::GetTills(wire) => Query::Tills(field("organisation", wire.organisation)?),
         Kind::ListShifts(wire) => Query::Shifts {
             seller: field("organisation", wire.organisation)?,

@@ -139,11 +139,15 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::SeatMap { data, part, parts } => {
             Kind::SeatMap(v1::SeatMapPart { data: data.into(), part, parts })
         }
-        Found::AuditHead(head, event_no) => Kind::AuditHead(v1::AuditHead {
+        Found::RequestKey(key) => Kind::RequestKey(key.into_wire()),
+        Found::AuditHead(head, event_no, restores) => Kind::AuditHead(v1::AuditHead {
             head: head.head.into_wire(),
             changes: head.changes,
             revision: head.revision,
             event_no,
+            restored_head: restores.chain.head.into_wire(),
+            restored_changes: restores.chain.changes,
+            backup_revisions: restores.backup_revisions,
         }),
         Found::Blocked(all) => Kind::Blocked(blocked(&all)),
         Found::Revenue(sums) => Kind::EventMoney(revenue(&sums)),

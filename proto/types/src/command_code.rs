@@ -190,6 +190,7 @@ commands! {
         152 "mark-chargeback" 2 => MarkChargeback { booking, order },
         153 "reverse-chargeback" 3 => ReverseChargeback { booking, reference },
         230 "keep-paper" 7 => KeepPaper { booking, paper },
+        275 "record-refund" 9 => RecordRefund { booking, refund } since V2,
     }
 
     group 30 => Consumer(ConsumerCommand) {

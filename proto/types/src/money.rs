@@ -4,7 +4,7 @@ use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
 use crate::command::{
-    Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_HOLD_MAX, TEXT_BYTES_MAX, check_cart,
+    Cart, NAME_BYTES_MAX, PRICE_MAX, SEATS_PER_HOLD_MAX, TEXT_BYTES_MAX, check_cart, check_places,
     check_places_and_seats, invalid, required, text,
 };
 use crate::reply::Refusal;
@@ -56,6 +56,22 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         paper: Box<Paper>,
     },
+    /// Records a refund that the provider paid and a restore lost.
+    RecordRefund {
+        booking: BookingId,
+        #[wire(flatten)]
+        refund: Box<LostRefund>,
+    },
+}
+
+/// A refund that the provider paid and a restore lost.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = LostRefund)]
+pub struct LostRefund {
+    pub places: Vec<u32>,
+    /// Amount that the provider paid. Under a refund policy, the rest of the price is a return fee.
+    pub amount: u64,
+    pub reason: String,
 }
 
 /// Money that a bank took back.
@@ -118,6 +134,7 @@ impl MoneyCommand {
             | Self::ReturnPlaces { booking, .. }
             | Self::MarkChargeback { booking, .. }
             | Self::ReverseChargeback { booking, .. }
+            | Self::RecordRefund { booking, .. }
             | Self::KeepPaper { booking, .. } => *booking,
         }
     }
@@ -141,6 +158,10 @@ impl MoneyCommand {
             }
             Self::ReverseChargeback { reference, .. } => required("reference", reference),
             Self::KeepPaper { paper, .. } => paper.check(),
+            Self::RecordRefund { refund, .. } => {
+                text("reason", &refund.reason, NAME_BYTES_MAX)?;
+                check_places(&refund.places)
+            }
         }
     }
 }

@@ -253,11 +253,11 @@ pub enum OrganisationChange {
     MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },
 }
 
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, bincode::Encode, bincode::Decode, IntoWire,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoWire)]
 #[wire(message = PaperNumber, except(place))]
 pub struct RunningNumber {
+    /// 0 until the first restore.
+    pub series: u64,
     pub year: u16,
     pub number: u32,
 }

@@ -39,6 +39,7 @@
 //! 33 organisation:16 key:16             a clerk's shift
 //! 34                                    the cluster's own record; absent: there is none
 //! 35                                    the cluster version; absent: 1
+//! 36 id:16                              the key of the request that made a venue, an event or a ticket's transfer
 //! 38 slot:u16 no:u32                    a pending cancellation; absent: none
 //! 40 slot:u16 no:u32 block:u32          0: risk thresholds; n: risk notes on the nth 64 bookings
 //! ```
@@ -97,6 +98,8 @@ pub enum RecordKey {
     Shift(OrganisationId, RequestKey),
     Cluster,
     Version,
+    /// ID of a venue, an event or a ticket.
+    RequestKey(u128),
     GracePeriod(EventNo),
     Risk(EventNo, u32),
 }
@@ -136,6 +139,7 @@ impl RecordKey {
             | Self::ReceiptNumber(..)
             | Self::Till(..)
             | Self::Shift(..)
+            | Self::RequestKey(_)
             | Self::UserList(..) => None,
             Self::Event(no)
             | Self::Seats(no, _)
@@ -210,6 +214,10 @@ impl RecordKey {
                 out.push(33);
                 out.extend_from_slice(&seller.to_bytes());
                 out.extend_from_slice(&key.to_bytes());
+            }
+            Self::RequestKey(subject) => {
+                out.push(36);
+                out.extend_from_slice(&subject.to_be_bytes());
             }
             Self::Account(user) => {
                 out.push(12);
@@ -359,6 +367,7 @@ impl RecordKey {
                 let key = RequestKey::from_bytes(key.try_into().ok()?);
                 Self::Shift(OrganisationId::from_bytes(*seller), key)
             }
+            36 => Self::RequestKey(u128::from_be_bytes(rest.try_into().ok()?)),
             24 => {
                 let (user, row) = rest.split_first_chunk::<16>()?;
                 let row = (!row.is_empty()).then_some(row);

@@ -9,17 +9,20 @@
 //! - Indexes continue from the backup's, since bookings are compared with policies by index.
 //! - Revisions continue far above the backup's: see [`REVISIONS_SKIPPED`]. The old feed is missing, so consumers read
 //!   the whole state again.
+//! - A restore writes only records that programs of the backup's cluster version can read.
 
 use std::collections::BTreeMap;
 
 use rowlock_core::RecordKey;
-use rowlock_core::codec::{ShardRecord, VersionRecord};
-use rowlock_proto::backup::REVISIONS_SKIPPED;
+use rowlock_core::codec::{ConsumersRecord, ShardRecord, VersionRecord};
+use rowlock_core::feed::consumers::{Consumer, Consumers};
+use rowlock_proto::backup::{RESTORE_CONSUMER, REVISIONS_SKIPPED};
 use rowlock_proto::version::ClusterVersion;
 
 use super::{
     Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, current, state_prefix,
 };
+use crate::audit;
 use crate::engine::Batch;
 use crate::group::Group;
 use crate::keys::{Generation, Space};
@@ -73,15 +76,17 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
 
 impl SnapshotReceiver {
     /// Turns a saved state into the first snapshot of a group of `members`. Also returns the vote to install it under.
+    /// The state has everything that was acknowledged before `moment_ms`; 0 stands for the state's own clock.
     pub fn finish_as_bootstrap(
         self,
         members: BTreeMap<u64, ReplicaLocation>,
+        moment_ms: u64,
     ) -> Result<(Vote, Snapshot), Error> {
         let (saved, SnapshotData::Received(mut received)) = self.finish()? else {
             return Err(Error::NotBuilt);
         };
         let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
-        adapt_to_new_cluster(&mut received)?;
+        adapt_to_new_cluster(&mut received, moment_ms)?;
         first_snapshot(received, index, members)
     }
 
@@ -122,7 +127,7 @@ fn first_snapshot(
 }
 
 /// Changes the values that must differ between the two clusters.
-fn adapt_to_new_cluster(received: &mut Received) -> Result<(), Error> {
+fn adapt_to_new_cluster(received: &mut Received, moment_ms: u64) -> Result<(), Error> {
     let row = row_key(&received.group, received.generation, RecordKey::Shard);
     let mut record = match received.group.disk.get(Space::State, &row)? {
         Some(record) => ShardRecord::decode(&record)?,
@@ -132,11 +137,32 @@ fn adapt_to_new_cluster(received: &mut Received) -> Result<(), Error> {
     if record.revision != received.revision {
         return Err(Error::Chunk("has a revision that differs from the head's"));
     }
+    let (group, mut batch) = (&received.group, Batch::default());
+    audit::record_restore(&group.disk, group.id, received.generation, record.revision, &mut batch)?;
     record.revision = record.revision.saturating_add(REVISIONS_SKIPPED);
     received.revision = record.revision;
-    let mut batch = Batch::default();
     batch.put(Space::State, &row, &record.encode());
+    let moment_ms = if moment_ms == 0 { record.clock_ms } else { moment_ms };
+    register_reconciliation(received, &record, moment_ms, &mut batch)?;
     // The new cluster has nodes of its own.
     batch.delete(Space::State, &row_key(&received.group, received.generation, RecordKey::Cluster));
     Ok(received.group.disk.write("write a snapshot's rows", &batch)?)
+}
+
+/// Registers the consumer that tells API servers to compare the payments since `moment_ms` with the provider's.
+fn register_reconciliation(
+    received: &Received,
+    shard: &ShardRecord,
+    moment_ms: u64,
+    batch: &mut Batch,
+) -> Result<(), Error> {
+    let row = row_key(&received.group, received.generation, RecordKey::Consumers);
+    let mut consumers = match received.group.disk.get(Space::State, &row)? {
+        Some(record) => ConsumersRecord::decode(&record)?,
+        None => Consumers::default(),
+    };
+    let consumer = Consumer { position: shard.revision, moved_ms: shard.clock_ms, lease: None };
+    consumers.by_name.insert(format!("{RESTORE_CONSUMER}{moment_ms}"), consumer);
+    batch.put(Space::State, &row, &ConsumersRecord::encode(&consumers));
+    Ok(())
 }

@@ -1,7 +1,6 @@
 """Steps that compare stored state and interfaces with the record. None changes a recorded answer."""
 
 import json
-import re
 from collections.abc import Iterator
 
 from compat import openapi, surface
@@ -10,9 +9,6 @@ from compat.compare import Finding, differences, gone
 from compat.errors import Failure
 from compat.timing import MINUTE
 from compat.values import JsonObject
-
-# Requests whose repeats a restored cluster may not know: it has no change feed from before the backup.
-KNOWN_BY_THE_FEED = re.compile(r"^/venues$|^/events$|/transfer$")
 
 
 def answers_are_the_same(session: Session) -> Iterator[Finding]:
@@ -29,10 +25,6 @@ def refusals_are_the_same(session: Session) -> Iterator[Finding]:
 
 def repeats_get_first_answers(session: Session) -> Iterator[Finding]:
     yield from session.compare(session.record["repeats"])
-
-
-def repeats_are_restored(session: Session) -> Iterator[Finding]:
-    yield from session.compare([it for it in session.record["repeats"] if not KNOWN_BY_THE_FEED.search(it["path"])])
 
 
 def repeats_had_no_effect(session: Session) -> Iterator[Finding]:
@@ -55,11 +47,14 @@ def audit_hashes_are_equal(session: Session) -> Iterator[Finding]:
 
 
 def audit_hashes_are_restored(session: Session) -> Iterator[Finding]:
-    """A restored cluster has no old changes to follow. So heads of events in which nothing lapses are given to it as
-    those of its present revision."""
-    for old in (it for it in session.record["audits"] if not it["lapses"]):
-        answer = session.ask("GET", f"/events/{old['head']['event']}/terms", "admin")
-        yield from audit_since(session, old["head"] | {"revision": int(answer.headers["Rowlock-Revision"])})
+    """A restored cluster has no old changes. Its audits begin at the backup's heads, which are the recorded ones."""
+    for old in session.record["audits"]:
+        try:
+            session.playground.rowctl("audit", "verify", old["head"]["event"])
+        except Failure as error:
+            yield f"{old['head']['event']}: {error}"
+        if not old["lapses"]:
+            yield from audit_since(session, old["head"])
 
 
 def histories_are_the_same(session: Session) -> Iterator[Finding]:

@@ -55,7 +55,7 @@ ON_THE_BACKUP: list[Step] = [
     reads.answers_are_the_same,
     reads.audit_hashes_are_restored,
     reads.refusals_are_the_same,
-    reads.repeats_are_restored,
+    reads.repeats_get_first_answers,
     writes.old_codes_admit_once,
     writes.old_secrets_work,
     writes.receipt_numbers_continue,

@@ -8,14 +8,16 @@
 //! failures:
 //! - The feed lags behind the state: the lookup waits until the feed reaches the caller's revision.
 //! - Another server applied the request before this one started: the recent part of each feed is replayed at startup.
+//! - The feed lacks the request, after a restore or on a new replica: the state has the keys of creations and transfers
+//!   from cluster version 2 on. For an earlier request, the caller decides by what can't have changed.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api_base::problem::Problem;
-use rowlock_client::types::{Change, ChangeKind, Position, RequestKey, ShardId};
-use rowlock_client::{Answered, Error};
+use rowlock_client::types::{Change, ChangeKind, Position, RequestKey, ShardId, Slot};
+use rowlock_client::{Answered, Client, Error, key};
 use rowlock_proto::ErrorCode;
 use tokio::sync::Notify;
 
@@ -27,6 +29,13 @@ const KEYS_MAX: usize = 65_536;
 const FEED_TIME_MAX: Duration = Duration::from_secs(3);
 /// Name of the command that creates an event. It distinguishes the creation from later `EventChanged` changes.
 const CREATE_EVENT: &str = "create-event";
+/// The first 32 bits of the key of a venue's edit. The feed tells an edit from a creation by nothing else.
+const EDIT_KEY: u128 = 0xed17_ed17;
+
+/// Returns a new key for a command that edits a venue.
+pub fn venue_edit_key() -> RequestKey {
+    RequestKey((EDIT_KEY << 96) | (key::request_key().0 >> 32))
+}
 
 #[derive(Debug, Default)]
 pub struct IdempotencyCache {
@@ -37,7 +46,9 @@ pub struct IdempotencyCache {
 #[derive(Debug, Default)]
 struct Applied {
     keys: HashSet<RequestKey>,
-    order: VecDeque<RequestKey>,
+    order: VecDeque<(RequestKey, Option<u128>)>,
+    /// Ids of the venues, events and tickets whose creation or transfer has its key in `keys`.
+    subjects: HashSet<u128>,
     /// The revision up to which the feed of each shard was read.
     revisions: BTreeMap<u32, u64>,
 }
@@ -48,24 +59,31 @@ impl IdempotencyCache {
     }
 
     pub(crate) fn observe(&self, change: &Change) {
-        let is_tracked = match &change.kind {
-            ChangeKind::HoldExtended { .. }
-            | ChangeKind::TicketUnredeemed { .. }
-            | ChangeKind::TicketTransferred { .. }
-            | ChangeKind::VenuePut { .. } => true,
-            ChangeKind::EventChanged { .. } => change.command == CREATE_EVENT,
-            _ => false,
+        let Some(key) = change.key else { return };
+        let subject = match &change.kind {
+            ChangeKind::HoldExtended { .. } | ChangeKind::TicketUnredeemed { .. } => None,
+            ChangeKind::TicketTransferred { booking, place, .. } => {
+                u8::try_from(*place).ok().map(|item| booking.ticket(item).0)
+            }
+            ChangeKind::VenuePut { venue } if key.0 >> 96 != EDIT_KEY => Some(venue.0),
+            ChangeKind::EventChanged { event, .. } if change.command == CREATE_EVENT => {
+                Some(event.0)
+            }
+            _ => return,
         };
-        let Some(key) = change.key.filter(|_| is_tracked) else { return };
         let mut applied = self.lock_applied();
         if !applied.keys.insert(key) {
             return;
         }
-        applied.order.push_back(key);
+        applied.subjects.extend(subject);
+        applied.order.push_back((key, subject));
         if applied.order.len() > KEYS_MAX
-            && let Some(oldest) = applied.order.pop_front()
+            && let Some((oldest, subject)) = applied.order.pop_front()
         {
             applied.keys.remove(&oldest);
+            if let Some(subject) = subject {
+                applied.subjects.remove(&subject);
+            }
         }
     }
 
@@ -97,6 +115,22 @@ impl IdempotencyCache {
                 "it is not known yet whether this request was carried out before; send it again";
             Problem::new(ErrorCode::Unavailable, what).retry_after(1)
         })
+    }
+
+    /// Returns whether the request with this key created a venue or an event, or transferred a ticket, by position
+    /// `at`. `subject` is that thing's slot and id. Returns `None` if neither the state nor the feed has any such request.
+    pub async fn is_request_of(
+        &self,
+        inventory: &Client,
+        (slot, subject): (Slot, u128),
+        key: RequestKey,
+        at: Position,
+    ) -> Result<Option<bool>, Problem> {
+        let stored = inventory.request_key_of(slot, subject).await?;
+        if stored == Some(key) || self.was_applied(key, at).await? {
+            return Ok(Some(true));
+        }
+        Ok((stored.is_some() || self.lock_applied().subjects.contains(&subject)).then_some(false))
     }
 
     /// Handles the cluster's refusal of a possible retry. Returns the current state, read by `now`, if the same

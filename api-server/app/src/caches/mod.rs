@@ -1,7 +1,7 @@
 //! Caches of the cluster's data. Each is bounded, and may be lost at any time.
 
 pub(crate) mod events;
-pub(crate) mod idempotency;
+pub mod idempotency;
 pub(crate) mod members;
 pub(crate) mod seat_maps;
 pub mod seats;

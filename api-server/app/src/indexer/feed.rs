@@ -100,9 +100,16 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
     let mut feed = app.inventory.watch(shard, after);
     let reading = async {
         let mut read = after;
-        while read < revision
-            && let Ok(batch) = feed.next().await
-        {
+        while read < revision {
+            let batch = match feed.next().await {
+                Ok(batch) => batch,
+                // The feed begins later after a restore, and on a replica that began with a snapshot.
+                Err(WatchError::Compacted { oldest: Some(oldest) }) if oldest > read => {
+                    (read, feed) = (oldest, app.inventory.watch(shard, oldest));
+                    continue;
+                }
+                Err(_) => break,
+            };
             let before = batch.changes.iter().take_while(|change| change.revision <= revision);
             before.for_each(|change| app.idempotency_cache.observe(change));
             // An empty batch does not advance the position, because the replica that sent it may lag behind.

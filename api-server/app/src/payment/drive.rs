@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api_payments::provider::{Error, NewIntent, NewRefund, PriorRefunds, with_timeout};
+use api_payments::provider::{Error, NewIntent, NewRefund, with_timeout};
 use api_payments::saga::{self, Outcome, Step, StepResult};
 use rowlock_client::types::{Booking, BookingState, Confirmed, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
@@ -101,8 +101,7 @@ async fn execute_step(
         Step::Cancel { intent: id, .. } => await_intent(attempt, provider.cancel(id)).await,
         Step::Refund { intent: id } => {
             let key = format!("{}:{id}:late", attempt.booking.id);
-            let before = PriorRefunds::default();
-            let new = NewRefund { key, intent: id.clone(), amount: None, before };
+            let new = NewRefund { key, intent: id.clone(), amount: None, ..NewRefund::default() };
             let reference = match with_timeout(provider.refund(new)).await {
                 Ok(reference) => reference,
                 Err(Error::Pending(_)) => {

@@ -1,12 +1,16 @@
 //! Carries out payments and refunds: the calls to the cluster and the provider that the saga of `api_payments` decides.
 //!
 //! Owns: the loop that carries steps out (`drive`), requests to pay ([`pay`]), refunds that bookings owe ([`refunds`]),
-//! payments that other servers left unfinished ([`reconcile`]), and webhooks from providers ([`provider_webhooks`]).
+//! payments that other servers left unfinished ([`reconcile`]), webhooks from providers ([`provider_webhooks`]),
+//! and payments that a restore lost ([`after_restore`]).
 //! Must not: use this machine's clock for any decision, except for when to check a payment again and whether a customer
 //! took too long to authenticate. The invariants of P6 are listed in `api_payments`.
 
+pub mod after_restore;
 mod drive;
+mod lost_refunds;
 pub mod pay;
 pub mod provider_webhooks;
 pub mod reconcile;
+mod refund_note;
 pub mod refunds;

@@ -60,7 +60,11 @@ fn none_if_missing<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
 }
 
 /// Returns true if the booking was paid with this intent: then there is nothing to do.
-async fn is_already_paid(app: &App, intent: &str, booking: &str) -> Result<bool, Problem> {
+pub(super) async fn is_already_paid(
+    app: &App,
+    intent: &str,
+    booking: &str,
+) -> Result<bool, Problem> {
     let Ok(booking) = booking.parse::<BookingId>() else { return Ok(false) };
     match app.inventory.booking(booking).await {
         Ok(found) => Ok(found.value.intent == intent && is_paid(&found.value)),

@@ -19,13 +19,18 @@ use api_payments::refund_plan::NOTHING_TO_PAY;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::life::LATE_REFUND;
-use rowlock_client::types::{Booking, Refund};
+use rowlock_client::types::{Booking, BookingState, Refund};
 
+use super::refund_note::Note;
 use crate::app::App;
+
+/// Reason of a refund that a restore lost. The provider's ids follow it after a colon, so that no server pays the refund
+/// between its recording and its settlement.
+pub(super) const LOST_REASON: &str = "paid before a restore";
 
 /// Returns the booking's refunds that go through a payment provider, with their numbers. Refunds at the desk are left
 /// out.
-fn provider_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
+pub(super) fn provider_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
     let money = booking.extras.money.as_deref();
     let at_desk = move |number: &u32| money.is_some_and(|it| it.desk_refunds.contains(number));
     (0..).zip(&booking.extras.refunds).filter(move |(number, _)| !at_desk(number))
@@ -75,6 +80,20 @@ pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
     }
 }
 
+/// Returns the text that precedes a refund's number in its key.
+pub(super) fn key_prefix(booking: &Booking) -> String {
+    format!("{}:refund:", booking.id)
+}
+
+/// Returns the ids of the provider's refunds that the booking has recorded, each with its number in the booking.
+pub(super) fn recorded_refunds(booking: &Booking) -> impl Iterator<Item = (&str, u32)> {
+    provider_refunds(booking).flat_map(|(number, refund)| {
+        let lost = refund.reason.strip_prefix(LOST_REASON).and_then(|it| it.strip_prefix(": "));
+        let ids = refund.reference.split(", ").chain(lost.unwrap_or_default().split(", "));
+        ids.filter(|id| !id.is_empty()).map(move |id| (id, number))
+    })
+}
+
 /// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid.
 async fn request_refund(
     app: &App,
@@ -82,8 +101,13 @@ async fn request_refund(
     number: u32,
     refund: &Refund,
 ) -> Result<String, Error> {
+    // The note describes the booking as it is now, which is its state after its latest refund.
+    let is_latest = provider_refunds(booking).all(|(other, it)| other <= number || it.amount == 0);
     let new = NewRefund {
-        key: format!("{}:refund:{number}", booking.id),
+        key: format!("{}{number}", key_prefix(booking)),
+        note: if is_latest { Note::of(booking).to_string() } else { String::new() },
+        recorded: recorded_refunds(booking).map(|(id, number)| (id.to_owned(), number)).collect(),
+        is_last: is_latest && booking.state == BookingState::Refunded,
         intent: booking.intent.clone(),
         amount: Some(refund.amount),
         before: prior_refunds(booking, number),

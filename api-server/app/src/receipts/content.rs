@@ -138,6 +138,13 @@ pub struct Content {
     pub test: bool,
     /// Language of all texts. Older receipts have none, and are in English.
     pub language: String,
+    /// Number of restores that the cluster had been through when the receipt was stored.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) restores: u8,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Content {
@@ -204,6 +211,7 @@ impl Inputs<'_> {
             payment,
             test: is_test_payment(&booking.intent),
             language: language.tag().to_owned(),
+            restores: 0,
         }
     }
 

@@ -12,15 +12,18 @@
 //! - Two servers issue the same receipt, or a request comes again: the first one stays, and has one number.
 //! - The event is rescheduled, the organisation renamed, or places are returned: the receipt stores its final text, so
 //!   it doesn't change.
+//! - A restore keeps a number and loses its receipt, since their shards were saved at different moments: a receipt that
+//!   is stored after a restore is numbered under a key of its own, so it can't inherit that number.
 
 mod content;
 mod pdf;
 
 use rowlock_client::Answered;
 use rowlock_client::money::Paper;
-use rowlock_client::organisations::PaperNumber;
-use rowlock_client::types::{Booking, Event, OrganisationId};
+use rowlock_client::types::{Booking, Event, OrganisationId, ShardId};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::backup::restores;
+use rowlock_proto::version::ClusterVersion;
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -63,8 +66,10 @@ pub fn subjects(app: &App, booking: &Booking, event: &Event) -> Vec<Subject> {
     due.into_iter().map(|due| due.subject).collect()
 }
 
-fn format_number(PaperNumber { year, number, .. }: &PaperNumber) -> String {
-    format!("{year}-{number:05}")
+/// Returns the key under which a receipt is numbered.
+fn number_key(subject: Subject, content: &Content) -> u32 {
+    // The keys of subjects have 18 bits.
+    subject.key() | (u32::from(content.restores) << 20)
 }
 
 /// Returns all receipts of a booking, in the order of their subjects. Issues those that are due.
@@ -83,21 +88,26 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
     }
     let receipts = store_missing_receipts(app, found, &event, &due).await?;
     let seller = seller_id_of(&event);
-    let mut numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
+    let mut numbers = app.inventory.receipt_numbers(seller, booking.id).await?.value;
     let has_number = |place| numbers.iter().any(|it| it.place == place);
-    let rest: Vec<_> = receipts.iter().filter(|(it, _)| !has_number(it.key())).collect();
+    let rest: Vec<_> =
+        receipts.iter().filter(|(it, content)| !has_number(number_key(*it, content))).collect();
     if !rest.is_empty() {
         for (subject, content) in rest {
-            let receipt = (booking.id, subject.key());
+            let receipt = (booking.id, number_key(*subject, content));
             app.inventory.number_paper(seller, receipt, content.year()).await?;
         }
-        numbers = app.inventory.paper_numbers(seller, booking.id).await?.value;
+        numbers = app.inventory.receipt_numbers(seller, booking.id).await?.value;
     }
-    let number_of =
-        |subject: Subject| numbers.iter().find(|it| it.place == subject.key()).map(format_number);
+    let number_of = |subject: Subject, content: &Content| {
+        let number = numbers.iter().find(|it| it.place == number_key(subject, content));
+        number.map(ToString::to_string)
+    };
+    let sale = receipts.iter().find(|(subject, _)| *subject == Subject::Sale);
+    let sale = sale.and_then(|(subject, content)| number_of(*subject, content));
     let issued = receipts.into_iter().filter_map(|(subject, content)| {
-        let corrects = matches!(subject, Subject::Refund(_)).then(|| number_of(Subject::Sale));
-        Some(Issued { subject, number: number_of(subject)?, corrects: corrects.flatten(), content })
+        let corrects = sale.clone().filter(|_| matches!(subject, Subject::Refund(_)));
+        Some(Issued { subject, number: number_of(subject, &content)?, corrects, content })
     });
     Ok(issued.collect())
 }
@@ -140,8 +150,16 @@ async fn store_missing_receipts(
     let payments = receipts.iter().filter(|(subject, _)| is_payment(*subject));
     let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();
     let is_alone = new.iter().filter(|due| is_payment(due.subject)).count() == 1;
+    let mut restores = u8::try_from(restores(found.at.revision)).unwrap_or(u8::MAX);
+    // API servers of version 1 would number the receipt a second time, under the key of its subject.
+    if restores > 0
+        && app.inventory.cluster_version(ShardId(found.at.shard)).await? < ClusterVersion::V2
+    {
+        restores = 0;
+    }
     for due in new {
-        let content = inputs.content(booking, due, is_alone.then_some(before.as_slice()));
+        let mut content = inputs.content(booking, due, is_alone.then_some(before.as_slice()));
+        content.restores = restores;
         let content = serde_json::to_vec(&content).map_err(|error| serde_problem(&error))?;
         let receipt = Paper { place: due.subject.key(), content };
         app.inventory.keep_paper(booking.id, receipt).await?;

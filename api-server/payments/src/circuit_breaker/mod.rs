@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use self::state::Breaker;
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, FraudSignals, Intent, IntentChain, NewIntent, NewRefund,
-    Provider, ProviderWebhook, RefundSummary, WebhookError,
+    Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
+    NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 
 /// Timeout of a call. Shorter than the time that the saga gives a provider.
@@ -152,5 +152,15 @@ impl Provider for CircuitBreaker {
     }
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         self.call(self.inner.refund_summary(intent))
+    }
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        self.call(self.inner.charge_of(intent))
+    }
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        // This call bypasses the breaker, because a slow report must not stop payments.
+        self.inner.activity(since_ms, cursor)
+    }
+    fn lists_refunds(&self, intent: Option<&str>) -> bool {
+        self.inner.lists_refunds(intent)
     }
 }

@@ -13,6 +13,8 @@
 //!   order counts as never authorised, unless the log says that it was.
 //! - A refund is searched for by its own name before it is requested, since PayPal forgets request ids.
 //! - Refunds and disputes name their capture, so their order is looked up by the capture's id.
+//! - Only the transaction search lists payments. It needs a permission and lags by up to three hours, so it is used to
+//!   find charges, and refunds are read from each order.
 
 mod event;
 mod signature;
@@ -35,10 +37,10 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use self::signature::SignatureHeaders;
-use self::wire::{Capture, Order, Part, Token, WireDispute};
+use self::wire::{Capture, Order, Part, Report, Token, WireDispute};
 use crate::provider::{
-    Answer, Dispute, Error, Intent, IntentChain, IntentState, NewIntent, NewRefund, Provider,
-    ProviderWebhook, RefundSummary, WebhookError,
+    ActivePayment, Activity, Answer, Charge, Dispute, Error, Intent, IntentChain, IntentState,
+    NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::refund_plan::Next;
 
@@ -50,6 +52,8 @@ pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 const TOKEN_SPARE: Duration = Duration::from_secs(60);
 /// Limit of attempts of one booking that `find_intents` reads.
 const ATTEMPTS_MAX: usize = 10;
+/// Period of one transaction search. PayPal allows 31 days.
+const SEARCH_PERIOD_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 const ID_CHARS_MAX: usize = 64;
 /// Limit of certificate keys that are cached. PayPal changes its certificate about once a year.
 const KEYS_MAX: usize = 8;
@@ -249,6 +253,36 @@ impl PayPal {
         }
     }
 
+    /// Returns a page of the transaction search. A cursor is the start of a period, a colon, and a page's number.
+    async fn search_captures(&self, since_ms: u64, cursor: &str) -> Result<Activity, Error> {
+        let at =
+            cursor.split_once(':').and_then(|(ms, page)| ms.parse().ok().zip(page.parse().ok()));
+        let (start_ms, page): (u64, u32) = at.unwrap_or((since_ms, 1));
+        let (period_end_ms, now_ms) = (start_ms.saturating_add(SEARCH_PERIOD_MS), time::now_ms());
+        let date = |ms: u64| time::rfc3339(ms - ms % 1_000);
+        let path = format!(
+            "/v1/reporting/transactions?start_date={}&end_date={}&page_size=100&page={page}",
+            date(start_ms),
+            date(period_end_ms.min(now_ms)),
+        );
+        let report: Report = match self.call(Method::GET, &path, None, None, "").await {
+            Ok(report) => report,
+            Err(error) if wire::is_transient(&error) => return Err(error),
+            Err(error) => {
+                tracing::error!(%error, "PayPal refuses the transaction search; look for lost charges in its dashboard");
+                return Ok(Activity::default());
+            }
+        };
+        let next = if page < report.total_pages {
+            Some(format!("{start_ms}:{}", page + 1))
+        } else {
+            (period_end_ms < now_ms).then(|| format!("{period_end_ms}:1"))
+        };
+        let payments =
+            report.into_captures().map(|intent| ActivePayment { intent, charged_for: None });
+        Ok(Activity { payments: payments.collect(), next })
+    }
+
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let mut refused = false;
         loop {
@@ -262,6 +296,9 @@ impl PayPal {
                 Next::Request(planned) => planned,
             };
             let mut body = json!({"custom_id": new.key});
+            if let Some(id) = wire::invoice_id(&planned.key, &new.note) {
+                body["invoice_id"] = json!(id);
+            }
             if let Some(minor) = planned.amount {
                 body["amount"] = wire::amount_json(minor, &charge.currency)?;
             }
@@ -413,6 +450,15 @@ impl Provider for PayPal {
             let order = self.order_by_any_id(found.capture()).await?.id;
             Ok(found.into_dispute(order))
         })
+    }
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        Box::pin(async move { Ok(self.fetch_order(intent).await?.charge()) })
+    }
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        Box::pin(self.search_captures(since_ms, cursor))
+    }
+    fn lists_refunds(&self, _intent: Option<&str>) -> bool {
+        false
     }
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move { Ok(self.order_by_any_id(intent).await?.refund_summary()) })

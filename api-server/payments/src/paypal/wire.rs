@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use api_base::money;
 use api_base::secret::Secret;
+use api_base::{money, time};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::provider::{
-    Action, Dispute, DisputeState, Error, Intent, IntentState, NewIntent, RefundSummary,
+    Action, Charge, Dispute, DisputeState, Entry, Error, Intent, IntentState, NewIntent,
+    RefundSummary,
 };
-use crate::refund_plan::{Charge, Entry};
 use crate::saga::NOT_CHARGEABLE;
 
 /// Currencies that have hundredths, but that PayPal accepts only in whole units.
@@ -20,6 +20,7 @@ const SUPPORTED: &[&str] = &[
     "AUD", "BRL", "CAD", "CHF", "CNY", "CZK", "DKK", "EUR", "GBP", "HKD", "HUF", "ILS", "INR",
     "JPY", "MXN", "MYR", "NOK", "NZD", "PHP", "PLN", "SEK", "SGD", "THB", "TWD", "USD",
 ];
+const INVOICE_ID_CHARS_MAX: usize = 127;
 /// PayPal's only payment method.
 pub(super) const METHOD: &str = "paypal";
 
@@ -82,7 +83,47 @@ pub(super) struct Part {
     #[serde(default)]
     custom_id: String,
     #[serde(default)]
+    invoice_id: Option<String>,
+    #[serde(default)]
+    create_time: String,
+    #[serde(default)]
     amount: Amount,
+}
+
+/// A page of the transaction search.
+#[derive(Debug, Deserialize)]
+pub(super) struct Report {
+    #[serde(default)]
+    transaction_details: Vec<Reported>,
+    #[serde(default)]
+    pub(super) total_pages: u32,
+}
+
+#[derive(Debug, Deserialize)]
+struct Reported {
+    transaction_info: Transaction,
+}
+
+#[derive(Debug, Deserialize)]
+struct Transaction {
+    #[serde(default)]
+    transaction_id: String,
+    #[serde(default)]
+    transaction_event_code: String,
+}
+
+impl Report {
+    /// Returns the ids of the captures. The event codes of payments begin with `T00`.
+    pub(super) fn into_captures(self) -> impl Iterator<Item = String> {
+        let all = self.transaction_details.into_iter().map(|it| it.transaction_info);
+        all.filter(|it| it.transaction_event_code.starts_with("T00")).map(|it| it.transaction_id)
+    }
+}
+
+/// Returns the `invoice_id` that stores a refund's note; `None` if there is no note, or it does not fit. PayPal may
+/// refuse an id that it has seen, so it begins with the request's key.
+pub(super) fn invoice_id(key: &str, note: &str) -> Option<String> {
+    Some(format!("{key}#{note}")).filter(|id| !note.is_empty() && id.len() <= INVOICE_ID_CHARS_MAX)
 }
 
 /// A capture that was fetched by its own id, to find its order.
@@ -332,9 +373,12 @@ impl Part {
 
     /// Returns the refund as an entry in the provider's ledger.
     pub(super) fn entry(&self) -> Entry {
+        let note = self.invoice_id.as_deref().and_then(|id| id.split_once('#'));
         Entry {
             id: self.id.clone(),
             name: self.custom_id.clone(),
+            note: note.map_or("", |(_, note)| note).to_owned(),
+            created_ms: time::parse(&self.create_time),
             amount: self.amount.minor(),
             is_effective: self.is_effective(),
             is_pending: self.status == "PENDING",
@@ -361,6 +405,15 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
         // many calls with unsigned webhooks.
         429 => Error::Down(RATE_LIMIT_PAUSE),
         status => Error::NoResponse(format!("{status} {issue}")),
+    }
+}
+
+/// Returns true if a call may succeed later without an operator's help.
+pub(super) fn is_transient(error: &Error) -> bool {
+    match error {
+        Error::NoResponse(why) => !["401 ", "403 ", "404 "].iter().any(|it| why.starts_with(it)),
+        Error::Down(_) => true,
+        Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) => false,
     }
 }
 

@@ -7,6 +7,7 @@ fn refund(number: usize, amounts: &[u64]) -> NewRefund {
         intent: "pi_1".to_owned(),
         amount: Some(amounts[number]),
         before: PriorRefunds { refunded: amounts[..number].iter().sum(), charged_back: 0 },
+        ..NewRefund::default()
     }
 }
 
@@ -18,7 +19,7 @@ fn charge(amount: u64) -> Charge {
 impl Charge {
     fn record(&mut self, name: &str, amount: u64, is_effective: bool) -> Entry {
         let id = format!("re_{}", self.refunds.len());
-        let entry = Entry { id, name: name.to_owned(), amount, is_effective, is_pending: false };
+        let entry = Entry { id, name: name.to_owned(), amount, is_effective, ..Entry::default() };
         self.refunds.push(entry.clone());
         entry
     }
@@ -33,10 +34,6 @@ impl Charge {
                 self.settlement_reference(new, &made).unwrap()
             }
         }
-    }
-
-    fn refunded(&self) -> u64 {
-        effective_total(self.refunds.iter())
     }
 }
 
@@ -132,11 +129,11 @@ fn pending_refund_is_neither_settled_nor_requested_again() {
         key: "b:refund:0".to_owned(),
         intent: "pi_1".to_owned(),
         amount: Some(500),
-        before: PriorRefunds::default(),
+        ..NewRefund::default()
     };
     let entry = |is_effective, is_pending| {
         let (id, name) = ("re_1".to_owned(), new.key.clone());
-        Entry { id, name, amount: 500, is_effective, is_pending }
+        Entry { id, name, amount: 500, is_effective, is_pending, ..Entry::default() }
     };
     let charge = |refunds| Charge {
         amount: 500,
@@ -160,4 +157,27 @@ fn pending_refund_is_neither_settled_nor_requested_again() {
         panic!("it has to be asked for anew")
     };
     assert_eq!((ask.amount, ask.key.as_str()), (Some(500), "b:refund:0:1"));
+}
+
+#[test]
+fn p6_lost_refund_with_the_same_key_counts_only_with_its_amount() {
+    let mut charge = charge(240);
+    charge.record("bkg:refund:0", 80, true);
+    charge.record("bkg:refund:1", 80, true);
+    let whole = NewRefund { is_last: true, ..refund(0, &[240]) };
+    let Next::Request(ask) = charge.next_step(&whole, false) else { panic!("80 are owed") };
+    assert_eq!((ask.amount, ask.key.as_str()), (Some(80), "bkg:refund:0:1"));
+    charge.pay(&whole);
+    assert!(matches!(charge.next_step(&whole, false), Next::Settle(_)));
+    assert_eq!(charge.refunded(), 240);
+}
+
+#[test]
+fn p6_lost_refund_recorded_under_another_number_pays_only_that_one() {
+    let mut charge = charge(240);
+    charge.record("bkg:refund:1", 80, true);
+    let new = |it| NewRefund { recorded: vec![("re_0".to_owned(), 0)], ..refund(it, &[80, 80]) };
+    assert_eq!((charge.pay(&new(0)).as_str(), charge.refunded()), ("re_0", 80));
+    assert_eq!((charge.pay(&new(1)).as_str(), charge.refunded()), ("re_1", 160));
+    assert_eq!((charge.pay(&new(1)).as_str(), charge.refunded()), ("re_1", 160));
 }

@@ -43,11 +43,12 @@ async fn two_servers_share_one_ledger_and_charge_once() {
     assert_eq!(one.cancel(&made.id).await.unwrap().state, IntentState::Succeeded);
     let back = |key: &str, amount| {
         let (key, intent, before) = (key.to_owned(), made.id.clone(), PriorRefunds::default());
-        NewRefund { key, intent, amount, before }
+        NewRefund { key, intent, amount, before, ..NewRefund::default() }
     };
     let first = one.refund(back("a", Some(2_000))).await.unwrap();
     assert_eq!(two.refund(back("a", Some(2_000))).await.unwrap(), first);
-    let over = two.refund(back("b", Some(3_001))).await;
+    let before = PriorRefunds { refunded: 2_000, charged_back: 0 };
+    let over = two.refund(NewRefund { before, ..back("b", Some(3_001)) }).await;
     assert!(matches!(over, Err(Error::Refused(_))), "{over:?}");
     assert_ne!(two.refund(back("c", None)).await.unwrap(), first);
     assert_eq!(two.find_intents("r", "").await.unwrap(), [paid]);
@@ -103,4 +104,20 @@ async fn three_d_secure_card_requires_authentication() {
 
 fn declined(reason: &str) -> IntentState {
     IntentState::Declined(reason.to_owned())
+}
+
+#[tokio::test]
+async fn activity_lists_each_charge_since_a_time_once_across_pages() {
+    let dir = tempfile::tempdir().unwrap();
+    let sandbox = Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap();
+    let mut charged = Vec::new();
+    for number in 0..=PAGE {
+        let made = sandbox.create(new_intent(&number.to_string(), "pm_card_visa")).await.unwrap();
+        charged.insert(0, sandbox.confirm(&made.id).await.unwrap().id);
+    }
+    let first = sandbox.activity(0, "").await.unwrap();
+    let second = sandbox.activity(0, &first.next.unwrap()).await.unwrap();
+    let listed = first.payments.into_iter().chain(second.payments).map(|it| it.intent);
+    assert_eq!((listed.collect::<Vec<_>>(), second.next), (charged, None));
+    assert_eq!(sandbox.activity(u64::MAX, "").await.unwrap(), Activity::default());
 }

@@ -31,15 +31,16 @@ use axum::http::{Method, Request, header};
 use bytes::Bytes;
 use form_urlencoded::Serializer;
 use http_body_util::Full;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::time::Instant;
 
 use self::wire::{List, Paid, PaymentIntent, Refund, WireDispute};
 use crate::provider::{
-    Answer, CardForm, Dispute, Error, FraudSignals, Intent, IntentChain, NewIntent, NewRefund,
-    Provider, ProviderWebhook, RefundSummary, WebhookError,
+    ActivePayment, Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent,
+    IntentChain, IntentState, NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary,
+    WebhookError,
 };
-use crate::refund_plan::{Charge, Next};
+use crate::refund_plan::Next;
 use crate::sandbox;
 
 /// Address of Stripe's API.
@@ -66,6 +67,8 @@ const ATTEMPTS_MAX: usize = 10;
 const PAGES_MAX: usize = 5;
 const PAGE: u32 = 100;
 const METHOD_CHARS_MAX: usize = 255;
+/// Longest value that Stripe accepts in metadata.
+const METADATA_CHARS_MAX: usize = 500;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -302,6 +305,43 @@ impl Stripe {
         Ok(Charge { amount, currency, amount_step, refunds, lists_chargebacks: false })
     }
 
+    /// Returns a page of the objects at `path` that were created since a time, newest first, after the id `after`.
+    async fn list_since<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        since_ms: u64,
+        after: &str,
+    ) -> Result<List<T>, Error> {
+        let since = (since_ms / 1_000).to_string();
+        let mut query =
+            Form::default().with("created[gte]", &since).with("limit", &PAGE.to_string());
+        if !after.is_empty() {
+            query = query.with("starting_after", after);
+        }
+        self.call(Method::GET, &format!("{path}?{}", query.encoded()), None, None, "").await
+    }
+
+    /// Lists the refunds first, since their tickets must be voided, and then the charges. A cursor is the last id, for
+    /// charges behind `c:`.
+    async fn fetch_activity(&self, since_ms: u64, cursor: &str) -> Result<Activity, Error> {
+        let Some(after) = cursor.strip_prefix("c:") else {
+            let page: List<Refund> = self.list_since("/v1/refunds", since_ms, cursor).await?;
+            let last = page.data.last().filter(|_| page.has_more);
+            let next = Some(last.map_or_else(|| "c:".to_owned(), |last| last.id.clone()));
+            let intents = page.data.into_iter().filter_map(|refund| refund.payment_intent);
+            let payments = intents.map(|intent| ActivePayment { intent, charged_for: None });
+            return Ok(Activity { payments: payments.collect(), next });
+        };
+        let page: List<PaymentIntent> =
+            self.list_since("/v1/payment_intents", since_ms, after).await?;
+        let next = page.data.last().filter(|_| page.has_more).map(|last| format!("c:{}", last.id));
+        let intents = page.data.into_iter().filter_map(|intent| intent.into_intent().ok());
+        let payments = intents
+            .filter(|intent| intent.state == IntentState::Succeeded && !intent.booking.is_empty())
+            .map(|intent| ActivePayment { intent: intent.id, charged_for: Some(intent.booking) });
+        Ok(Activity { payments: payments.collect(), next })
+    }
+
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let (mut refused, mut replayed) = (false, false);
         loop {
@@ -344,8 +384,29 @@ impl Stripe {
                     return Err(Error::Refused(why));
                 }
                 Err(failed) => return Err(failed.error),
-                Ok(made) => return charge.settlement_reference(&new, &Refund::entry(&made)),
+                Ok(made) => {
+                    let made = Refund::entry(&made);
+                    // A charge that is refunded in full has no tickets left, which needs no note.
+                    if charge.refunded().saturating_add(made.amount) < charge.amount {
+                        self.store_note(&made.id, &new.note).await;
+                    }
+                    return charge.settlement_reference(&new, &made);
+                }
             }
+        }
+    }
+
+    /// Adds a note to a refund. It can't be part of the request for the refund: the note may differ between tries, and
+    /// Stripe refuses an idempotency key with other parameters.
+    async fn store_note(&self, refund: &str, note: &str) {
+        if !(1..=METADATA_CHARS_MAX).contains(&note.len()) || checked_id(refund).is_err() {
+            return;
+        }
+        let form = Form::default().with(&format!("metadata[{}]", wire::NOTE), note);
+        let path = format!("/v1/refunds/{refund}");
+        let stored = self.call::<IgnoredAny>(Method::POST, &path, Some(form), None, refund).await;
+        if let Err(error) = stored {
+            tracing::info!(refund, %error, "storing the tickets of a refund at Stripe failed");
         }
     }
 }
@@ -465,6 +526,12 @@ impl Provider for Stripe {
             let paid: Paid = self.call(Method::GET, &path, None, None, intent).await?;
             Ok(paid.fraud_signals())
         })
+    }
+    fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
+        Box::pin(self.fetch_charge(intent))
+    }
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        Box::pin(self.fetch_activity(since_ms, cursor))
     }
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move {

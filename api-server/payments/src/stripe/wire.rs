@@ -8,8 +8,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::units;
-use crate::provider::{Action, Dispute, DisputeState, Error, FraudSignals, Intent, IntentState};
-use crate::refund_plan::Entry;
+use crate::provider::{
+    Action, Dispute, DisputeState, Entry, Error, FraudSignals, Intent, IntentState,
+};
 use crate::saga::METHOD_UNKNOWN;
 
 /// Time that callers are told to wait when Stripe still limits our rate after all retries.
@@ -23,7 +24,8 @@ pub(super) const METHOD: &str = "rowlock_method";
 pub(super) const REQUEST: &str = "rowlock_request";
 pub(super) const FINGERPRINT: &str = "rowlock_fingerprint";
 pub(super) const PREVIOUS: &str = "rowlock_previous";
-/// Key of a refund's metadata.
+/// Keys of a refund's metadata.
+pub(super) const NOTE: &str = "rowlock_places";
 pub(super) const REFUND: &str = "rowlock_refund";
 
 #[derive(Debug, Deserialize)]
@@ -81,6 +83,11 @@ pub(super) struct Refund {
     currency: String,
     #[serde(default)]
     status: Option<String>,
+    #[serde(default)]
+    pub(super) payment_intent: Option<String>,
+    /// Seconds since 1970.
+    #[serde(default)]
+    created: Option<u64>,
     #[serde(default)]
     metadata: BTreeMap<String, String>,
 }
@@ -169,7 +176,9 @@ impl Refund {
         Entry {
             id: self.id.clone(),
             name: self.metadata.get(REFUND).cloned().unwrap_or_default(),
+            note: self.metadata.get(NOTE).cloned().unwrap_or_default(),
             amount: self.minor(),
+            created_ms: self.created.map(|seconds| seconds.saturating_mul(1_000)),
             is_effective: self.is_effective(),
             is_pending: matches!(self.status.as_deref(), Some("pending" | "requires_action")),
         }

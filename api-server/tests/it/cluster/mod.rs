@@ -85,6 +85,11 @@ impl Cluster {
         Self::on(self.site.copy())
     }
 
+    /// A new cluster that was restored from a backup of this one as it is now.
+    pub(crate) async fn restored(&self) -> Self {
+        Self::on(self.site.restored().await)
+    }
+
     /// The same inventory for a server that dies at `gate`.
     pub(crate) fn crashing_at(&self, gate: &Arc<CrashPoint>) -> Self {
         Self { gate: Some(Arc::clone(gate)), ..self.clone() }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use axum::body::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
@@ -78,6 +79,8 @@ pub(super) struct LocalNode {
     engine: MemEngine,
     time: Arc<ManualClock>,
     initial_version: ClusterVersion,
+    /// The chunks of the backup that the node begins with; empty if it begins without data.
+    backup: Vec<Bytes>,
     /// Clock time of the last command that was sent to advance the log's time.
     ticked_ms: AtomicU64,
     running: OnceCell<Running>,
@@ -90,7 +93,14 @@ impl LocalNode {
 
     fn on(engine: MemEngine, now_ms: u64, initial_version: ClusterVersion) -> Self {
         let (time, ticked_ms) = (Arc::new(ManualClock::new(now_ms)), AtomicU64::new(0));
-        Self { engine, time, initial_version, ticked_ms, running: OnceCell::new() }
+        Self {
+            engine,
+            time,
+            initial_version,
+            backup: Vec::new(),
+            ticked_ms,
+            running: OnceCell::new(),
+        }
     }
 
     /// Creates another node, on a copy of the disk.
@@ -100,6 +110,13 @@ impl LocalNode {
             running.node.flush().unwrap();
         }
         Self::on(self.engine.copy(), self.clock_ms(), self.initial_version)
+    }
+
+    /// Creates the node of a new cluster, which begins with a backup of this one as it is now.
+    pub(super) async fn restored(&self) -> Self {
+        let (_, mut reader) = self.state().await.save().unwrap();
+        let backup = std::iter::from_fn(|| reader.next_chunk().unwrap()).collect();
+        Self { backup, ..Self::new(self.clock_ms(), self.initial_version) }
     }
 
     pub(super) fn clock_ms(&self) -> u64 {
@@ -120,13 +137,17 @@ impl LocalNode {
             version_max: ClusterVersion::NEWEST,
             required: RequiredVersion::default(),
         };
-        let node = Node::open(&config(self.initial_version), given).await.unwrap();
+        let config = Config { bootstrap: self.backup.is_empty(), ..config(self.initial_version) };
+        let node = Node::open(&config, given).await.unwrap();
         let (rounds, mut log_writer) = (node.rounds(), JoinSet::new());
         log_writer.spawn(async move {
             loop {
                 rounds.next().await.sync();
             }
         });
+        if !config.bootstrap {
+            node.restore(SHARD, &self.backup, self.time.start_ms).await.unwrap();
+        }
         node.lead().await.unwrap();
         Running { node, _log_writer: log_writer }
     }

@@ -209,8 +209,15 @@ fn refunds_are_owed_until_they_are_paid() {
 fn fold(revisions: &[(u64, ChangeKind)]) -> Result<EventAsOf, AsOfError> {
     let chain = Chain::of(EVENT, 1);
     let until = Until::Revision(20);
-    let mut fold =
-        Fold { event: EVENT, chain, until, end: 20, was: EventAsOf::default(), floor: 0 };
+    let mut fold = Fold {
+        event: EVENT,
+        chain,
+        until,
+        end: 20,
+        was: EventAsOf::default(),
+        floor: 0,
+        restores: Restores::default(),
+    };
     for (revision, kind) in revisions {
         let (kind, command) = (kind.clone(), String::new());
         let (index, time_ms, principal, key, encoded) = (*revision, 0, None, None, None);

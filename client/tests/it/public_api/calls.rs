@@ -80,6 +80,14 @@ functions! { Client:
         kept: impl Iterator<Item = std::io::Result<Change>> + Send,
     ) -> Result<audit::EventAsOf, audit::AsOfError>;
     async audit_head(it: &Client, event: EventId) -> Answer<(audit::AuditHead, u32)>;
+    async restores(it: &Client, event: EventId) -> Answer<restores::Restores>;
+    async receipt_numbers(
+        it: &Client, seller: OrganisationId, booking: BookingId,
+    ) -> Answer<Vec<restores::ReceiptNumber>>;
+    async record_lost_refund(
+        it: &Client, id: BookingId, places: &[u32], amount: u64, reason: &str, key: RequestKey,
+    ) -> Answer<RefundDecided>;
+    async request_key_of(it: &Client, slot: Slot, subject: u128) -> Result<Option<RequestKey>, Error>;
     async block_seats(
         it: &Client, event: EventId, seats: &[u32], reason: &str, principal: UserId,
         key: RequestKey,

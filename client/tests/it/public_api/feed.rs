@@ -90,3 +90,18 @@ functions! { messages::Reader:
         it: &messages::Reader, change: &Change, message: messages::Message, event: EventId,
     ) -> Result<Option<serde_json::Value>, Error>;
 }
+
+implements! {
+    restores::ReceiptNumber: [Data, Copy, Display];
+    restores::Restores: [Data, Default];
+}
+
+public_fields! {
+    restores::ReceiptNumber { place: u32, series: u64, year: u32, number: u32 }
+    restores::Restores { backup_revisions: Vec<u64>, head: Option<audit::AuditHead> }
+}
+
+functions! { restores::Restores:
+    fn is_lost(it: &restores::Restores, revision: u64) -> bool;
+    fn continues_after(it: &restores::Restores, revision: u64) -> u64;
+}

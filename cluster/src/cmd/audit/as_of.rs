@@ -1,10 +1,10 @@
 //! An event's seats and bookings as of a revision or a time.
 
-use std::path::Path;
+use std::path::PathBuf;
 
-use anyhow::Context as _;
-use rowlock_client::audit::{BookingAsOf, EventAsOf, SeatAsOf, Until};
+use rowlock_client::audit::{AsOfError, BookingAsOf, EventAsOf, SeatAsOf, Until};
 use rowlock_client::types::{BookingId, EventId};
+use rowlock_proto::backup::restores;
 use serde::Serialize;
 
 use crate::archive::Archive;
@@ -144,16 +144,23 @@ impl PastState {
 pub(super) async fn show(
     event: EventId,
     until: Until,
-    archive: Option<&Path>,
+    archives: &[PathBuf],
     context: &Context,
 ) -> anyhow::Result<bool> {
     let client = context.connect().await?;
     let shard = client.shard_of(event.slot());
-    let archived =
-        archive.map(|dir| anyhow::Ok(Archive::open(dir)?.changes(shard, 0)?)).transpose()?;
-    let archived = archived.into_iter().flatten();
-    let was = client.event_as_of_with(event, until, archived).await;
-    let was = was.context("fold the event's changes")?;
+    let open = |dir: &PathBuf| anyhow::Ok(Archive::open(dir)?.changes(shard, 0)?);
+    let archived = archives.iter().map(open).collect::<anyhow::Result<Vec<_>>>()?;
+    let was = client.event_as_of_with(event, until, archived.into_iter().flatten()).await;
+    let was = was.map_err(|error| {
+        let what = match error {
+            AsOfError::Compacted { oldest } if restores(oldest) > 0 => {
+                "fold the event's changes; those from before a restore are only in the old cluster's feed archive (--from)"
+            }
+            _ => "fold the event's changes",
+        };
+        anyhow::Error::new(error).context(what)
+    })?;
     context.output.show(&PastState::of(event, &was), text)?;
     Ok(true)
 }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
-use rowlock_proto::ids::{OrganisationId, UserId};
+use rowlock_proto::ids::{OrganisationId, RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::risk::{RiskLimits, RiskNote};
 use rowlock_types::shifts::Till;
 use rowlock_types::{Buyer, User};
 
-use super::{Error, decode, encode};
+use super::{Error, decode, encode, encode_onto};
 use crate::cluster::ClusterRecord;
 use crate::directory::organisations::receipt_numbers::RunningNumber;
 use crate::directory::user_lists::Age;
@@ -54,8 +54,8 @@ records! {
     UserRecord: &User => User, 256;
     /// The organisations that a user may be a member of, each with the revision at which that was recorded.
     MembershipsRecord: &BTreeMap<OrganisationId, u64> => BTreeMap<OrganisationId, u64>, 64;
-    /// Running number of a receipt or credit note.
-    ReceiptNumberRecord: RunningNumber => RunningNumber, 8;
+    /// Idempotency key of the request that created a venue or an event, or last transferred a ticket.
+    RequestKeyRecord: RequestKey => RequestKey, 24;
     TillRecord: &Till => Till, 32;
     /// The cluster's membership record.
     ClusterRow: &ClusterRecord => ClusterRecord, 1_024;
@@ -91,6 +91,35 @@ impl ShardRecord {
 
     pub fn decode(bytes: &[u8]) -> Result<Self, Error> {
         decode(bytes)
+    }
+}
+
+/// Running number of a receipt or credit note. Version 2 appends the series, if it is not 0.
+#[derive(Debug)]
+pub struct ReceiptNumberRecord;
+
+impl ReceiptNumberRecord {
+    const WITH_SERIES: u8 = 2;
+
+    pub fn encode(RunningNumber { series, year, number }: RunningNumber) -> Vec<u8> {
+        if series == 0 {
+            return encode((year, number), 8);
+        }
+        let mut out = vec![Self::WITH_SERIES];
+        encode_onto(&mut out, (year, number, series));
+        out
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<RunningNumber, Error> {
+        let Some((&Self::WITH_SERIES, mut rest)) = bytes.split_first() else {
+            return decode(bytes).map(|(year, number)| RunningNumber { series: 0, year, number });
+        };
+        let (year, number, series) = super::decode_front(&mut rest)?;
+        match (rest, series) {
+            ([_, ..], _) => Err(Error::TrailingBytes),
+            ([], 0) => Err(Error::Meaning),
+            ([], series) => Ok(RunningNumber { series, year, number }),
+        }
     }
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod chargeback;
 pub(crate) mod direct;
 pub(crate) mod exchange;
 pub(crate) mod fence;
+pub(crate) mod lost_refunds;
 pub(crate) mod receipts;
 pub(crate) mod refunds;
 pub(crate) mod returns;

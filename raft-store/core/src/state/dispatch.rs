@@ -279,6 +279,9 @@ impl State {
             MoneyCommand::ReverseChargeback { booking, reference } => {
                 context.reverse_chargeback(principal, key, *booking, reference)
             }
+            MoneyCommand::RecordRefund { booking, refund } => {
+                context.record_lost_refund(principal, key, *booking, refund)
+            }
             MoneyCommand::KeepPaper { booking, paper } => {
                 context.store_document(principal, *booking, paper)
             }

@@ -9,13 +9,14 @@ pub(crate) mod eviction;
 pub(crate) mod fault_injection;
 pub(crate) mod invariants;
 pub(crate) mod query;
+mod request_keys;
 pub(crate) mod stored;
 pub(crate) mod sweeps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId};
+use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId, RequestKey};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply};
 
@@ -46,6 +47,8 @@ pub struct State {
     resident_bytes: u64,
     indexes: Indexes,
     venues: Venues,
+    /// Idempotency keys by the ID of a venue, an event or a ticket: see `request_keys.rs`.
+    request_keys: BTreeMap<u128, RequestKey>,
     directory: Directory,
     consumers: Consumers,
     cluster: ClusterRecord,
@@ -86,7 +89,7 @@ impl State {
         // Leaders keep such a command out of the log. If one is there anyway, it must still write nothing new.
         command.kind.check_version(self.version())?;
         self.catch_up(command);
-        self.dispatch(command)
+        self.dispatch_and_store_key(command)
     }
 
     /// Does the work that is due by the clock and must come before a command.

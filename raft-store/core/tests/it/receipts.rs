@@ -82,7 +82,7 @@ fn receipt_numbers_have_no_gaps_when_requests_are_repeated() {
     }
     // Another seller has numbers of its own.
     world.done(assign_number(OrganisationId(5), one, 0, 2026));
-    let given = |year, number| RunningNumber { year, number };
+    let given = |year, number| RunningNumber { series: 0, year, number };
     assert_eq!(
         world.state.receipt_numbers(SELLER, one),
         [(0, given(2026, 2)), (9, given(2027, 1))]

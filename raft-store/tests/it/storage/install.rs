@@ -281,7 +281,7 @@ fn a_saved_state_begins_another_group() {
         let places = (1..=5)
             .map(|id| (id, ReplicaLocation { node: id, ..ReplicaLocation::default() }))
             .collect();
-        let (vote, snapshot) = receiver.finish_as_bootstrap(places).unwrap();
+        let (vote, snapshot) = receiver.finish_as_bootstrap(places, 77).unwrap();
         let last = snapshot.meta.last_log_id.unwrap();
         assert_eq!((last.index, last.leader_id), (moment.index, vote.leader_id));
         new.machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();
@@ -293,6 +293,13 @@ fn a_saved_state_begins_another_group() {
         let epoch = new.state.read(|state| state.cluster_record().epoch).unwrap();
         assert_eq!(epoch, 0, "it has nodes of its own");
         assert_eq!(new.state.audit().unwrap(), Vec::<String>::new());
+        let consumers = new.state.read(State::consumers).unwrap();
+        assert!(consumers.iter().any(|it| it.name == "restore-77" && it.position == revision));
+        for no in new.state.read(State::event_numbers).unwrap() {
+            let restores = new.state.restores(no).unwrap();
+            assert_eq!(restores.backup_revisions, [moment.revision]);
+            assert!(restores.chain.changes > 0, "the head at the restore is kept");
+        }
         // Consumers of the old feed are told that they missed something.
         let missed = new.state.feed_after(moment.revision, 1).unwrap_err();
         assert!(matches!(missed, feed::Error::Compacted(from) if from.oldest == revision));

@@ -3,17 +3,24 @@
 //! A receipt's number never changes. Only receipts that are already stored get one (`payments/receipts.rs`). The code
 //! handles these failures:
 //! - The answer is lost, or two servers number the same receipt: the receipt keeps its first number.
-//! - Last year's receipt is numbered in January: it gets the next number of last year's series.
+//! - Last year's receipt is numbered in January: it gets the next number of last year.
+//! - A restore loses numbers that customers hold: nobody knows how many, so the seller's next receipt begins a new
+//!   series. The revision tells that there was a restore, so this also works for a seller that is created later, and
+//!   once a shard that was restored under version 1 is finalised.
+//! - The same backup is restored twice: a series is named by the time of its first receipt, and by random bits.
 //!
-//! Numbers are in the shard of the seller's id. Receipts that belong to no organisation have a series of their own,
+//! Numbers are in the shard of the seller's id. Receipts that belong to no organisation have numbers of their own,
 //! under the id 0.
 //!
-//! Invariant: in each year, every number from 1 to the latest is assigned exactly once.
+//! Invariant: in each series and year, every number from 1 to the latest is assigned exactly once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_proto::backup::restores;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
+use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 pub use rowlock_types::organisations::RunningNumber;
 use rowlock_types::{Answer, Reply, SYSTEM};
 
@@ -22,6 +29,10 @@ use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
+/// A series is `restores:19 seconds:35 random:10`. Only the last two parts are printed.
+const RESTORES_SHIFT: u32 = 45;
+const RANDOM_BITS: u32 = 10;
+
 /// Identifies a receipt by its booking and its position among the booking's receipts.
 pub type Numbered = (BookingId, u32);
 
@@ -29,14 +40,14 @@ pub type Numbered = (BookingId, u32);
 #[derive(Clone, Debug, Default)]
 pub struct Series {
     receipts: BTreeMap<Numbered, RunningNumber>,
-    /// The last number given in each year.
-    last: BTreeMap<u16, u32>,
+    /// The last number given in each series and year.
+    last: BTreeMap<(u64, u16), u32>,
 }
 
 impl Series {
     pub(crate) fn put(&mut self, receipt: Numbered, given: RunningNumber) {
         self.receipts.insert(receipt, given);
-        let last = self.last.entry(given.year).or_default();
+        let last = self.last.entry((given.series, given.year)).or_default();
         *last = given.number.max(*last);
     }
 
@@ -48,10 +59,24 @@ impl Series {
         self.receipts.keys().copied()
     }
 
+    /// Returns the series of the next number: the latest one, unless the shard was restored since that one began.
+    fn current(&self, outbox: &Outbox) -> u64 {
+        let latest = self.last.last_key_value().map_or(0, |(&(series, _), _)| series);
+        let restores = restores(outbox.revision);
+        if outbox.version < ClusterVersion::V2 || latest >> RESTORES_SHIFT == restores {
+            return latest;
+        }
+        // The random bits tell two restores apart even if the backup's clock is ahead of both.
+        let random = hash64(&outbox.key.to_bytes()) % (1 << RANDOM_BITS);
+        let name =
+            (((outbox.clock.now_ms / 1_000) << RANDOM_BITS) | random) % (1 << RESTORES_SHIFT);
+        (restores << RESTORES_SHIFT) | name
+    }
+
     fn has_gaps(&self) -> bool {
         let given: BTreeSet<RunningNumber> = self.receipts.values().copied().collect();
-        let counted = self.last.iter().flat_map(|(&year, &last)| {
-            (1..=last).map(move |number| RunningNumber { year, number })
+        let counted = self.last.iter().flat_map(|(&(series, year), &last)| {
+            (1..=last).map(move |number| RunningNumber { series, year, number })
         });
         given.len() != self.receipts.len() || !given.into_iter().eq(counted)
     }
@@ -69,10 +94,11 @@ impl Directory {
         if principal != SYSTEM {
             return refuse(ErrorCode::NotAllowed);
         }
-        let series = self.series.entry(seller).or_default();
-        if series.get((booking, place)).is_none() {
-            let number = series.last.get(&year).map_or(1, |last| last + 1);
-            series.put((booking, place), RunningNumber { year, number });
+        let numbers = self.series.entry(seller).or_default();
+        if numbers.get((booking, place)).is_none() {
+            let series = numbers.current(outbox);
+            let number = numbers.last.get(&(series, year)).map_or(1, |last| last + 1);
+            numbers.put((booking, place), RunningNumber { series, year, number });
             outbox.touch(RecordKey::ReceiptNumber(seller, booking, place));
         }
         Ok(Reply::Done)

@@ -21,9 +21,9 @@ use crate::codec::{
     AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
     BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, ClusterRow, ConsumersRecord, Error,
     EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord, MembershipsRecord,
-    OrganisationRecord, ReceiptNumberRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord,
-    ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord,
-    VenueRecord, VersionRecord,
+    OrganisationRecord, ReceiptNumberRecord, RequestKeyRecord, RequestsRecord, RetentionRecord,
+    RiskLimitsRecord, ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord,
+    UserRecord, UserRowRecord, VenueRecord, VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -95,6 +95,7 @@ impl State {
             RecordKey::ReceiptNumber(seller, booking, place) => ReceiptNumberRecord::encode(
                 self.directory.series.get(&seller)?.get((booking, place))?,
             ),
+            RecordKey::RequestKey(subject) => RequestKeyRecord::encode(self.request_key(subject)?),
             RecordKey::Till(seller, clerk, currency) => {
                 TillRecord::encode(self.directory.tills.get(&(seller, clerk, currency))?)
             }
@@ -255,6 +256,9 @@ impl State {
             RecordKey::ReceiptNumber(seller, booking, place) => {
                 let number = ReceiptNumberRecord::decode(bytes)?;
                 self.directory.series.entry(seller).or_default().put((booking, place), number);
+            }
+            RecordKey::RequestKey(subject) => {
+                self.request_keys.insert(subject, RequestKeyRecord::decode(bytes)?);
             }
             RecordKey::Till(seller, clerk, currency) => {
                 self.directory.tills.insert((seller, clerk, currency), TillRecord::decode(bytes)?);
@@ -441,6 +445,7 @@ impl State {
         keys.extend(self.directory.user_list_keys());
         keys.extend(self.directory.organisations.keys().map(|&id| RecordKey::Organisation(id)));
         keys.extend(self.directory.memberships.keys().map(|&user| RecordKey::Memberships(user)));
+        keys.extend(self.request_keys.keys().map(|&subject| RecordKey::RequestKey(subject)));
         for (&seller, series) in &self.directory.series {
             let receipts = series.receipts();
             keys.extend(receipts.map(|(id, place)| RecordKey::ReceiptNumber(seller, id, place)));

@@ -4,7 +4,9 @@ use rowlock_proto::OrganisationId;
 use rowlock_types::Tender;
 use rowlock_types::accounts::{ApiKey, Proof, Purpose};
 use rowlock_types::doors::{DoorCommand, Scan};
-use rowlock_types::money::{ChargebackOrder, DirectSale, ExchangeOrder, Paper, ReturnOrder};
+use rowlock_types::money::{
+    ChargebackOrder, DirectSale, ExchangeOrder, LostRefund, Paper, ReturnOrder,
+};
 use rowlock_types::organisations::{Invite, Legal, Membership};
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
 use rowlock_types::shifts::{Opening, Till};
@@ -266,6 +268,7 @@ fn money(f: Fill) -> Named<MoneyCommand> {
     let back = |seats| ReturnOrder { places: f.at(10), seats, reason: f.at(11) };
     let chargeback =
         ChargebackOrder { reference: f.at(10), amount: f.at(11), reason: f.at(12), void: f.at(13) };
+    let lost = LostRefund { places: f.at(2), amount: f.at(3), reason: f.at(4) };
     variants! { MoneyCommand:
         ConfirmDirect { booking: f.at(1), sale: sale(tender) } for tender in tenders(),
         CommitAuthorized { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
@@ -273,6 +276,7 @@ fn money(f: Fill) -> Named<MoneyCommand> {
         ReturnPlaces { booking: f.at(1), order: Box::new(back(seats)) } for seats in seats(f),
         MarkChargeback { booking: f.at(1), order: Box::new(chargeback) },
         ReverseChargeback { booking: f.at(1), reference: f.at(2) },
+        RecordRefund { booking: f.at(1), refund: Box::new(lost) },
         KeepPaper { booking: f.at(1), paper: Box::new(Paper { place: f.at(2), content: f.at(3) }) },
     }
 }

@@ -1,0 +1,87 @@
+//! Lists everything in a restored cluster that may differ from what customers hold. `docs/BACKUPS.md` has the same list.
+
+use serde::Serialize;
+
+/// One kind of thing that may differ, if it happened after the restored moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Difference {
+    pub what: &'static str,
+    pub state: &'static str,
+    /// Empty if there is nothing to do.
+    pub action: &'static str,
+}
+
+/// Returns the differences after a restore. `is_version_1` is true if any shard has cluster version 1.
+pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
+    let (receipts, receipts_action) = if is_version_1 {
+        (
+            "Under cluster version 1, the numbers of lost receipts are issued again.",
+            "Run `rowctl upgrade finalize` before the API servers start.",
+        )
+    } else {
+        (
+            "Later receipts are lost, and are issued anew on request. Numbers begin at 1 in a new series, such as \
+             `2026-R1MZ3K9QXA-00001`, so none is issued twice.",
+            "Tell the sellers' accountants why the old series ends.",
+        )
+    };
+    #[rustfmt::skip]
+    let all = [
+        ("sales", "Later bookings are lost: their tickets are refused, and their seats are on sale again.",
+         "Refund or rebook each charge that the API servers log as `the restore lost the sale of a charge`."),
+        ("refunds", "The API servers find later refunds at the provider, record them, and void their tickets.",
+         "Start an API server, and wait for its log line `payments are reconciled after the restore`."),
+        ("receipts and credit notes", receipts, receipts_action),
+        ("desk sales, desk refunds and shifts", "No provider knows the later ones. Tickets that were refunded at the \
+          desk are valid again, and tills show the earlier sums.", "Enter them again from the desk's own records."),
+        ("chargebacks", "Later ones are missing.", "Have the provider resend its webhooks about disputes."),
+        ("transfers and exchanges", "Later ones are undone: the old ticket is valid again, and the new one is refused.",
+         "Repeat them."),
+        ("admissions and voided tickets", "Tickets that were scanned or voided later are valid again, like those of \
+          orders that a review rejected later.", "Void and reject them again."),
+        ("booking references", "Those of lost bookings (`BKG-…`) may be given to new ones. Ticket codes are not.",
+         "Compare the buyer's name when a customer quotes a reference."),
+        ("events", "Later events, edits, prices, blocked seats and cancellations are undone.",
+         "Repeat them. Cancelling again pays no refund twice."),
+        ("access codes and promotions", "Later uses are not counted, later codes are unknown, and revoked ones work.",
+         "Add and revoke them again."),
+        ("holds, waiting rooms and waitlists", "Later holds, positions and offers are lost. Those whose time ran out \
+          have expired.", ""),
+        ("accounts", "Later accounts and sessions are lost. Old passwords, deleted accounts, removed members and \
+          revoked API keys and sessions are valid again.", "Delete, remove and revoke them again."),
+        ("emails, SMS and webhooks", "Those that were sent may describe lost changes. None is sent again, and those \
+          about the last moments may be missing.", "Tell the receivers of webhooks and broker messages."),
+        ("idempotency keys", "Later requests are forgotten, so a repeat of one is carried out anew.", ""),
+        ("change feeds and audits", "Feeds begin at the restore, and named consumers read the whole state again.",
+         "Keep the old feed archive for `rowctl audit --from`, and start a new one."),
+    ];
+    all.map(|(what, state, action)| Difference { what, state, action }).into()
+}
+
+/// Formats the differences for a terminal.
+pub fn text(moment: jiff::Timestamp, differences: &[Difference]) -> String {
+    let mut text = format!("The cluster is as of {moment}. Customers may hold something else:\n");
+    for Difference { what, state, action } in differences {
+        text += &format!("\n- {what}: {state}");
+        if !action.is_empty() {
+            text += &format!("\n  To do: {action}");
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn manual_lists_every_difference() {
+        let manual = include_str!("../../../docs/BACKUPS.md");
+        for Difference { what, state, action } in after_restore(false) {
+            let row = format!("| {what} | {state} | {action} |").replace("|  |", "| |");
+            assert!(manual.contains(&row), "docs/BACKUPS.md lacks the row\n{row}");
+        }
+        let warning = after_restore(true).into_iter().find(|it| !after_restore(false).contains(it));
+        assert!(warning.is_some_and(|it| manual.contains(it.state) && manual.contains(it.action)));
+    }
+}
