@@ -34,6 +34,7 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
         ("receipts and credit notes", receipts, receipts_action),
         ("desk sales, desk refunds and shifts", "No provider knows the later ones. Tickets that were refunded at the \
           desk are valid again, and tills show the earlier sums.", "Enter them again from the desk's own records."),
+        ("refunds paid in another way", "Those that were settled by hand later are owed again.", "Settle them again."),
         ("chargebacks", "Later ones are missing.", "Have the provider resend its webhooks about disputes."),
         ("transfers and exchanges", "Later ones are undone: the old ticket is valid again, and the new one is refused.",
          "Repeat them."),
@@ -43,6 +44,8 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
          "Compare the buyer's name when a customer quotes a reference."),
         ("events", "Later events, edits, prices, blocked seats and cancellations are undone.",
          "Repeat them. Cancelling again pays no refund twice."),
+        ("grace periods", "A cancellation that was taken back later is pending again, and takes effect if its time is up.",
+         "Restore to a moment outside its grace period."),
         ("access codes and promotions", "Later uses are not counted, later codes are unknown, and revoked ones work.",
          "Add and revoke them again."),
         ("holds, waiting rooms and waitlists", "Later holds, positions and offers are lost. Those whose time ran out \
