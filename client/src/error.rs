@@ -4,6 +4,10 @@ use rowlock_proto::ErrorCode;
 
 use crate::types::Position;
 
+/// Reason of [`Error::Unavailable`] if the shard is short of disk space.
+pub(crate) const DISK_LOW: &str =
+    "disk-low: the shard's disks are almost full; run `rowctl doctor`";
+
 /// Reason why a call returned no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -25,6 +29,12 @@ impl Error {
             Self::Refused(refusal) => Some(refusal.code),
             Self::Unknown | Self::Unavailable { .. } => None,
         }
+    }
+
+    /// Returns true if the shard did not take the command because it is short of disk space. Nothing was decided, and
+    /// the same key can be used again once there is room.
+    pub fn is_disk_low(&self) -> bool {
+        matches!(self, Self::Unavailable { reason } if reason == DISK_LOW)
     }
 
     pub(crate) fn unavailable(reason: impl Into<String>) -> Self {

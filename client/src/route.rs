@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rowlock_proto::NodeId;
 
-use crate::error::Error;
+use crate::error::{DISK_LOW, Error};
 
 /// First pause after an answer that asks for one; doubles up to the maximum.
 const PAUSE_FIRST: Duration = Duration::from_millis(5);
@@ -30,6 +30,8 @@ pub(crate) enum Outcome {
     Unavailable { after: Duration },
     /// The node has been unable to decide anything for seconds. Nothing was proposed.
     Down,
+    /// The shard is short of disk space. Nothing was proposed.
+    DiskLow,
     /// The node proposed the command and does not know what became of it.
     FateUnknown,
     /// The connection ended, or the attempt took too long.
@@ -110,6 +112,11 @@ impl Route {
                 } else {
                     Step::GiveUp
                 }
+            }
+            // The leader speaks for the shard, and space does not come back within a call.
+            Outcome::DiskLow => {
+                self.reason = DISK_LOW;
+                Step::GiveUp
             }
             Outcome::FateUnknown => {
                 self.doubt = true;

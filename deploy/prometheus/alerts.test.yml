@@ -165,12 +165,44 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations:
-              summary: "The disk of a is almost full: the node stops when it is"
+              summary: "The disk of a is almost full: sales stop when a majority is"
       - eval_time: 10m
         alertname: DiskSlow
         exp_alerts:
           - exp_labels: { severity: warning, instance: b }
             exp_annotations: { summary: "The disk of b takes long to sync, or hangs" }
+
+  - name: nodes raise alarms, and a brief slowdown is told from a lasting one
+    interval: 1m
+    input_series:
+      - series: 'rowlock_alarm{kind="disk-low", instance="a"}'
+        values: "0 1x5 0x15"
+      - series: 'rowlock_alarm{kind="disk-slow", instance="b"}'
+        values: "0x8 1 1 0x10"
+      - series: 'rowlock_alarm{kind="starved", instance="c"}'
+        values: "1x20"
+      - series: 'rowlock_stalled_seconds_total{instance="b"}'
+        values: "0+3x20"
+      - series: 'rowlock_stalled_seconds_total{instance="c"}'
+        values: "0+45x20"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: DiskLow
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, kind: disk-low }
+            exp_annotations: { summary: "a is out of disk space, and works from its reserve" }
+      - eval_time: 10m
+        alertname: DiskLow
+      - eval_time: 10m
+        alertname: NodeSlow
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: c, kind: starved }
+            exp_annotations: { summary: "c is much slower than its peers: starved" }
+      - eval_time: 15m
+        alertname: NodeStarved
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: c }
+            exp_annotations: { summary: "The process of c often does not run" }
 
   - name: a message broker refuses events
     interval: 1m

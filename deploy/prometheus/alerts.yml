@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by more than 200 ms"
 
-      # A full disk ends a node, and nodes fill up together.
+      # Full disks stop sales, and nodes fill up together.
       - alert: DiskAlmostFull
         expr: |
           rowlock_disk_free_bytes / rowlock_disk_bytes < 0.15
@@ -107,7 +107,33 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} is almost full: the node stops when it is"
+          summary: "The disk of {{ $labels.instance }} is almost full: sales stop when a majority is"
+
+      - alert: DiskLow
+        expr: |
+          rowlock_alarm{kind="disk-low"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is out of disk space, and works from its reserve"
+
+      - alert: NodeSlow
+        expr: |
+          rowlock_alarm{kind=~"disk-slow|starved"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than its peers: {{ $labels.kind }}"
+
+      - alert: NodeStarved
+        expr: |
+          rate(rowlock_stalled_seconds_total[5m]) > 0.25
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The process of {{ $labels.instance }} often does not run"
 
       - alert: DiskSlow
         expr: |

@@ -104,7 +104,7 @@ impl Disk {
         command("sync", &["-f", &text(&self.folder)]).map_err(Error::Tool)
     }
 
-    /// Takes all space that is left.
+    /// Takes all space that is left, also what was freed since the last call.
     pub fn fill(&self) -> Result<(), Error> {
         self.check_image()?;
         let mut piece = 0;
@@ -113,6 +113,9 @@ impl Disk {
             while piece < PIECES_MAX {
                 piece += 1;
                 let path = self.folder.join(format!("{BALLAST}-{piece}"));
+                if path.exists() {
+                    continue;
+                }
                 let taken = command("fallocate", &["-l", &bytes.to_string(), &text(&path)]);
                 if taken.is_err() {
                     fs::remove_file(path).ok();

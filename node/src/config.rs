@@ -15,6 +15,7 @@ use rowlock_proto::NodeId;
 use rowlock_proto::shard::SLOTS;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::feed::Retention;
+use rowlock_raft_store::reserve;
 use rowlock_tls::Files;
 
 use crate::meta::stored_shards;
@@ -27,6 +28,10 @@ pub const SHARDS_MAX: u32 = SLOTS as u32;
 pub const EVENT_CACHE_MIB_MAX: u64 = 16 << 20;
 /// Upper limit of `--feed-pinned-mib`: 16 TiB.
 pub const FEED_PINNED_MIB_MAX: u64 = 16 << 20;
+/// Upper limit of `--disk-reserve-mib` and `--disk-free-min-mib`: 16 TiB.
+const DISK_MIB_MAX: u64 = 16 << 20;
+const DISK_SLOW_MS: u64 = 25;
+const DISK_SLOW_MS_MAX: u64 = 3_600_000;
 /// Replicas of one shard.
 pub const REPLICAS_MAX: u32 = 7;
 
@@ -101,6 +106,8 @@ pub struct Args {
     /// oldest are purged, and the archive has a gap until the next backup.
     #[arg(long, default_value_t = 1_024)]
     pub archive_pinned_mib: u32,
+    #[command(flatten)]
+    pub disk: DiskLimits,
     /// PEM file with the certificate of the CA that signs the certificates of nodes, API servers and operators.
     /// `rowctl cert` makes all of them. The files are read again when they change.
     #[arg(long, requires_all = ["tls_cert", "tls_key"])]
@@ -118,6 +125,42 @@ pub struct Args {
     /// everything.
     #[arg(long, conflicts_with = "tls_ca")]
     pub let_anybody_in: bool,
+}
+
+/// Limits at which a disk counts as almost full, or as slow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
+pub struct DiskLimits {
+    /// Size of the file `store.reserve`, in MiB, whose space keeps releases, refunds and doors working on a full disk
+    /// [default: 8 plus the size of the store; at most 1024, and a sixteenth of the disk].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=DISK_MIB_MAX))]
+    pub disk_reserve_mib: Option<u64>,
+    /// With less free disk space, in MiB, the node raises the alarm `disk-low` and begins no new sales. It resumes at
+    /// one and a half times as much [default: 1024; at most a sixteenth of the disk].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=DISK_MIB_MAX))]
+    pub disk_free_min_mib: Option<u64>,
+    /// If syncs take this long for three seconds, and four times as long as on another node, the node raises the alarm
+    /// `disk-slow` and hands its shards over.
+    #[arg(long, default_value_t = DISK_SLOW_MS, value_parser = clap::value_parser!(u64).range(1..=DISK_SLOW_MS_MAX))]
+    pub disk_slow_ms: u64,
+}
+
+impl Default for DiskLimits {
+    fn default() -> Self {
+        Self { disk_reserve_mib: None, disk_free_min_mib: None, disk_slow_ms: DISK_SLOW_MS }
+    }
+}
+
+impl DiskLimits {
+    pub(crate) fn reserve(self) -> reserve::Limits {
+        reserve::Limits {
+            ballast_bytes: self.disk_reserve_mib.map(|mib| mib << 20),
+            free_bytes_min: self.disk_free_min_mib.map(|mib| mib << 20),
+        }
+    }
+
+    pub(crate) const fn slow_sync(self) -> Duration {
+        Duration::from_millis(self.disk_slow_ms)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -227,6 +270,7 @@ pub struct Config {
     pub bootstrap: bool,
     pub initial_version: ClusterVersion,
     pub clock_bound: Duration,
+    pub disk: DiskLimits,
     pub event_cache_mib: u64,
     pub feed_pinned_mib: u64,
     pub feed_changes: u64,
@@ -301,6 +345,7 @@ impl TryFrom<Args> for Config {
             bootstrap: args.bootstrap,
             initial_version: ClusterVersion::of(args.initial_cluster_version),
             clock_bound: Duration::from_millis(args.clock_bound_ms),
+            disk: args.disk,
             event_cache_mib: args.event_cache_mib,
             feed_pinned_mib: args.feed_pinned_mib,
             feed_changes: args.feed_changes,

@@ -23,6 +23,7 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::group::{Group, Groups, Parts};
 use crate::grpc;
+use crate::health::Health;
 use crate::meta::{Map, Shard};
 use crate::metrics::Metrics;
 use crate::net::{Factory, Transports};
@@ -59,6 +60,7 @@ pub(crate) struct Opener {
     pub(crate) transports: Arc<Transports>,
     pub(crate) raft_config: Arc<openraft::Config>,
     pub(crate) clock: Arc<Clock>,
+    pub(crate) health: Arc<Health>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) shutdown: CancellationToken,
@@ -99,6 +101,7 @@ impl Opener {
             others: Arc::clone(&self.transports),
             state,
             clock: Arc::clone(&self.clock),
+            health: Arc::clone(&self.health),
             metrics: self.metrics.for_group(shard.0),
         };
         let group = Group::start(parts, self.shutdown.child_token());
@@ -173,6 +176,7 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
     };
     store::Tuning {
         feed,
+        reserve: Some(config.disk.reserve()),
         change_bytes: ChangeBytes(grpc::change_bytes),
         event_cache_bytes: (config.event_cache_mib << 20) / groups,
         inventory: rowlock_core::Config { clock_bound_ms },

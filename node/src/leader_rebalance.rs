@@ -2,16 +2,18 @@
 //!
 //! The cluster record spreads the preferred leaders over all nodes. When a node stops, others take over its shards and
 //! would keep them: after a rolling restart, one node would lead everything. So a node asks the leaders of its shards
-//! for a transfer, one shard at a time. It does so only once after its start, or after a shard is assigned to it, so an
-//! operator's later transfer is not undone.
+//! for a transfer, one shard at a time. It does so after its start, after a shard is assigned to it, and after it lost
+//! a shard by an election or an alarm. It does not undo an operator's transfer, and does not ask while it has an alarm.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::types::LogId;
+use tokio::time::Instant;
 
 use crate::clock::Clock;
 use crate::group::{Group, Groups};
@@ -25,6 +27,42 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A replica that lags by at most this many entries may take over.
 const MISSING_ENTRIES_MAX: u64 = 100;
+/// Time that a node must be free of alarms before it asks for a shard that it has lost.
+const WAIT_MIN: Duration = Duration::from_secs(3);
+const WAIT_MAX: Duration = Duration::from_secs(600);
+/// The wait doubles if the node loses a shard sooner than this: some nodes are overloaded only while they lead.
+const STABLE: Duration = Duration::from_secs(30);
+
+/// Decides when this node may ask for a shard of which it is the preferred leader.
+#[derive(Debug)]
+struct Claim {
+    led_since: Option<Instant>,
+    wait: Duration,
+    due: Instant,
+}
+
+impl Claim {
+    const fn new(now: Instant) -> Self {
+        Self { led_since: None, wait: Duration::ZERO, due: now }
+    }
+
+    /// Records the node's state, and returns true if it should ask now.
+    fn is_due(&mut self, now: Instant, leads: bool, has_alarm: bool) -> bool {
+        if leads {
+            self.led_since.get_or_insert(now);
+            return false;
+        }
+        if let Some(since) = self.led_since.take() {
+            let doubled = (self.wait * 2).clamp(WAIT_MIN, WAIT_MAX);
+            self.wait = if now - since < STABLE { doubled } else { WAIT_MIN };
+            self.due = now + self.wait;
+        }
+        if has_alarm {
+            self.due = now + self.wait;
+        }
+        !has_alarm && now >= self.due
+    }
+}
 
 /// Runs until it is dropped.
 pub(crate) async fn rebalance_leaders(
@@ -34,26 +72,32 @@ pub(crate) async fn rebalance_leaders(
     map: CurrentMap,
     peers: Arc<Peers>,
 ) {
-    // Shards that this node has led since they were given to it.
-    let mut led: BTreeSet<ShardId> = BTreeSet::new();
+    let mut claims: BTreeMap<ShardId, Claim> = BTreeMap::new();
     let mut pause = PAUSE;
     loop {
         tokio::time::sleep(pause).await;
         pause = PAUSE;
-        let is_ours = |shard| map.borrow().preferred_leader(shard) == Some(here);
-        led.retain(|&shard| is_ours(shard));
-        let ours = groups.iter().filter(|group| is_ours(group.shard()));
-        let (leads, left): (Vec<_>, Vec<_>) = ours.partition(|group| group.is_leader());
-        led.extend(leads.iter().map(|group| group.shard()));
-        // Without a checked clock, this node could lead, but not sell.
-        if !clock.reading(clock.now()).checked {
-            continue;
+        let now = Instant::now();
+        let mut ready = None;
+        for group in groups.iter() {
+            let shard = group.shard();
+            if map.borrow().preferred_leader(shard) != Some(here) {
+                claims.remove(&shard);
+                group.set_transferred_term(None);
+                continue;
+            }
+            let led_term = led_term(&group);
+            if led_term > group.transferred_term() {
+                group.set_transferred_term(None);
+            }
+            let claim = claims.entry(shard).or_insert_with(|| Claim::new(now));
+            let is_due = claim.is_due(now, led_term.is_some(), group.health().has_alarm());
+            if is_due && ready.is_none() && group.transferred_term().is_none() && is_ready(&group) {
+                ready = group.leader().and_then(|leader| Some((shard, peers.cluster(leader)?)));
+            }
         }
-        let ready = left.iter().filter(|group| !led.contains(&group.shard())).find_map(|group| {
-            let leader = peers.cluster(group.leader()?)?;
-            is_ready(group).then_some((group.shard(), leader))
-        });
-        drop((leads, left));
+        // Without a checked clock, this node could lead, but not sell.
+        let ready = ready.filter(|_| clock.reading(clock.now()).checked);
         let Some((shard, mut leader)) = ready else { continue };
         let request = v1::TransferLeaderRequest { shard: shard.0, to_node: here.0 };
         let asked = tokio::time::timeout(RESPONSE_TIMEOUT, leader.transfer_leader(request)).await;
@@ -65,6 +109,13 @@ pub(crate) async fn rebalance_leaders(
     }
 }
 
+/// Returns the current term, if the replica here leads in it.
+fn led_term(group: &Group) -> Option<u64> {
+    let watch = group.raft().metrics();
+    let metrics = watch.borrow_watched();
+    (metrics.state == ServerState::Leader).then_some(metrics.current_term)
+}
+
 /// Returns true if the replica here has a vote and is almost up to date.
 fn is_ready(group: &Group) -> bool {
     let watch = group.raft().metrics();
@@ -74,4 +125,37 @@ fn is_ready(group: &Group) -> bool {
     let lag = committed.zip(applied).map(|(committed, applied)| committed.saturating_sub(applied));
     let votes = metrics.membership_config.voter_ids().any(|id| id == group.replica().0);
     votes && lag.is_some_and(|lag| lag <= MISSING_ENTRIES_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Leads, loses the shard, and has an alarm, for the given seconds. Returns the seconds from then until it asks.
+    fn wait_after(claim: &mut Claim, now: &mut Instant, led: u32, alarm: u32) -> u64 {
+        assert!(!claim.is_due(*now, true, false));
+        *now += led * SECOND;
+        assert!(!claim.is_due(*now, false, alarm > 0));
+        *now += alarm * SECOND;
+        assert!(!claim.is_due(*now, false, alarm > 0));
+        let healthy = *now;
+        while !claim.is_due(*now, false, false) {
+            *now += SECOND;
+        }
+        (*now - healthy).as_secs()
+    }
+
+    #[test]
+    fn lost_shard_is_asked_for_again_and_later_each_time_it_is_soon_lost() {
+        let mut now = Instant::now();
+        let mut claim = Claim::new(now);
+        assert!(!claim.is_due(now, false, true));
+        assert!(claim.is_due(now, false, false), "a node that has just started asks at once");
+        let waits = [(100, 0), (5, 20), (5, 20), (29, 0), (30, 1_000)]
+            .map(|(led, alarm)| wait_after(&mut claim, &mut now, led, alarm));
+        assert_eq!(waits, [3, 6, 12, 24, 3]);
+        assert_eq!((0..20).map(|_| wait_after(&mut claim, &mut now, 1, 0)).max(), Some(600));
+    }
 }

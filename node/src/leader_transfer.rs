@@ -1,4 +1,4 @@
-//! Transfers a node's leaderships to other nodes before it stops.
+//! Transfers a node's leaderships to other nodes: before it stops, or because of an alarm.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,16 +18,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Transfers every shard that this node leads, and waits a bounded time for the transfers to finish.
 pub(crate) async fn transfer_all(groups: &Groups) {
-    let mut leads: BTreeMap<NodeId, usize> = BTreeMap::new();
-    for leader in groups.iter().filter_map(|group| group.leader()) {
-        *leads.entry(leader).or_default() += 1;
-    }
+    let mut leads = leaderships(groups);
     for group in groups.iter().filter(|group| group.is_leader()) {
-        let Some((node, to)) = successor(&candidates(&group), &leads) else { continue };
-        *leads.entry(node).or_default() += 1;
-        if let Err(error) = group.raft().trigger().transfer_leader(to.0).await {
-            tracing::warn!(shard = %group.shard(), %error, "no transfer of leadership");
-        }
+        transfer(&group, &mut leads, |_, _| true).await;
     }
     let all_moved = async {
         while groups.iter().any(|group| group.is_leader() && group.nodes().len() > 1) {
@@ -37,6 +30,32 @@ pub(crate) async fn transfer_all(groups: &Groups) {
     if tokio::time::timeout(WAIT_MAX, all_moved).await.is_err() {
         tracing::warn!("some leaders stayed: their shards elect new ones");
     }
+}
+
+/// Returns the number of shards that each node leads.
+pub(crate) fn leaderships(groups: &Groups) -> BTreeMap<NodeId, usize> {
+    let mut leads = BTreeMap::new();
+    for leader in groups.iter().filter_map(|group| group.leader()) {
+        *leads.entry(leader).or_default() += 1;
+    }
+    leads
+}
+
+/// Starts a transfer to the best of the voters that are fit, and counts it in `leads`. Returns that voter's node.
+pub(crate) async fn transfer(
+    group: &Group,
+    leads: &mut BTreeMap<NodeId, usize>,
+    is_fit: impl Fn(NodeId, ReplicaId) -> bool,
+) -> Option<NodeId> {
+    let mut candidates = candidates(group);
+    candidates.retain(|candidate| is_fit(candidate.node, candidate.replica));
+    let (node, to) = successor(&candidates, leads)?;
+    if let Err(error) = group.raft().trigger().transfer_leader(to.0).await {
+        tracing::warn!(shard = %group.shard(), %error, "no transfer of leadership");
+        return None;
+    }
+    *leads.entry(node).or_default() += 1;
+    Some(node)
 }
 
 /// Another voter that responds, and its last log index.

@@ -26,6 +26,7 @@ pub mod config;
 pub mod fuzz;
 mod group;
 mod grpc;
+mod health;
 pub mod host;
 mod http;
 pub mod join;

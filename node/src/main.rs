@@ -1,14 +1,20 @@
 //! The `rowlock-node` process: arguments in, exit code out.
 
 use std::io::Write as _;
-use std::process::ExitCode;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
 
 use clap::{CommandFactory as _, Parser as _};
 use rowlock_node::config::{Args, Config};
+use rowlock_node::run::DiskFull;
 use rowlock_node::{backup_audit, backup_replay, join, log, survivor};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Pause before a node starts again after a write to a full disk.
+const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
     // Set by scripts/package.
@@ -44,9 +50,22 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!(error = format!("{error:#}"), "stopped by a fault");
+            if error.is::<DiskFull>() {
+                start_again();
+            }
             ExitCode::FAILURE
         }
     }
+}
+
+/// Replaces this process by a new start, which recovers from the disk as after a crash. Returns only if that fails.
+fn start_again() {
+    let mut args = std::env::args_os();
+    let Some(program) = args.next() else { return };
+    tracing::warn!("starting again, on the reserve of disk space");
+    std::thread::sleep(RESTART_PAUSE);
+    let error = Command::new(program).args(args).exec();
+    tracing::error!(%error, "start again");
 }
 
 /// Writes an error as plain text, which rowctl passes on.

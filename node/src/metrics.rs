@@ -24,6 +24,7 @@ use rowlock_raft_store::residency::Residency;
 use crate::access::Access;
 use crate::clock::Clock;
 use crate::group::{Busiest, ConsumerLag, Follower, Groups, Retry};
+use crate::health::HealthMetrics;
 use crate::last_backup;
 use crate::log_archive;
 use crate::net::snapshot_counts;
@@ -124,6 +125,7 @@ pub(crate) struct Metrics {
     open_files_max: Gauge,
     disk_bytes: Gauge,
     disk_free_bytes: Gauge,
+    pub(crate) health: HealthMetrics,
     task_panics: Family<TaskLabel, Counter>,
     certificate_expiration: Family<CertificateLabel, Gauge>,
     plain_connections: Gauge,
@@ -152,6 +154,7 @@ pub(crate) struct Retries {
     not_leader: Counter,
     overloaded: Counter,
     unavailable: Counter,
+    disk_low: Counter,
     unknown: Counter,
 }
 
@@ -199,6 +202,7 @@ impl Metrics {
             open_files_max: Gauge::default(),
             disk_bytes: Gauge::default(),
             disk_free_bytes: Gauge::default(),
+            health: HealthMetrics::default(),
             task_panics: Family::default(),
             certificate_expiration: Family::default(),
             plain_connections: Gauge::default(),
@@ -379,6 +383,7 @@ impl Metrics {
             "Bytes that the node may still write there",
             new.disk_free_bytes.clone(),
         );
+        new.health.register(&mut registry);
         registry.register(
             "task_panics",
             "Panics of background tasks, which begin again after each",
@@ -583,6 +588,7 @@ impl Retries {
             not_leader: counter("not_leader"),
             overloaded: counter("overloaded"),
             unavailable: counter("unavailable"),
+            disk_low: counter("disk_low"),
             unknown: counter("unknown"),
         }
     }
@@ -592,6 +598,7 @@ impl Retries {
             Retry::NotLeader { .. } | Retry::WrongNode => &self.not_leader,
             Retry::Overloaded { .. } => &self.overloaded,
             Retry::Unavailable { .. } | Retry::Down => &self.unavailable,
+            Retry::DiskLow => &self.disk_low,
             Retry::UnknownOutcome => &self.unknown,
         };
         counter.inc_by(calls);

@@ -20,6 +20,7 @@ use rowlock_proto::v1::members_server::MembersServer;
 use rowlock_proto::v1::raft_server::RaftServer;
 use rowlock_proto::v1::repair_server::RepairServer;
 use rowlock_proto::version::ClusterVersion;
+use rowlock_raft_store::reserve::{self, Volume, is_no_space};
 use rowlock_raft_store::store::{self, Store};
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
@@ -32,6 +33,7 @@ use crate::access::{Access, AuthorizeLayer, disconnect_removed, incoming};
 use crate::clock::{Checker, Clock, Remote, saved};
 use crate::config::Config;
 use crate::group::{Groups, Sweeper};
+use crate::health::{Handover, Health};
 use crate::host::{self, LogLength, Opener};
 use crate::leader_rebalance::rebalance_leaders;
 use crate::leader_transfer::transfer_all;
@@ -48,6 +50,12 @@ use crate::{grpc, http, open_files, survivor};
 /// Timeouts of the shutdown steps.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
 const CONNECTIONS_WAIT_MAX: Duration = Duration::from_secs(2);
+const ROOM_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Context of the error with which a serving node stops if a write met a full disk. Starting it again is worthwhile.
+#[derive(Debug, thiserror::Error)]
+#[error("storage fault: the disk is full")]
+pub struct DiskFull;
 
 /// A running node.
 #[derive(Debug)]
@@ -196,7 +204,10 @@ impl Core {
         // Ends all tasks of the node, once its leaders have moved to other nodes.
         let shutdown = CancellationToken::new();
 
-        let store = Arc::new(open_store(&config, &map)?);
+        let store = Arc::new(open_store_when_room(&config, &map, &stop).await?);
+        let health = Arc::new(Health::new(config.disk.slow_sync(), metrics.health.clone()));
+        let _pulse =
+            health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
         let sync_seconds = metrics.sync_seconds.clone();
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
@@ -206,6 +217,7 @@ impl Core {
             transports: Arc::clone(&transports),
             raft_config: host::raft_config(LogLength::default())?,
             clock: Arc::clone(&clock),
+            health: Arc::clone(&health),
             metrics: Arc::clone(&metrics),
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
@@ -243,8 +255,10 @@ impl Core {
             clock.restore(unix_us);
         }
         let (others, own) = (Arc::clone(&peers), Arc::clone(&groups));
+        let reports = Arc::clone(&health);
         let others = move || -> Vec<Remote> {
-            others.clusters().into_iter().map(|(node, client)| Remote(node, client)).collect()
+            let remote = |(node, client)| Remote(node, client, Arc::clone(&reports));
+            others.clusters().into_iter().map(remote).collect()
         };
         let checker = Checker {
             clock: Arc::clone(&clock),
@@ -261,6 +275,13 @@ impl Core {
         let sweeper = Sweeper { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
         let stopped = shutdown.clone();
         supervise(&mut tasks, panics, "sweeper", move || sweeper.clone().run(stopped.clone()));
+        let handover = Handover {
+            health: Arc::clone(&health),
+            groups: Arc::clone(&groups),
+            store: Arc::clone(&store),
+        };
+        let stopped = shutdown.clone();
+        supervise(&mut tasks, panics, "handover", move || handover.clone().run(stopped.clone()));
         let map_sync = Arc::new(MapSync {
             here: config.node,
             map: map_sender,
@@ -294,7 +315,8 @@ impl Core {
             async move { mover.run(stopped).await }
         });
         let leads = (Arc::clone(&groups), Arc::clone(&clock), current.clone(), Arc::clone(&peers));
-        let stopped = shutdown.clone();
+        // It ends before the others: a node that stops must not ask for the shards that it has just transferred.
+        let stopped = stop.clone();
         supervise(&mut tasks, panics, "take-back", move || {
             let ((groups, clock, map, peers), stopped) = (leads.clone(), stopped.clone());
             async move {
@@ -337,6 +359,7 @@ impl Core {
             transports: Arc::clone(&transports),
             groups: Arc::clone(&groups),
             clock,
+            health,
             peers: Arc::clone(&peers),
             started,
             stop: stop.clone(),
@@ -406,6 +429,9 @@ impl Core {
         };
         if let Some(fault) = fault {
             // The disk is unusable, so even a graceful shutdown is impossible.
+            if is_no_space(&fault) {
+                return Err(anyhow::Error::new(fault).context(DiskFull));
+            }
             return Err(anyhow::Error::new(fault).context("storage fault"));
         }
         stopping.store(true, Ordering::Relaxed);
@@ -430,6 +456,31 @@ impl Core {
         store.close().context("close the store")?;
         tracing::info!("stopped");
         Ok(())
+    }
+}
+
+/// Opens the store. If not even the reserve is enough for that, waits until there is room.
+async fn open_store_when_room(
+    config: &Config,
+    map: &Map,
+    stop: &CancellationToken,
+) -> anyhow::Result<Store> {
+    loop {
+        let error = match open_store(config, map) {
+            Err(error) if is_no_space(error.as_ref()) => error,
+            opened => return opened,
+        };
+        let data = config.data.display();
+        tracing::error!(%data, error = format!("{error:#}"), "the disk is full: the node starts once there is room");
+        let room = async {
+            loop {
+                tokio::time::sleep(ROOM_POLL_INTERVAL).await;
+                if Volume::of(&config.data).is_ok_and(|it| it.free_bytes >= reserve::OPEN_BYTES) {
+                    return;
+                }
+            }
+        };
+        stop.run_until_cancelled(room).await.ok_or(error)?;
     }
 }
 

@@ -6,8 +6,9 @@
 //!
 //! Owns: the assembly of such a node. Must not: inject faults.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -19,24 +20,30 @@ use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::fault::Fault;
 use rowlock_raft_store::log_writer::Rounds;
+use rowlock_raft_store::reserve::{Level, Usage};
 use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::{Incarnation, StoredMembership};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::{Checker, Clock, OffsetEstimate, PeerTime, Time, TimeSource};
 use crate::config::Config;
 use crate::group::{Groups, Sweeper};
 use crate::grpc;
+use crate::health::{Handover, Health};
 use crate::host::{self, LogLength, Opener};
 use crate::meta::Map;
 use crate::metrics::Metrics;
 use crate::moves::{self, ReplicaHosts, advance};
 use crate::net::{self, LocalNode, Simulated, Transports, serve_simulated};
 use crate::version::{self, VersionStore, Versions};
+
+/// Longer than a real node's, since each pulse costs a simulation time.
+const PULSE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Request of one machine to a node.
 #[derive(Clone, Debug)]
@@ -65,8 +72,8 @@ pub enum Reply {
     Hello(v1::Hello),
     Frame(v1::Frame),
     Installed(Bytes),
-    /// Microseconds since 1970.
-    WallTime(u64),
+    /// Microseconds since 1970, and the node's health.
+    WallTime(u64, v1::NodeHealth),
     Answer(Box<v1::Answer>),
     Map(v1::ClusterMap),
 }
@@ -81,6 +88,7 @@ pub trait SimulatedNetwork: std::fmt::Debug + Send + Sync {
 struct SimulatedPeer {
     network: Arc<dyn SimulatedNetwork>,
     node: NodeId,
+    health: Arc<Health>,
 }
 
 impl TimeSource for SimulatedPeer {
@@ -90,7 +98,10 @@ impl TimeSource for SimulatedPeer {
 
     async fn read_time(self) -> Option<PeerTime> {
         match self.network.ask(self.node, Request::WallTime).await? {
-            Reply::WallTime(wall_us) => Some(PeerTime { wall_us, known_us: None }),
+            Reply::WallTime(wall_us, report) => {
+                self.health.hear(Instant::now(), self.node, report);
+                Some(PeerTime { wall_us, known_us: None })
+            }
             _ => None,
         }
     }
@@ -183,6 +194,28 @@ impl ReplicaHosts for Spare<'_> {
     }
 }
 
+/// Does the work of a real node's pulse thread.
+#[derive(Clone, Debug)]
+struct Pulse {
+    health: Arc<Health>,
+    store: Arc<Store>,
+    disk: Arc<Mutex<Usage>>,
+}
+
+impl Pulse {
+    fn beat(&self) {
+        let disk = *self.disk.lock().unwrap_or_else(PoisonError::into_inner);
+        self.health.pulse(Instant::now(), PULSE_INTERVAL, self.store.sync_totals(), disk);
+    }
+
+    async fn run(self) {
+        loop {
+            self.beat();
+            tokio::time::sleep(PULSE_INTERVAL).await;
+        }
+    }
+}
+
 /// A simulated node.
 #[derive(Debug)]
 pub struct Node {
@@ -191,6 +224,7 @@ pub struct Node {
     map: Arc<Map>,
     groups: Arc<Groups>,
     clock: Arc<Clock>,
+    pulse: Pulse,
     inventory: grpc::Inventory,
     raft: net::Service,
     transports: Arc<Transports>,
@@ -217,12 +251,14 @@ impl Node {
         let store = Arc::new(store);
         let others: Vec<NodeId> = map.others(config.node).map(|(node, _)| node).collect();
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
+        let health = Arc::new(Health::new(config.disk.slow_sync(), metrics.health.clone()));
         let opener = Opener {
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),
             raft_config: host::raft_config(world.log_length)?,
             clock: Arc::clone(&clock),
+            health: Arc::clone(&health),
             metrics,
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
@@ -244,9 +280,21 @@ impl Node {
         if config.bootstrap {
             opener.bootstrap(&map, &versions, &mut tasks).await?;
         }
+        let pulse =
+            Pulse { health: Arc::clone(&health), store: Arc::clone(&store), disk: Arc::default() };
+        if !others.is_empty() {
+            tasks.spawn(on_this_machine(pulse.clone().run()));
+            let (health, store) = (Arc::clone(&health), Arc::clone(&store));
+            let handover = Handover { health, groups: Arc::clone(&groups), store };
+            tasks.spawn(on_this_machine(handover.run(shutdown.clone())));
+        }
         let network = world.network;
         let others = move || -> Vec<SimulatedPeer> {
-            let other = |&node: &NodeId| SimulatedPeer { network: Arc::clone(&network), node };
+            let other = |&node: &NodeId| SimulatedPeer {
+                network: Arc::clone(&network),
+                node,
+                health: Arc::clone(&health),
+            };
             others.iter().map(other).collect()
         };
         let (own, node) = (Arc::clone(&groups), config.node);
@@ -273,6 +321,7 @@ impl Node {
             map,
             groups,
             clock,
+            pulse,
             inventory,
             raft,
             transports,
@@ -295,7 +344,9 @@ impl Node {
     /// Answers a request from the network, by a node or a client.
     pub async fn serve(&self, request: Request) -> Option<Reply> {
         match request {
-            Request::WallTime => Some(Reply::WallTime(self.clock.wall_us())),
+            Request::WallTime => {
+                Some(Reply::WallTime(self.clock.wall_us(), self.pulse.health.report()))
+            }
             Request::Call(call) => {
                 let answer = self.inventory.execute(tonic::Request::new(*call)).await;
                 Some(Reply::Answer(Box::new(answer.ok()?.into_inner())))
@@ -326,6 +377,16 @@ impl Node {
     /// Returns a receiver that holds a fault once this node must stop.
     pub fn faults(&self) -> watch::Receiver<Option<Fault>> {
         self.store.faults()
+    }
+
+    /// Sets the shortage of disk space that the node sees.
+    pub fn set_disk_level(&self, level: Level) {
+        self.pulse.disk.lock().unwrap_or_else(PoisonError::into_inner).level = level;
+        self.pulse.beat();
+    }
+
+    pub fn alarms(&self) -> Vec<v1::Alarm> {
+        self.pulse.health.alarms()
     }
 
     /// Flushes the state of all groups.

@@ -67,6 +67,8 @@ codes! {
     NotAcceptable = 17, "not-acceptable", 406, "No such representation";
     /// The request needs a later cluster version than the one in force. `rowctl upgrade finalize` raises it.
     UpgradeNotFinalized = 18, "upgrade-not-finalized", 409, "The cluster's upgrade is not finalised";
+    /// The shard's disks are almost full, and it takes nothing new. Nothing was decided.
+    DiskLow = 20, "disk-low", 503, "The cluster is short of disk space";
 
     // Venues, maps, events: 30 to 59.
     VenueNotFound = 30, "venue-not-found", 404, "There is no such venue";

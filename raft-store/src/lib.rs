@@ -30,6 +30,7 @@ pub mod log_writer;
 pub mod manual_driver;
 pub mod raft_bytes;
 pub mod repair;
+pub mod reserve;
 pub mod residency;
 pub mod runtime;
 pub mod snapshot;

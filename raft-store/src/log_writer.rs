@@ -18,10 +18,11 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use openraft::storage::IOFlushed;
 use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
 
 use crate::fault::{Disk, Fault};
 use crate::types::TypeConfig;
@@ -48,6 +49,7 @@ struct Shared {
     delay: Duration,
     syncs: AtomicU64,
     waiters: AtomicU64,
+    synced_us: AtomicU64,
     /// Start of the current sync, if one is running: a disk may hang for ever.
     syncing_since: Mutex<Option<Instant>>,
     observer: OnceLock<Observer>,
@@ -56,17 +58,14 @@ struct Shared {
 /// Callback that gets the duration of each sync.
 type Observer = Box<dyn Fn(Duration) + Send + Sync>;
 
-#[expect(clippy::disallowed_methods, reason = "the duration is only reported")]
-fn now() -> Instant {
-    Instant::now()
-}
-
 /// Counters of the log writer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Totals {
     pub syncs: u64,
     /// Appends and votes that were made durable by `syncs`.
     pub waiters: u64,
+    /// Total duration of `syncs`.
+    pub synced: Duration,
     /// Duration so far of the sync that is under way; zero if none is.
     pub syncing: Duration,
 }
@@ -148,6 +147,8 @@ impl Rounds {
         loop {
             let waiting = std::mem::take(&mut self.shared.lock().waiting);
             if !waiting.is_empty() {
+                // The caller lets the sync's time pass before it ends the round.
+                self.shared.begin_sync();
                 return Round { shared: Arc::clone(&self.shared), waiting };
             }
             match &self.shared.manual {
@@ -218,6 +219,7 @@ impl Syncer {
         Totals {
             syncs: self.shared.syncs.load(Ordering::Relaxed),
             waiters: self.shared.waiters.load(Ordering::Relaxed),
+            synced: Duration::from_micros(self.shared.synced_us.load(Ordering::Relaxed)),
             syncing: self.shared.syncing_since().map_or(Duration::ZERO, |since| since.elapsed()),
         }
     }
@@ -250,6 +252,7 @@ impl Shared {
             delay,
             syncs: AtomicU64::new(0),
             waiters: AtomicU64::new(0),
+            synced_us: AtomicU64::new(0),
             syncing_since: Mutex::default(),
             observer: OnceLock::new(),
         })
@@ -270,14 +273,20 @@ impl Shared {
         }
     }
 
+    fn begin_sync(&self) -> Instant {
+        *self.syncing_since().get_or_insert_with(Instant::now)
+    }
+
     fn round(&self, round: &mut Vec<Waiter>) {
-        let began = now();
-        *self.syncing_since() = Some(began);
+        let began = self.begin_sync();
         let result = self.disk.sync();
         *self.syncing_since() = None;
+        let took = began.elapsed();
         if let Some(observe) = self.observer.get() {
-            observe(began.elapsed());
+            observe(took);
         }
+        let took_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        self.synced_us.fetch_add(took_us, Ordering::Relaxed);
         self.syncs.fetch_add(1, Ordering::Relaxed);
         self.waiters.fetch_add(round.len() as u64, Ordering::Relaxed);
         for waiter in round.drain(..) {

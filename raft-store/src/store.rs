@@ -23,6 +23,7 @@ use crate::feed::Retention;
 use crate::keys::{KeyRange, Space};
 use crate::log::{GroupLog, Pins};
 use crate::log_writer::{LogWriter, Rounds, Totals};
+use crate::reserve::{self, Reserve};
 use crate::runtime::Random;
 use crate::state_machine::{StateHandle, StateMachine};
 use crate::types::Incarnation;
@@ -75,6 +76,8 @@ pub struct Tuning {
     pub open_files_max: u32,
     /// Newest cluster version that is opened, received and applied. Simulations lower it to act as an earlier program.
     pub version_max: ClusterVersion,
+    /// Disk space to keep in reserve. `None`: the store keeps none, and its disk always counts as having room.
+    pub reserve: Option<reserve::Limits>,
     pub inventory: rowlock_core::Config,
 }
 
@@ -89,6 +92,7 @@ impl Default for Tuning {
             checked: false,
             open_files_max: OPEN_FILES_MAX,
             version_max: ClusterVersion::NEWEST,
+            reserve: None,
             inventory: rowlock_core::Config::default(),
         }
     }
@@ -101,6 +105,8 @@ pub enum Error {
     Dir(#[source] std::io::Error),
     #[error("open the storage engine")]
     Engine(#[from] engine::Error),
+    #[error("make room for opening the store")]
+    Reserve(#[source] std::io::Error),
     #[error("start a thread")]
     Thread(#[source] std::io::Error),
     #[error(transparent)]
@@ -139,6 +145,7 @@ pub struct Store {
     // Stopped and dropped in this order: state is flushed, then the last sync covers it.
     write_behind: Mutex<WriteBehind>,
     log_writer: LogWriter,
+    reserve: Option<Reserve>,
     opened: Mutex<BTreeMap<ShardId, Opened>>,
 }
 
@@ -219,8 +226,14 @@ impl Store {
     pub fn open(config: Config) -> Result<Self, Error> {
         std::fs::create_dir_all(&config.dir).map_err(Error::Dir)?;
         let setup = Setup { open_files_max: config.tuning.open_files_max, ..Setup::default() };
-        let engine = RocksEngine::open_as(&config.dir, setup)?;
-        Self::open_on(Arc::new(engine), config.identity, config.tuning)
+        let (engine, reserve) = match config.tuning.reserve {
+            Some(limits) => {
+                let (engine, reserve) = Reserve::open(&config.dir, setup, limits)?;
+                (engine, Some(reserve))
+            }
+            None => (Arc::new(RocksEngine::open_as(&config.dir, setup)?), None),
+        };
+        Ok(Self { reserve, ..Self::open_on(engine, config.identity, config.tuning)? })
     }
 
     /// Opens the store on any engine.
@@ -266,6 +279,7 @@ impl Store {
             disk,
             write_behind: Mutex::new(write_behind),
             log_writer,
+            reserve: None,
             opened: Mutex::default(),
         })
     }
@@ -402,6 +416,17 @@ impl Store {
 
     pub fn sync_totals(&self) -> Totals {
         self.log_writer.syncer().totals()
+    }
+
+    /// Writes a batch that changes nothing, and waits for its sync: this measures a disk that has nothing else to do.
+    pub async fn probe_sync(&self) -> Result<(), Fault> {
+        self.disk.write("probe the disk", &Batch::default())?;
+        self.log_writer.syncer().barrier().await
+    }
+
+    /// Returns the space on the store's disk. Never waits for the disk.
+    pub fn disk_usage(&self) -> reserve::Usage {
+        self.reserve.as_ref().map(Reserve::usage).unwrap_or_default()
     }
 
     /// Calls `observe` with the duration of each sync of the log.

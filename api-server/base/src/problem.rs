@@ -20,6 +20,8 @@ pub const MEDIA_TYPE: &str = "application/problem+json";
 /// Largest number of seats that one problem names.
 const SEATS_NAMED_MAX: usize = 100;
 const RETRY_AFTER_S: u32 = 1;
+/// Longer, since a person has to make room.
+const DISK_LOW_RETRY_AFTER_S: u64 = 10;
 
 #[derive(Clone, Debug)]
 pub struct Problem {
@@ -115,7 +117,7 @@ impl Problem {
     #[must_use]
     pub fn after_side_effect(self) -> Self {
         match self.code {
-            ErrorCode::Unavailable | ErrorCode::Overloaded => Self::new(
+            ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::DiskLow => Self::new(
                 ErrorCode::UnknownOutcome,
                 "it was begun, and what came of it can't be read now; \
                  send it again with the same Idempotency-Key to learn it",
@@ -339,6 +341,11 @@ impl From<Error> for Problem {
                 "the request was sent to the cluster and its outcome is not known; \
                  send it again with the same Idempotency-Key to learn it",
             ),
+            Error::Unavailable { .. } if error.is_disk_low() => Self::new(
+                ErrorCode::DiskLow,
+                "the cluster is short of disk space and takes nothing new for now; nothing was changed",
+            )
+            .retry_after(DISK_LOW_RETRY_AFTER_S),
             Error::Unavailable { reason } if reason.contains("overloaded") => {
                 Self::new(ErrorCode::Overloaded, "the cluster is too busy; nothing was changed")
             }

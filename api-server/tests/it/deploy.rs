@@ -57,6 +57,7 @@ fn exported(source: &str, prefix: &str) -> BTreeSet<String> {
 fn all_exported() -> BTreeSet<String> {
     let mut names = exported(&read("api-server/app/src/metrics.rs"), "");
     names.extend(exported(&read("node/src/metrics.rs"), "rowlock_"));
+    names.extend(exported(&read("node/src/health/mod.rs"), "rowlock_"));
     names.extend(exported(&read("cluster/src/publish/metrics.rs"), "rowlock_"));
     let process = rowlock_process::metrics::text();
     let series = process.lines().filter(|line| !line.starts_with('#'));

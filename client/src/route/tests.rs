@@ -77,3 +77,13 @@ fn a_shard_that_is_down_is_given_up_once_every_replica_was_asked() {
     assert_eq!(steps(&gone), [false, false, false, false, false, true]);
     assert_eq!(steps(&sent), [false; 6], "the first attempt may have sold seats");
 }
+
+#[test]
+fn disk_low_ends_a_call_at_once_and_does_not_settle_an_earlier_attempt() {
+    let mut route = Route::of_command();
+    assert_eq!(route.next(&Outcome::DiskLow, 0), Step::GiveUp);
+    assert!(route.end(false).is_disk_low());
+    route.next(&Outcome::FateUnknown, 0);
+    route.next(&Outcome::DiskLow, 0);
+    assert_eq!(route.end(false), Error::Unknown);
+}

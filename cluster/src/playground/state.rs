@@ -1,5 +1,6 @@
 //! `playground.json` (what runs) and `plan.json` (how it was begun).
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -96,10 +97,20 @@ fn read_json<T: for<'a> Deserialize<'a>>(path: &Path) -> anyhow::Result<Option<T
     serde_json::from_str(&text).with_context(|| format!("read {}", path.display())).map(Some)
 }
 
-/// Replaces a file atomically: readers see the old one or the new one.
+/// Replaces a file atomically: readers see the old one or the new one. On a full disk it is overwritten in place, since
+/// a process that the file does not name could not be stopped.
 fn write_json<T: Serialize>(path: &Path, value: &T) -> anyhow::Result<()> {
     let beside = path.with_extension("json.new");
-    std::fs::write(&beside, serde_json::to_vec(value)?)
-        .and_then(|()| std::fs::rename(&beside, path))
-        .with_context(|| format!("write {}", path.display()))
+    let bytes = serde_json::to_vec(value)?;
+    let written = match std::fs::write(&beside, &bytes) {
+        Ok(()) => std::fs::rename(&beside, path),
+        Err(error) if error.kind() == std::io::ErrorKind::StorageFull && path.exists() => {
+            std::fs::OpenOptions::new().write(true).open(path).and_then(|mut file| {
+                file.write_all(&bytes)?;
+                file.set_len(bytes.len() as u64)
+            })
+        }
+        Err(error) => Err(error),
+    };
+    written.with_context(|| format!("write {}", path.display()))
 }

@@ -15,7 +15,9 @@ use crate::supervisor::Cluster;
 
 /// Longest time for a node to stop after a failed sync.
 const STOP_MAX: Duration = Duration::from_secs(10);
-/// Time that a node has to start on a full disk, or to give up.
+/// Longest time for a node to report a change of its free space, a start included.
+const ALARM_MAX: Duration = Duration::from_secs(20);
+/// Time that a node has to start on an empty disk.
 const START_MAX: Duration = Duration::from_secs(3);
 const ATTACH_MAX: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
@@ -102,17 +104,48 @@ pub(super) async fn lie(cluster: &mut Cluster, aim: &Aim) -> Result<Vec<u64>, Er
     Ok(vec![node])
 }
 
-/// The node may stop, or go on with its reserved space. If it is restarted on the full disk, it may refuse.
+/// Waits until the node has the alarm `disk-low`, or no longer has it.
+async fn await_disk_low(
+    cluster: &Cluster,
+    node: u64,
+    is_low: bool,
+    when: &str,
+) -> Result<(), Error> {
+    let address = cluster.direct_addresses().get(&node).copied();
+    let address = address.ok_or_else(|| Error::Tool(format!("node {node} has no address")))?;
+    let reported = async {
+        loop {
+            let alarms = admin::status(address).await.map(|status| status.alarms);
+            if alarms.is_ok_and(|all| all.iter().any(|it| it.kind == "disk-low") == is_low) {
+                return;
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    };
+    let state = if is_low { "full" } else { "free again" };
+    let silent =
+        |_| Error::Found(format!("node {node} does not report its disk as {state} {when}"));
+    tokio::time::timeout(ALARM_MAX, reported).await.map_err(silent)
+}
+
+/// The node must go on and raise its alarm, also after a start on the full disk, and recover by itself.
 pub(super) async fn fill(cluster: &mut Cluster, aim: &Aim) -> Result<Vec<u64>, Error> {
     let node = aim.at(0);
     cluster.disk(node)?.fill()?;
-    let ended = cluster.ends(node, aim.lasts).await?;
-    cluster.kill(node).await?;
-    cluster.restart(node)?;
-    let refused = cluster.ends(node, START_MAX).await?;
-    cluster.kill(node).await?;
-    tracing::info!(node, ?ended, ?refused, "no space was left");
+    let survived = async {
+        if let Some(status) = cluster.ends(node, aim.lasts).await? {
+            return Err(Error::Found(format!("node {node} ended on a full disk: {status}")));
+        }
+        await_disk_low(cluster, node, true, "while it runs").await?;
+        cluster.kill(node).await?;
+        cluster.disk(node)?.fill()?;
+        cluster.restart(node)?;
+        await_disk_low(cluster, node, true, "after a start").await
+    };
+    let survived = survived.await;
     cluster.disk(node)?.free()?;
+    survived?;
+    await_disk_low(cluster, node, false, "without a restart").await?;
     Ok(vec![node])
 }
 

@@ -401,6 +401,7 @@ impl World {
             bootstrap: true,
             initial_version: self.initial_version,
             clock_bound: CLOCK_BOUND,
+            disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: 64,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,

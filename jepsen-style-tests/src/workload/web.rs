@@ -67,7 +67,12 @@ impl Answer {
         }
         let code = response["code"].as_str().unwrap_or("no code");
         // These codes say that nothing was done. If a server says so falsely, the checkers find it.
-        let nothing = [ErrorCode::Unavailable, ErrorCode::Overloaded, ErrorCode::RateLimited];
+        let nothing = [
+            ErrorCode::Unavailable,
+            ErrorCode::Overloaded,
+            ErrorCode::RateLimited,
+            ErrorCode::DiskLow,
+        ];
         let end = if nothing.iter().any(|said| said.as_str() == code) {
             End::Undecided
         } else if status.is_client_error() {

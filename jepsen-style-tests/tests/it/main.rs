@@ -6,6 +6,7 @@ mod bad_histories;
 mod brute;
 mod by_stateright;
 mod good_histories;
+mod handover;
 mod injected_bugs;
 mod layers;
 mod machine;

@@ -92,6 +92,8 @@ pub(crate) enum Retry {
     },
     /// Unavailable for some time already, and unlikely to recover soon.
     Down,
+    /// The shard is short of disk space, and does not take this command.
+    DiskLow,
     UnknownOutcome,
 }
 

@@ -32,7 +32,7 @@ mod staleness;
 mod sweeper;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -56,6 +56,7 @@ pub(crate) use staleness::Consistency;
 pub(crate) use sweeper::Sweeper;
 
 use crate::clock::Clock;
+use crate::health::Health;
 use crate::metrics::GroupMetrics;
 use crate::net::Transports;
 use cold_queue::{ColdQueue, cold_queue};
@@ -81,6 +82,7 @@ pub(crate) struct Parts {
     pub(crate) others: Arc<Transports>,
     pub(crate) state: StateHandle,
     pub(crate) clock: Arc<Clock>,
+    pub(crate) health: Arc<Health>,
     pub(crate) metrics: GroupMetrics,
 }
 
@@ -98,6 +100,9 @@ pub(crate) struct Group {
     staleness: Arc<Staleness>,
     /// True if this replica was removed from the group, and so gets no new entries.
     has_left: AtomicBool,
+    /// Term in which this replica transferred its leadership on request; 0 if it did not.
+    transferred_term: AtomicU64,
+    health: Arc<Health>,
     /// Number of open feeds.
     watchers: AtomicU32,
     metrics: GroupMetrics,
@@ -110,7 +115,7 @@ impl Group {
     /// Starts the group's tasks on the runtime that this is called on. They end some time after
     /// `shutdown`, when their queues are empty.
     pub(crate) fn start(parts: Parts, shutdown: CancellationToken) -> Arc<Self> {
-        let Parts { shard, here, replica, raft, others, state, clock, metrics } = parts;
+        let Parts { shard, here, replica, raft, others, state, clock, health, metrics } = parts;
         let mut tasks = JoinSet::new();
         let leadership = Arc::new(Leadership::new(here));
         let (staleness, transports) = (Arc::new(Staleness::default()), Arc::clone(&others));
@@ -169,6 +174,8 @@ impl Group {
             queries,
             staleness,
             has_left: AtomicBool::new(false),
+            transferred_term: AtomicU64::new(0),
+            health,
             watchers: AtomicU32::new(0),
             metrics,
             shutdown,
@@ -226,6 +233,19 @@ impl Group {
         self.has_left.store(has_left, Ordering::Relaxed);
     }
 
+    /// Returns the term in which this replica transferred its leadership on request, if that still stands.
+    pub(crate) fn transferred_term(&self) -> Option<u64> {
+        Some(self.transferred_term.load(Ordering::Relaxed)).filter(|&term| term > 0)
+    }
+
+    pub(crate) fn set_transferred_term(&self, term: Option<u64>) {
+        self.transferred_term.store(term.unwrap_or(0), Ordering::Relaxed);
+    }
+
+    pub(crate) fn health(&self) -> &Health {
+        &self.health
+    }
+
     /// Returns a token that is cancelled when the group or the node stops.
     pub(crate) fn shutdown(&self) -> &CancellationToken {
         &self.shutdown
@@ -265,6 +285,10 @@ impl Group {
     /// Queues a command. Never waits.
     pub(crate) fn propose(&self, call: Call<Command>) {
         if let Some(retry) = self.leadership.retry_unless_leader() {
+            self.metrics.retries.count(retry, 1);
+            return call.retry(retry);
+        }
+        if let Some(retry) = self.health.refusal(call.since, &call.body.kind, || self.nodes()) {
             self.metrics.retries.count(retry, 1);
             return call.retry(retry);
         }

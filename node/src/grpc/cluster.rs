@@ -17,6 +17,7 @@ use tonic::{Request, Response, Status};
 
 use crate::clock::Clock;
 use crate::group::{Group, Groups};
+use crate::health::Health;
 use crate::meta::CurrentMap;
 use crate::net::{Peers, Transports};
 use crate::version::{self, Versions};
@@ -37,6 +38,7 @@ pub(crate) struct Service {
     pub(crate) transports: Arc<Transports>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
+    pub(crate) health: Arc<Health>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) started: Instant,
     /// Cancelled to stop the process, as after a signal.
@@ -57,6 +59,7 @@ impl Cluster for Service {
         _request: Request<v1::StatusRequest>,
     ) -> Result<Response<v1::StatusReply>, Status> {
         let reading = self.clock.reading(self.clock.now());
+        let disk = self.health.disk_usage();
         Ok(Response::new(v1::StatusReply {
             node: self.here.0,
             cluster: Bytes::copy_from_slice(&self.map.borrow().layout.cluster.0),
@@ -72,9 +75,9 @@ impl Cluster for Service {
             cluster_version_max: self.versions.supported.number(),
             cluster_version_required: self.versions.required().number(),
 
-            alarms: Vec::new(),
-            disk_free_bytes: 0,
-            disk_total_bytes: 0,
+            alarms: self.health.alarms(),
+            disk_free_bytes: disk.free_bytes,
+            disk_total_bytes: disk.total_bytes,
         }))
     }
 
@@ -127,6 +130,7 @@ impl Cluster for Service {
         if !group.is_leader() {
             return Err(Status::failed_precondition("this node does not lead the shard"));
         }
+        let term = group.term();
         // A leader that has begun to hand over takes no more commands: if the successor were not ready, no node would
         // take any for seconds.
         if !group.ready().contains(&to) {
@@ -134,10 +138,17 @@ impl Cluster for Service {
                 "node {to_node} can't lead the shard now: it does not answer, or has to catch up first"
             )));
         }
+        if self.health.is_worse(NodeId(to_node)) {
+            return Err(Status::failed_precondition(format!(
+                "node {to_node} has an alarm, and would hand the shard back: run `rowctl doctor`"
+            )));
+        }
         let sent = group.raft().trigger().transfer_leader(to.0).await;
         sent.map_err(|error| Status::unavailable(error.to_string()))?;
+        group.set_transferred_term(Some(term));
         let wait = group.raft().wait(Some(TRANSFER_WAIT_MAX));
         let done = wait.current_leader(to.0, "transfer of leadership").await;
+        let done = done.inspect_err(|_| group.set_transferred_term(None));
         done.map_err(|error| Status::deadline_exceeded(error.to_string()))?;
         Ok(Response::new(v1::TransferLeaderReply { leader_node: to_node }))
     }
@@ -147,7 +158,8 @@ impl Cluster for Service {
         _request: Request<v1::ClockRequest>,
     ) -> Result<Response<v1::ClockReply>, Status> {
         let expected_unix_us = self.clock.known_us(self.clock.now()).unwrap_or(0);
-        Ok(Response::new(v1::ClockReply { unix_us: self.clock.wall_us(), expected_unix_us }))
+        let (unix_us, health) = (self.clock.wall_us(), Some(self.health.report()));
+        Ok(Response::new(v1::ClockReply { unix_us, expected_unix_us, health }))
     }
 
     async fn accept_time(

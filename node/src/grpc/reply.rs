@@ -52,7 +52,8 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         Retry::WrongNode => (Kind::WrongNode, None, 0),
         Retry::Overloaded { after_ms } => (Kind::Overloaded, None, after_ms),
         Retry::Unavailable { after_ms } => (Kind::Unavailable, None, after_ms),
-        Retry::Down => (Kind::Unavailable, None, NO_LEADER_RETRY_MS),
+        // Earlier clients know only `down`, by which they give up soon, sure that nothing was decided.
+        Retry::Down | Retry::DiskLow => (Kind::Unavailable, None, NO_LEADER_RETRY_MS),
         Retry::UnknownOutcome => (Kind::UnknownOutcome, None, 0),
     };
     v1::Retry {
@@ -61,7 +62,8 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         leader_addr: leader.and_then(|node| map.addr(node)).unwrap_or_default().to_owned(),
         map_epoch: map.record.epoch.max(1),
         retry_after_ms: after_ms,
-        down: retry == Retry::Down,
+        down: matches!(retry, Retry::Down | Retry::DiskLow),
+        disk_low: retry == Retry::DiskLow,
     }
 }
 

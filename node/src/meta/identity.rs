@@ -197,6 +197,7 @@ mod tests {
             bootstrap: true,
             initial_version: ClusterVersion::NEWEST,
             clock_bound: Duration::from_millis(250),
+            disk: crate::config::DiskLimits::default(),
             event_cache_mib: 64,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,

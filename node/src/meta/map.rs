@@ -195,6 +195,7 @@ mod tests {
             bootstrap: true,
             initial_version: rowlock_proto::version::ClusterVersion::NEWEST,
             clock_bound: std::time::Duration::from_millis(250),
+            disk: crate::config::DiskLimits::default(),
             event_cache_mib: 64,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,

@@ -357,6 +357,7 @@ mod tests {
 
     use super::*;
     use crate::config::ClusterId;
+    use crate::health::{Health, HealthMetrics};
     use crate::host::{LogLength, raft_config};
     use crate::meta::Layout;
     use crate::metrics::Metrics;
@@ -374,6 +375,7 @@ mod tests {
             transports: Arc::default(),
             raft_config: raft_config(LogLength::default()).unwrap(),
             clock: Arc::default(),
+            health: Arc::new(Health::new(Duration::from_secs(1), HealthMetrics::default())),
             metrics: Arc::new(Metrics::new()),
             groups: Arc::default(),
             shutdown: CancellationToken::new(),

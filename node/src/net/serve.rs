@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
+use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::v1::raft_server::Raft;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
-use rowlock_raft_store::types::TypeConfig;
+use rowlock_raft_store::reserve::Level;
+use rowlock_raft_store::types::{Entry, TypeConfig};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
@@ -178,6 +180,12 @@ impl Connection {
                 return self.reply(&frame, Kind::Reject);
             }
         };
+        // A follower without space falls behind instead of failing a write. It still answers heartbeats and votes.
+        let has_commands = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
+        if group.health().level() == Level::Exhausted && request.entries.iter().any(has_commands) {
+            self.exchanges.insert(frame.exchange, None);
+            return self.reply(&frame, Kind::Reject);
+        }
         if !self.exchanges.contains_key(&frame.exchange) {
             if self.exchanges.len() >= EXCHANGES_MAX {
                 return self.reply(&frame, Kind::Reject);

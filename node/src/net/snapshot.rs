@@ -10,6 +10,7 @@ use std::time::Duration;
 use openraft::raft::SnapshotResponse;
 use rowlock_proto::v1;
 use rowlock_raft_store::raft_bytes;
+use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::snapshot::{self, SnapshotReader, SnapshotReceiver};
 use rowlock_raft_store::types::{Snapshot, SnapshotMeta, TypeConfig, Vote};
 use tokio::sync::{mpsc, watch};
@@ -160,9 +161,16 @@ pub(super) async fn receive(
         wire::decode_plain_vote(head.vote).map_err(|e| Status::invalid_argument(e.to_string()))?;
     let announced = raft_bytes::decode_snapshot_meta(&head.meta)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
+    // A snapshot is a second copy of the shard, which no reserve is large enough for.
+    let check_space = || match group.health().level() {
+        Level::Normal => Ok(()),
+        Level::Low | Level::Exhausted => Err(Status::resource_exhausted("the disk is almost full")),
+    };
+    check_space()?;
     tracing::info!(shard = head.group, from = %there, "receiving a snapshot");
     let mut receiver = group.state().receive_snapshot();
     while let Some(chunk) = next(&mut chunks).await? {
+        check_space()?;
         let pushed = tokio::task::spawn_blocking(move || {
             let result = receiver.push(&chunk.data);
             (receiver, result)

@@ -84,6 +84,7 @@ impl Cluster {
                 ClusterVersion::NEWEST
             },
             clock_bound: Duration::from_millis(250),
+            disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: self.event_cache_mib,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,

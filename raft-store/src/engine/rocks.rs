@@ -19,6 +19,14 @@ use crate::keys::{KeyRange, Space};
 /// written again would pin every log file after it.
 const WAL_BYTES_MAX: u64 = 64 << 20;
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
+/// A flush that is this many times overdue is urgent: memory and the time of a restart grow with the memtables.
+const URGENT_FACTOR: u64 = 4;
+/// With [`Setup::caller_flushes`], RocksDB flushes by itself only at this many times the usual limits.
+const BACKSTOP_FACTOR: u8 = 16;
+/// Smaller memtables are not flushed for the sake of old logs, which may just be waiting for their deletion.
+const FLUSH_BYTES_MIN: u64 = 1 << 20;
+const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
+const KEEP_LOGS: &str = "avoid_flush_during_recovery=true";
 const LOG_FILES_KEPT: usize = 4;
 /// RocksDB's default.
 const LEVELS: usize = 7;
@@ -55,6 +63,24 @@ pub struct Setup {
     /// Limit of files that RocksDB keeps open; others are opened when they are read. Without a limit it would keep all
     /// open, and a large database would leave the process no file descriptor for its next log.
     pub open_files_max: u32,
+    /// The caller flushes full memtables, when it knows that there is room: a flush on a full disk stops all writes.
+    pub caller_flushes: bool,
+    /// Opening keeps the write-ahead logs, instead of flushing their content to table files. They must be synced.
+    pub keeps_logs: bool,
+}
+
+impl Setup {
+    const fn limit_factor(self) -> u8 {
+        if self.caller_flushes { BACKSTOP_FACTOR } else { 1 }
+    }
+}
+
+/// Memtables that should be flushed.
+#[derive(Debug)]
+pub(crate) struct FlushDue {
+    pub(crate) spaces: Vec<Space>,
+    pub(crate) bytes: u64,
+    pub(crate) is_urgent: bool,
 }
 
 impl Default for Setup {
@@ -63,6 +89,8 @@ impl Default for Setup {
             recovery: Recovery::default(),
             write_buffer_bytes: WRITE_BUFFER_BYTES,
             open_files_max: OPEN_FILES_MAX,
+            caller_flushes: false,
+            keeps_logs: false,
         }
     }
 }
@@ -70,6 +98,7 @@ impl Default for Setup {
 /// The database of one node.
 pub struct RocksEngine {
     db: Arc<DB>,
+    write_buffer_bytes: u64,
 }
 
 impl fmt::Debug for RocksEngine {
@@ -78,13 +107,14 @@ impl fmt::Debug for RocksEngine {
     }
 }
 
-fn options(Setup { recovery, open_files_max, .. }: Setup) -> Result<Options, Error> {
+fn options(setup: Setup) -> Result<Options, Error> {
+    let Setup { recovery, open_files_max, keeps_logs, .. } = setup;
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     // A write only fills a buffer; the log writer's sync hands it to the kernel and the disk.
     options.set_manual_wal_flush(true);
-    options.set_max_total_wal_size(WAL_BYTES_MAX);
+    options.set_max_total_wal_size(WAL_BYTES_MAX * u64::from(setup.limit_factor()));
     // A torn record at the end of the log was never synced, and is dropped. Corruption is an error: point-in-time
     // recovery, the default, would open with a shorter log, and this replica would vote without entries that it
     // acknowledged. `tests/it/storage/rocks.rs` pins this. Tracking log files in the manifest detects the truncation of
@@ -98,6 +128,9 @@ fn options(Setup { recovery, open_files_max, .. }: Setup) -> Result<Options, Err
     options.set_paranoid_checks(true);
     options.set_keep_log_file_num(LOG_FILES_KEPT);
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(i32::MAX));
+    if keeps_logs {
+        options = options.get_options_from_string(KEEP_LOGS)?;
+    }
     Ok(options.get_options_from_string(NO_PREALLOCATION)?)
 }
 
@@ -160,11 +193,41 @@ impl RocksEngine {
             wal::check(dir)?;
         }
         let spaces = Space::ALL.map(|space| {
-            let options = space_options(space, setup.write_buffer_bytes);
+            let bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
+            let options = space_options(space, bytes);
             ColumnFamilyDescriptor::new(space.name(), options)
         });
         let options = options(setup)?;
-        Ok(Self { db: Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?) })
+        let db = Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?);
+        Ok(Self { db, write_buffer_bytes: setup.write_buffer_bytes as u64 })
+    }
+
+    fn property(&self, space: Space, name: &str) -> u64 {
+        let value = self.db.property_int_value_cf(handle(&self.db, space), name);
+        value.ok().flatten().unwrap_or_default()
+    }
+
+    /// Returns the size of all table files.
+    pub(crate) fn table_bytes(&self) -> u64 {
+        Space::ALL.into_iter().map(|space| self.property(space, LIVE_BYTES)).sum()
+    }
+
+    /// Returns the flush that RocksDB would start under its usual limits, given the size of the write-ahead logs.
+    pub(crate) fn flush_due(&self, log_bytes: u64) -> Option<FlushDue> {
+        let sizes = Space::ALL.map(|space| (space, self.property(space, MEMTABLE_BYTES)));
+        let total: u64 = sizes.iter().map(|&(_, bytes)| bytes).sum();
+        let largest = sizes.iter().map(|&(_, bytes)| bytes).max()?;
+        let all = log_bytes >= WAL_BYTES_MAX && total >= FLUSH_BYTES_MIN;
+        let (spaces, sizes): (Vec<Space>, Vec<u64>) =
+            sizes.into_iter().filter(|&(_, bytes)| all || bytes >= self.write_buffer_bytes).unzip();
+        let is_urgent = log_bytes >= WAL_BYTES_MAX * URGENT_FACTOR
+            || largest >= self.write_buffer_bytes * URGENT_FACTOR;
+        (!spaces.is_empty()).then(|| FlushDue { spaces, bytes: sizes.iter().sum(), is_urgent })
+    }
+
+    /// Writes memtables to table files, and waits for that.
+    pub(crate) fn flush(&self, spaces: &[Space]) -> Result<(), Error> {
+        Ok(spaces.iter().try_for_each(|&space| self.db.flush_cf(handle(&self.db, space)))?)
     }
 
     /// Compacts a column family fully, and returns the size of its files: its long-term size on disk.

@@ -257,6 +257,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         bootstrap: true,
         initial_version,
         clock_bound: Duration::from_millis(250),
+        disk: rowlock_node::config::DiskLimits::default(),
         event_cache_mib: 64,
         archive_pinned_mib: 64,
         feed_pinned_mib: 64,

@@ -465,6 +465,7 @@ functions! { Client:
 
 functions! { Error:
     fn code(it: &Error) -> Option<ErrorCode>;
+    fn is_disk_low(it: &Error) -> bool;
 }
 
 functions! { Principal:

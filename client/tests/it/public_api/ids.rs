@@ -150,6 +150,7 @@ functions! { VenueId:
 
 open_enum! { ErrorCode:
     Malformed, Invalid, TooLarge, NotFound, NotSignedIn, NotAllowed, RateLimited, Overloaded,
+    DiskLow,
     Unavailable, UnknownOutcome, IdempotencyKeyReused, MethodNotAllowed, UnsupportedMediaType,
     Internal, CardNumberRefused, IdempotencyKeyInFlight, NotAcceptable, VenueNotFound,
     UpgradeNotFinalized,

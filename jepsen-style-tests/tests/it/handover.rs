@@ -1,0 +1,183 @@
+//! Simulated leaders with a slow, hung or full disk, or a starved process.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use rowlock_client::{Client, Error};
+use rowlock_jepsen::sim::world::{SYNC_US_MAX, World};
+use rowlock_jepsen::sim::{calm, in_virtual_time};
+use rowlock_jepsen::workload::stage::{Bounds, make};
+use rowlock_node::simulated::Node;
+use rowlock_proto::{BookingId, EventId, NodeId, RequestKey, ShardId, UserId};
+use rowlock_raft_store::reserve::Level;
+use tokio::time::{Instant, sleep};
+
+const USER: UserId = UserId(7);
+const SECOND: Duration = Duration::from_secs(1);
+const VOTERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+
+/// Three nodes with one shard, and one event.
+struct Scene {
+    world: Arc<World>,
+    client: Client,
+    event: EventId,
+    keys: AtomicU64,
+}
+
+/// Returns the trace of the run.
+fn play(act: impl AsyncFnOnce(&Scene)) -> String {
+    let (trace, panics) = in_virtual_time(1, async {
+        let (world, client) = calm(1).await.unwrap();
+        let event = make(&client, Bounds::default(), 9).await.unwrap().event;
+        let scene = Scene { world, client, event, keys: AtomicU64::new(100) };
+        scene.sell(2 * SECOND).await;
+        act(&scene).await;
+        assert_eq!(scene.world.findings(), Vec::<String>::new());
+        scene.world.trace_hash()
+    });
+    assert_eq!(panics, Vec::<String>::new());
+    trace
+}
+
+impl Scene {
+    fn key(&self) -> RequestKey {
+        RequestKey(self.keys.fetch_add(1, Ordering::Relaxed).into())
+    }
+
+    async fn hold(&self, seat: u32, key: RequestKey) -> Result<BookingId, Error> {
+        Ok(self.client.hold(self.event, &[seat], USER, key).await?.value.id)
+    }
+
+    async fn release(&self, booking: BookingId) -> Result<(), Error> {
+        self.client.release(booking, USER, self.key()).await.map(drop)
+    }
+
+    /// Holds and releases a seat, again and again. Every call must succeed.
+    async fn sell(&self, lasts: Duration) {
+        let until = Instant::now() + lasts;
+        while Instant::now() < until {
+            self.release(self.hold(0, self.key()).await.unwrap()).await.unwrap();
+            sleep(SECOND / 10).await;
+        }
+    }
+
+    fn node(&self, id: NodeId) -> Arc<Node> {
+        self.world.running(id).unwrap().1
+    }
+
+    fn alarms(&self, id: NodeId) -> Vec<String> {
+        self.node(id).alarms().into_iter().map(|alarm| alarm.kind).collect()
+    }
+
+    /// Returns the newest term, and its leader.
+    fn leader(&self) -> (u64, NodeId) {
+        let leaders = self.world.members(ShardId(0)).1.into_iter().filter(|(_, it)| it.leads);
+        leaders.map(|(id, status)| (status.term, id)).max().unwrap()
+    }
+
+    /// Checks that the node has the alarm, and that one election has moved the shard away from it.
+    fn assert_handed_over(&self, (term, from): (u64, NodeId), alarm: &str) {
+        assert_eq!(self.alarms(from), [alarm]);
+        let (new_term, leader) = self.leader();
+        assert_eq!((new_term, self.alarms(leader)), (term + 1, vec![]));
+    }
+}
+
+async fn slow_disk(scene: &Scene) {
+    let first = scene.leader();
+    scene.world.set_sync_us_max(first.1, 200_000);
+    scene.sell(6 * SECOND).await;
+    scene.assert_handed_over(first, "disk-slow");
+    // An idle node goes on measuring its disk.
+    sleep(60 * SECOND).await;
+    scene.assert_handed_over(first, "disk-slow");
+    scene.world.set_sync_us_max(first.1, SYNC_US_MAX);
+    sleep(20 * SECOND).await;
+    assert_eq!(scene.alarms(first.1), Vec::<String>::new());
+}
+
+#[test]
+fn leader_with_a_slow_disk_hands_over_once_and_the_same_way_in_each_run() {
+    assert_eq!(play(slow_disk), play(slow_disk));
+}
+
+#[test]
+fn leader_with_a_hung_disk_hands_over() {
+    play(async |scene| {
+        let first = scene.leader();
+        scene.world.set_sync_us_max(first.1, 3_600_000_000);
+        scene.sell(10 * SECOND).await;
+        scene.assert_handed_over(first, "disk-slow");
+    });
+}
+
+#[test]
+fn leader_that_runs_a_quarter_of_the_time_hands_over() {
+    play(async |scene| {
+        let first = scene.leader();
+        let machine = scene.world.running(first.1).unwrap().0;
+        // Its pauses are too short for an election.
+        let starve = async {
+            for _ in 0..30 {
+                machine.pause();
+                sleep(Duration::from_millis(210)).await;
+                machine.resume();
+                sleep(Duration::from_millis(70)).await;
+            }
+        };
+        tokio::join!(starve, scene.sell(8 * SECOND));
+        scene.assert_handed_over(first, "starved");
+    });
+}
+
+#[test]
+fn equally_slow_nodes_keep_their_leader() {
+    play(async |scene| {
+        let first = scene.leader();
+        VOTERS.into_iter().for_each(|id| scene.world.set_sync_us_max(id, 100_000));
+        scene.sell(60 * SECOND).await;
+        assert_eq!(scene.leader(), first);
+        assert!(VOTERS.into_iter().all(|id| scene.alarms(id).is_empty()));
+    });
+}
+
+#[test]
+fn leader_without_space_hands_over_and_no_sale_is_refused() {
+    play(async |scene| {
+        let first = scene.leader();
+        scene.node(first.1).set_disk_level(Level::Low);
+        scene.sell(5 * SECOND).await;
+        scene.assert_handed_over(first, "disk-low");
+    });
+}
+
+#[test]
+fn p4_hold_is_refused_while_a_majority_lacks_space_and_its_key_stays_unused() {
+    for leader_too in [false, true] {
+        play(async |scene| {
+            let first = scene.leader();
+            let held = scene.hold(1, scene.key()).await.unwrap();
+            let low = VOTERS.into_iter().filter(|&id| leader_too || id != first.1);
+            low.clone().for_each(|id| scene.node(id).set_disk_level(Level::Low));
+            sleep(2 * SECOND).await;
+            let key = scene.key();
+            assert!(scene.hold(2, key).await.unwrap_err().is_disk_low());
+            scene.release(held).await.unwrap();
+            low.for_each(|id| scene.node(id).set_disk_level(Level::Normal));
+            sleep(2 * SECOND).await;
+            scene.hold(2, key).await.unwrap();
+            assert_eq!(scene.leader(), first);
+        });
+    }
+}
+
+#[test]
+fn cluster_without_any_reserve_still_answers_reads() {
+    play(async |scene| {
+        let held = scene.hold(1, scene.key()).await.unwrap();
+        VOTERS.into_iter().for_each(|id| scene.node(id).set_disk_level(Level::Exhausted));
+        assert!(scene.release(held).await.unwrap_err().is_disk_low());
+        scene.client.booking(held).await.unwrap();
+    });
+}

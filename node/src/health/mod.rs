@@ -1,0 +1,414 @@
+//! Health of this node and of its peers: disk space, the speed of syncs, and the time in which the process did not run.
+//!
+//! Owns: the alarms `disk-low`, `disk-slow` and `starved`, and the decisions that follow from them: which commands a
+//! shard takes, and which peer should lead instead. Must not: change what a command does, or wait for the disk.
+//!
+//! ```text
+//!  pulse (a thread) ──> pace.rs ──> alarms ──> Status, metrics, log
+//!  the store's reserve ──────────────^  ├────> Group::propose: growth.rs
+//!  peers' reports, with each clock check└────> handover.rs, leader_rebalance.rs
+//! ```
+//!
+//! Invariants:
+//! - Slowness is relative to the best peer: nodes that are equally slow raise no alarm, and keep their shards.
+//! - Leadership moves only to a node that is better in one way and worse in none, so it never moves in a circle.
+//! - Time is an argument, so that simulations stay deterministic.
+
+mod growth;
+mod handover;
+mod pace;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use rowlock_proto::{NodeId, v1};
+use rowlock_raft_store::log_writer::Totals;
+use rowlock_raft_store::reserve::{Level, Usage};
+use rowlock_raft_store::store::Store;
+use rowlock_types::CommandKind;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::group::Retry;
+pub(crate) use handover::Handover;
+use pace::Pace;
+
+const PULSE_INTERVAL: Duration = Duration::from_millis(20);
+/// Peers report once a second. An older report says nothing.
+const REPORT_AGE_MAX: Duration = Duration::from_secs(3);
+/// Peers may run out of space at the same moment. A report tells only if it arrived this long after our own shortage.
+const REPORT_DELAY: Duration = Duration::from_millis(200);
+/// An alarm of slowness stays this long after its condition, so that an operator sees it, and it does not flap.
+const ALARM_HOLD: Duration = Duration::from_secs(15);
+/// An alarm is logged again at this interval: the log may be on the disk that is full.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
+/// Callers wait this long for a leader without space to hand over, before they are refused.
+const HANDOVER_WAIT_MAX: Duration = Duration::from_secs(3);
+const HANDOVER_RETRY_MS: u32 = 100;
+const STARVED_PERCENT: u32 = 40;
+/// A node is starved, or its disk slow, only if it is this many times as bad as the best peer.
+const STARVED_FACTOR: u32 = 2;
+const SLOW_FACTOR: u32 = 4;
+const HUNG: Duration = Duration::from_secs(2);
+/// Without a peer to compare with, the limits are higher.
+const STARVED_ALONE_PERCENT: u32 = 60;
+const SLOW_ALONE_FACTOR: u32 = 10;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Kind {
+    DiskLow,
+    DiskSlow,
+    Starved,
+}
+
+impl Kind {
+    const ALL: [Self; 3] = [Self::DiskLow, Self::DiskSlow, Self::Starved];
+
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::DiskLow => "disk-low",
+            Self::DiskSlow => "disk-slow",
+            Self::Starved => "starved",
+        }
+    }
+
+    const fn hold(self) -> Duration {
+        match self {
+            Self::DiskLow => Duration::ZERO,
+            Self::DiskSlow | Self::Starved => ALARM_HOLD,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Alarm {
+    detail: String,
+    raised: Instant,
+    /// Last time at which its condition held.
+    confirmed: Instant,
+    logged: Instant,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct KindLabel {
+    kind: &'static str,
+}
+
+/// Metrics of the node's health. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct HealthMetrics {
+    alarms: Family<KindLabel, Gauge>,
+    reserve_bytes: Gauge,
+    stalled_seconds: Counter<f64, AtomicU64>,
+    handovers: Counter,
+}
+
+impl HealthMetrics {
+    pub(crate) fn register(&self, registry: &mut Registry) {
+        registry.register("alarm", "1 while the node has this alarm", self.alarms.clone());
+        registry.register(
+            "disk_reserve_bytes",
+            "Space that the node holds in reserve for a full disk",
+            self.reserve_bytes.clone(),
+        );
+        registry.register(
+            "stalled_seconds",
+            "Time in which the process did not run: it was stopped, throttled or waiting for a CPU",
+            self.stalled_seconds.clone(),
+        );
+        registry.register(
+            "handovers",
+            "Transfers of leadership that the node began because of an alarm",
+            self.handovers.clone(),
+        );
+    }
+}
+
+#[derive(Debug, Default)]
+struct State {
+    pace: Pace,
+    usage: Usage,
+    alarms: BTreeMap<Kind, Alarm>,
+    /// The last report of each peer, and when it arrived.
+    peers: BTreeMap<NodeId, (v1::NodeHealth, Instant)>,
+}
+
+fn level(report: &v1::NodeHealth) -> Level {
+    match (report.disk_exhausted, report.disk_low) {
+        (true, _) => Level::Exhausted,
+        (false, true) => Level::Low,
+        (false, false) => Level::Normal,
+    }
+}
+
+fn mib(bytes: u64) -> String {
+    let tenths = bytes.saturating_mul(10) >> 20;
+    format!("{}.{} MiB", tenths / 10, tenths % 10)
+}
+
+impl State {
+    fn is_slow(&self) -> bool {
+        self.alarms.keys().any(|&kind| kind != Kind::DiskLow)
+    }
+
+    fn low_since(&self) -> Option<Instant> {
+        self.alarms.get(&Kind::DiskLow).map(|alarm| alarm.raised)
+    }
+
+    fn reports(&self) -> impl Iterator<Item = &v1::NodeHealth> {
+        self.peers.values().map(|(report, _)| report)
+    }
+
+    fn disk_low(&self) -> Option<String> {
+        let Usage { level, free_bytes, total_bytes, reserve_bytes, missing_bytes } = self.usage;
+        let reserve = match level {
+            Level::Normal => return None,
+            Level::Low => format!("{} of the reserve are left", mib(reserve_bytes)),
+            Level::Exhausted => "the reserve is used up, so the node takes no writes".to_owned(),
+        };
+        let (free, total, missing) =
+            (mib(free_bytes), mib(total_bytes), missing_bytes.div_ceil(1 << 20));
+        Some(format!("{free} of {total} are free and {reserve}; free at least {missing} MiB more"))
+    }
+
+    fn disk_slow(&self, slow_sync: Duration) -> Option<String> {
+        let best = self.reports().filter_map(|it| it.sync_us).min().map(Duration::from_micros);
+        let limit = best.map_or(slow_sync * SLOW_ALONE_FACTOR, |best| {
+            slow_sync.max(best.saturating_mul(SLOW_FACTOR))
+        });
+        let running = self.pace.running_sync();
+        let own = if running >= limit.max(HUNG) {
+            format!("a sync of the log has not finished after {} ms", running.as_millis())
+        } else {
+            let sustained = self.pace.sustained_sync().filter(|&own| own >= limit)?;
+            format!("syncs of the log take {} ms", sustained.as_millis())
+        };
+        let peer = best.map(|best| format!("; on the best peer they take {} ms", best.as_millis()));
+        Some(own + &peer.unwrap_or_default())
+    }
+
+    fn starved(&self) -> Option<String> {
+        let best = self.reports().map(|report| report.stalled_percent).min();
+        let limit = best.map_or(STARVED_ALONE_PERCENT, |best| {
+            STARVED_PERCENT.max(best.saturating_mul(STARVED_FACTOR))
+        });
+        let own = Some(self.pace.stalled_percent()).filter(|&own| own >= limit)?;
+        let peer = best.map(|best| format!("; for the best peer it is {best} %"));
+        Some(format!("the process did not run for {own} % of the time{}", peer.unwrap_or_default()))
+    }
+
+    /// Raises, confirms or clears an alarm. Returns the line to log, if any.
+    fn set(&mut self, kind: Kind, found: Option<String>, now: Instant) -> Option<LogLine> {
+        match (found, self.alarms.get_mut(&kind)) {
+            (Some(detail), Some(alarm)) => {
+                (alarm.detail, alarm.confirmed) = (detail, now);
+                (now - alarm.logged >= REMINDER_INTERVAL).then(|| {
+                    alarm.logged = now;
+                    LogLine::Raised(kind, alarm.detail.clone())
+                })
+            }
+            (Some(detail), None) => {
+                let line = LogLine::Raised(kind, detail.clone());
+                self.alarms
+                    .insert(kind, Alarm { detail, raised: now, confirmed: now, logged: now });
+                Some(line)
+            }
+            (None, Some(alarm)) if now - alarm.confirmed >= kind.hold() => {
+                self.alarms.remove(&kind);
+                Some(LogLine::Cleared(kind))
+            }
+            (None, Some(_) | None) => None,
+        }
+    }
+}
+
+enum LogLine {
+    Raised(Kind, String),
+    Cleared(Kind),
+}
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Health {
+    slow_sync: Duration,
+    /// True if this node or a peer is short of space. Otherwise a command need not take the lock.
+    any_low: AtomicBool,
+    state: Mutex<State>,
+    metrics: HealthMetrics,
+}
+
+impl Health {
+    pub(crate) fn new(slow_sync: Duration, metrics: HealthMetrics) -> Self {
+        Self { slow_sync, any_low: AtomicBool::new(false), state: Mutex::default(), metrics }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts the thread that calls [`Self::pulse`]. On the Raft thread, a busy node would seem starved, and a write to
+    /// a hung disk would stop the alarms too.
+    pub(crate) fn start_pulse(
+        self: &Arc<Self>,
+        store: &Arc<Store>,
+        shutdown: CancellationToken,
+    ) -> std::io::Result<PulseThread> {
+        self.pulse(Instant::now(), PULSE_INTERVAL, store.sync_totals(), store.disk_usage());
+        let (health, store, stop) = (Arc::clone(self), Arc::clone(store), shutdown.clone());
+        let thread = std::thread::Builder::new().name("pulse".to_owned()).spawn(move || {
+            while !stop.is_cancelled() {
+                std::thread::sleep(PULSE_INTERVAL);
+                let (syncs, usage) = (store.sync_totals(), store.disk_usage());
+                health.pulse(Instant::now(), PULSE_INTERVAL, syncs, usage);
+            }
+        })?;
+        Ok(PulseThread { stop: shutdown, thread: Some(thread) })
+    }
+
+    /// Takes a measurement, and updates the alarms. It was due `interval` after the last one.
+    pub(crate) fn pulse(&self, now: Instant, interval: Duration, syncs: Totals, usage: Usage) {
+        let mut state = self.state();
+        let stalled = state.pace.pulse(now, interval, syncs);
+        state.usage = usage;
+        state.peers.retain(|_, (_, heard)| now - *heard <= REPORT_AGE_MAX);
+        let any_low = usage.level > Level::Normal || state.reports().any(|peer| peer.disk_low);
+        self.any_low.store(any_low, Ordering::Relaxed);
+        let lines = Kind::ALL.map(|kind| {
+            let found = match kind {
+                Kind::DiskLow => state.disk_low(),
+                Kind::DiskSlow => state.disk_slow(self.slow_sync),
+                Kind::Starved => state.starved(),
+            };
+            let line = state.set(kind, found, now);
+            let gauge = self.metrics.alarms.get_or_create(&KindLabel { kind: kind.as_str() });
+            gauge.set(i64::from(state.alarms.contains_key(&kind)));
+            line
+        });
+        // The log may be on the disk that hangs.
+        drop(state);
+        self.metrics.stalled_seconds.inc_by(stalled.as_secs_f64());
+        self.metrics.reserve_bytes.set(i64::try_from(usage.reserve_bytes).unwrap_or(i64::MAX));
+        for line in lines.into_iter().flatten() {
+            match line {
+                LogLine::Raised(kind, detail) => {
+                    tracing::warn!(alarm = kind.as_str(), detail, "alarm: run `rowctl doctor`");
+                }
+                LogLine::Cleared(kind) => tracing::info!(alarm = kind.as_str(), "alarm cleared"),
+            }
+        }
+    }
+
+    /// Returns this node's report to its peers.
+    pub(crate) fn report(&self) -> v1::NodeHealth {
+        let state = self.state();
+        let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        v1::NodeHealth {
+            disk_low: state.usage.level >= Level::Low,
+            disk_exhausted: state.usage.level == Level::Exhausted,
+            slow: state.is_slow(),
+            sync_us: state.pace.worst_sync().map(micros),
+            stalled_percent: state.pace.stalled_percent(),
+        }
+    }
+
+    /// Records a peer's report.
+    pub(crate) fn hear(&self, now: Instant, node: NodeId, report: v1::NodeHealth) {
+        self.state().peers.insert(node, (report, now));
+    }
+
+    pub(crate) fn alarms(&self) -> Vec<v1::Alarm> {
+        let alarm = |(kind, alarm): (&Kind, &Alarm)| v1::Alarm {
+            kind: kind.as_str().to_owned(),
+            detail: alarm.detail.clone(),
+            shard: None,
+        };
+        self.state().alarms.iter().map(alarm).collect()
+    }
+
+    pub(crate) fn has_alarm(&self) -> bool {
+        !self.state().alarms.is_empty()
+    }
+
+    pub(crate) fn disk_usage(&self) -> Usage {
+        self.state().usage
+    }
+
+    /// Returns this node's shortage of space. It takes no lock unless there is one.
+    pub(crate) fn level(&self) -> Level {
+        if self.any_low.load(Ordering::Relaxed) { self.disk_usage().level } else { Level::Normal }
+    }
+
+    /// Returns true if `node` should lead instead of this node.
+    pub(crate) fn is_better(&self, node: NodeId) -> bool {
+        let state = self.state();
+        let Some((peer, heard)) = state.peers.get(&node) else { return false };
+        let is_current = state.low_since().is_none_or(|since| *heard >= since + REPORT_DELAY);
+        let (own, other) = (state.usage.level, level(peer));
+        is_current && !peer.slow && (other < own || (other == own && state.is_slow()))
+    }
+
+    /// Returns true if `node` would hand a shard straight back to this node.
+    pub(crate) fn is_worse(&self, node: NodeId) -> bool {
+        let state = self.state();
+        let Some((peer, _)) = state.peers.get(&node) else { return false };
+        let (own, other) = (state.usage.level, level(peer));
+        !state.is_slow() && (other > own || (other == own && peer.slow))
+    }
+
+    /// Returns the answer to a command that this leader must not propose for lack of space. `voters` returns the nodes
+    /// of the shard. Sales go on while the leader and a majority have room.
+    pub(crate) fn refusal(
+        &self,
+        now: Instant,
+        command: &CommandKind,
+        voters: impl FnOnce() -> BTreeSet<NodeId>,
+    ) -> Option<Retry> {
+        if !self.any_low.load(Ordering::Relaxed) {
+            return None;
+        }
+        let refused_from = if growth::grows(command) { Level::Low } else { Level::Exhausted };
+        let voters = voters();
+        let state = self.state();
+        let peers = voters.iter().filter_map(|node| state.peers.get(node));
+        // Nodes that don't answer are left out: the shard then depends on the others.
+        let mut levels: Vec<Level> = peers.map(|(report, _)| level(report)).collect();
+        levels.push(state.usage.level);
+        levels.sort_unstable();
+        let of_majority = levels[(voters.len() / 2).min(levels.len() - 1)];
+        if of_majority >= refused_from {
+            Some(Retry::DiskLow)
+        } else if state.usage.level < refused_from {
+            None
+        } else if state.low_since().is_some_and(|since| now - since < HANDOVER_WAIT_MAX) {
+            Some(Retry::Unavailable { after_ms: HANDOVER_RETRY_MS })
+        } else {
+            Some(Retry::DiskLow)
+        }
+    }
+}
+
+/// The pulse's thread. Dropping this ends it, so that it does not keep the store open.
+#[derive(Debug)]
+pub(crate) struct PulseThread {
+    stop: CancellationToken,
+    thread: Option<std::thread::JoinHandle<()>>,
+}
+
+impl Drop for PulseThread {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        if let Some(thread) = self.thread.take() {
+            thread.join().ok();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,178 @@
+use rowlock_proto::{BookingId, EventId};
+
+use super::*;
+
+const MS: Duration = Duration::from_millis(1);
+const PEER: NodeId = NodeId(2);
+
+/// A node whose time, syncs and disk the test sets.
+struct Scene {
+    health: Health,
+    now: Instant,
+    syncs: Totals,
+    usage: Usage,
+    /// Reports of nodes 2, 3 and so on. `None`: the node does not answer.
+    peers: Vec<Option<v1::NodeHealth>>,
+}
+
+fn peer(sync_ms: u64, stalled_percent: u32) -> v1::NodeHealth {
+    v1::NodeHealth { sync_us: Some(sync_ms * 1_000), stalled_percent, ..Default::default() }
+}
+
+fn peer_at(level: Level) -> v1::NodeHealth {
+    let (disk_low, disk_exhausted) = (level >= Level::Low, level == Level::Exhausted);
+    v1::NodeHealth { disk_low, disk_exhausted, ..peer(1, 0) }
+}
+
+impl Scene {
+    fn new(peers: &[Option<v1::NodeHealth>]) -> Self {
+        let health = Health::new(25 * MS, HealthMetrics::default());
+        let (syncs, usage, peers) = (Totals::default(), Usage::default(), peers.to_vec());
+        let mut scene = Self { health, now: Instant::now(), syncs, usage, peers };
+        scene.run(5_000, 1);
+        scene
+    }
+
+    /// Lets time pass until the next pulse.
+    fn pulse(&mut self, after: Duration) {
+        self.now += after;
+        for (node, report) in (2..).zip(&self.peers) {
+            report.inspect(|&report| self.health.hear(self.now, NodeId(node), report));
+        }
+        self.health.pulse(self.now, PULSE_INTERVAL, self.syncs, self.usage);
+    }
+
+    /// Runs punctually, with syncs of the given duration.
+    fn run(&mut self, ms: u32, sync_ms: u32) {
+        for _ in 0..ms / 20 {
+            self.syncs.syncs += 1;
+            self.syncs.synced += sync_ms * MS;
+            self.pulse(PULSE_INTERVAL);
+        }
+    }
+
+    /// Runs a quarter of each period. Syncs seem as long as the stalls.
+    fn starve(&mut self, period_ms: u32, periods: u32) {
+        for _ in 0..periods {
+            self.run(period_ms / 4, period_ms);
+            self.pulse(period_ms * 3 / 4 * MS);
+        }
+    }
+
+    fn alarms(&self) -> Vec<String> {
+        self.health.alarms().into_iter().map(|alarm| alarm.kind).collect()
+    }
+}
+
+#[test]
+fn process_that_runs_a_quarter_of_the_time_is_starved_whatever_the_period() {
+    for (period_ms, periods) in [(80, 55), (400, 12), (2_000, 4), (8_000, 3)] {
+        let mut scene = Scene::new(&[Some(peer(1, 5))]);
+        scene.starve(period_ms, periods);
+        assert_eq!(scene.alarms().last().unwrap(), "starved", "{period_ms} ms");
+        assert!(scene.health.is_better(PEER));
+    }
+}
+
+#[test]
+fn starved_alarm_outlasts_its_cause_and_does_not_blame_the_disk() {
+    let mut scene = Scene::new(&[Some(peer(1, 0))]);
+    scene.starve(80, 100);
+    scene.run(14_000, 1);
+    assert_eq!(scene.alarms(), ["starved"]);
+    scene.run(6_000, 1);
+    assert!(!scene.health.has_alarm() && !scene.health.is_better(PEER));
+}
+
+#[test]
+fn single_freeze_during_a_sync_raises_no_alarm() {
+    let mut scene = Scene::new(&[Some(peer(1, 0))]);
+    scene.syncs.syncing = 60_000 * MS;
+    scene.pulse(60_000 * MS);
+    scene.syncs.synced += std::mem::take(&mut scene.syncs.syncing);
+    scene.run(5_000, 1);
+    assert!(!scene.health.has_alarm());
+}
+
+#[test]
+fn equally_slow_nodes_raise_no_alarm() {
+    let mut scene = Scene::new(&[Some(peer(100, 45)), Some(peer(300, 60))]);
+    scene.run(10_000, 300);
+    scene.starve(400, 20);
+    assert!(!scene.health.has_alarm() && !scene.health.is_better(PEER));
+}
+
+#[test]
+fn disk_is_slow_after_three_slow_seconds() {
+    for (peers, sync_ms, is_slow) in [
+        (Some(peer(1, 0)), 24, false),
+        (Some(peer(1, 0)), 30, true),
+        (Some(peer(10, 0)), 30, false),
+        (None, 200, false),
+        (None, 300, true),
+    ] {
+        let mut scene = Scene::new(&[peers]);
+        scene.run(2_000, sync_ms);
+        assert!(!scene.health.has_alarm());
+        scene.run(2_000, sync_ms);
+        assert_eq!(scene.alarms() == ["disk-slow"], is_slow, "{peers:?} {sync_ms}");
+        assert_eq!(scene.health.is_better(PEER), is_slow && peers.is_some());
+    }
+}
+
+#[test]
+fn hung_sync_raises_the_alarm_before_it_ends() {
+    let mut scene = Scene::new(&[Some(peer(1, 0))]);
+    while !scene.health.has_alarm() {
+        assert!(scene.syncs.syncing < HUNG);
+        scene.syncs.syncing += PULSE_INTERVAL;
+        scene.pulse(PULSE_INTERVAL);
+    }
+    assert_eq!((scene.syncs.syncing, scene.alarms()), (HUNG, vec!["disk-slow".to_owned()]));
+    assert!(scene.health.report().slow);
+}
+
+#[test]
+fn slow_leader_stays_if_its_peers_are_slow_or_short_of_space() {
+    let slow = v1::NodeHealth { slow: true, ..peer(1, 0) };
+    let mut scene = Scene::new(&[Some(slow), Some(peer_at(Level::Low)), None]);
+    assert!(scene.health.is_worse(NodeId(2)) && scene.health.is_worse(NodeId(3)));
+    scene.run(4_000, 100);
+    assert_eq!(scene.alarms(), ["disk-slow"]);
+    assert!((2..=4).all(|node| !scene.health.is_better(NodeId(node))));
+}
+
+#[test]
+fn low_leader_waits_for_a_newer_report_before_it_hands_over() {
+    let mut scene = Scene::new(&[Some(peer(1, 0))]);
+    scene.usage.level = Level::Low;
+    scene.run(20, 1);
+    assert!(!scene.health.is_better(PEER), "the peer's disk may have filled too");
+    scene.run(200, 1);
+    assert!(scene.health.is_better(PEER));
+}
+
+#[test]
+fn commands_are_refused_if_the_leader_or_the_majority_lacks_space() {
+    use Level::{Exhausted, Low, Normal};
+    let hold = CommandKind::HoldSeats { event: EventId(1), seats: vec![1] };
+    let release = CommandKind::ReleaseHold { booking: BookingId(1) };
+    let check = |own, peers: [Option<Level>; 2], after_ms, expected: [Option<Retry>; 2]| {
+        let mut scene = Scene::new(&peers.map(|level| level.map(peer_at)));
+        scene.usage.level = own;
+        scene.run(after_ms, 1);
+        let voters = || (1..=3).map(NodeId).collect();
+        let found = [&hold, &release].map(|it| scene.health.refusal(scene.now, it, voters));
+        assert_eq!(found, expected, "{own:?} {peers:?}");
+    };
+    let (refused, wait) = (Some(Retry::DiskLow), Some(Retry::Unavailable { after_ms: 100 }));
+    check(Normal, [Some(Normal), Some(Exhausted)], 20, [None, None]);
+    check(Normal, [None, None], 20, [None, None]);
+    check(Normal, [Some(Low), Some(Low)], 20, [refused, None]);
+    check(Normal, [None, Some(Low)], 20, [refused, None]);
+    check(Normal, [Some(Exhausted), Some(Exhausted)], 20, [refused, refused]);
+    check(Low, [Some(Normal), Some(Normal)], 20, [wait, None]);
+    check(Low, [Some(Normal), Some(Normal)], 4_000, [refused, None]);
+    check(Low, [Some(Low), Some(Exhausted)], 20, [refused, None]);
+    check(Exhausted, [Some(Low), Some(Low)], 4_000, [refused, refused]);
+}

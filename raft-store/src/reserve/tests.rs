@@ -1,0 +1,188 @@
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::*;
+use crate::engine::{Batch, Engine as _};
+use crate::keys::Space;
+
+const TOTAL_BYTES: u64 = 64 * MIB;
+
+/// A real directory that counts as a disk of its own, shared with another program.
+struct SmallDisk {
+    root: tempfile::TempDir,
+    /// Bytes that the other program has taken.
+    taken: Arc<AtomicU64>,
+}
+
+fn used_bytes(dir: &Path) -> u64 {
+    let of = |entry: fs::DirEntry| match entry.metadata() {
+        Ok(found) if found.is_dir() => used_bytes(&entry.path()),
+        Ok(found) => found.blocks() * 512,
+        Err(_) => 0,
+    };
+    fs::read_dir(dir).unwrap().map(|entry| of(entry.unwrap())).sum()
+}
+
+impl SmallDisk {
+    fn new() -> Self {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir(root.path().join("store")).unwrap();
+        Self { root, taken: Arc::default() }
+    }
+
+    fn open(&self, write_buffer_bytes: usize) -> Keeper {
+        let (root, taken) = (self.root.path().to_owned(), Arc::clone(&self.taken));
+        let measure = move |_: &Path| {
+            let used = used_bytes(&root) + taken.load(Ordering::Relaxed);
+            Ok(Volume { free_bytes: TOTAL_BYTES.saturating_sub(used), total_bytes: TOTAL_BYTES })
+        };
+        let setup = Setup { write_buffer_bytes, ..Setup::default() };
+        let dir = self.root.path().join("store");
+        let mut keeper = Keeper::open(&dir, setup, Limits::default(), Box::new(measure)).unwrap();
+        keeper.round();
+        keeper
+    }
+
+    fn fill(&self) {
+        self.taken.fetch_max(TOTAL_BYTES - used_bytes(self.root.path()), Ordering::Relaxed);
+    }
+
+    fn free(&self) {
+        self.taken.store(0, Ordering::Relaxed);
+    }
+
+    fn tables(&self) -> usize {
+        let files = fs::read_dir(self.root.path().join("store")).unwrap();
+        files
+            .filter(|file| file.as_ref().unwrap().path().extension() == Some("sst".as_ref()))
+            .count()
+    }
+}
+
+/// Writes and syncs 64 KiB. Returns true if that took no further space.
+fn write(keeper: &Keeper, number: u32) -> bool {
+    let blocks = || fs::metadata(&keeper.log.path).unwrap().blocks();
+    let before = blocks();
+    let mut batch = Batch::default();
+    batch.put_with(Space::Log, &number.to_be_bytes(), |out| out.extend([7; 64 << 10]));
+    keeper.engine.write(&batch).unwrap();
+    keeper.engine.sync().unwrap();
+    // The file system may add a block of its own, to map the file.
+    blocks() <= before + 8
+}
+
+#[test]
+fn defaults_suit_small_and_large_disks() {
+    let check = |total, store, ballast, runway, free| {
+        let found = Targets::new(Limits::default(), total * MIB, store * MIB);
+        assert_eq!(
+            found,
+            Targets { ballast: ballast * MIB, runway: runway * MIB, free: free * MIB }
+        );
+    };
+    check(64, 0, 4, 2, 4);
+    check(64, 30, 4, 2, 4);
+    check(2 << 20, 0, 8, 4, 1024);
+    check(2 << 20, 100, 108, 16, 1024);
+    check(2 << 20, 500_000, 1024, 16, 1024);
+    let limits = Limits { ballast_bytes: Some(0), free_bytes_min: Some(5) };
+    assert_eq!(Targets::new(limits, MIB, 0), Targets { ballast: 0, runway: 0, free: 5 });
+}
+
+#[test]
+fn level_ends_with_more_space_than_it_begins_with() {
+    let targets = Targets { ballast: 40, runway: 20, free: 40 };
+    let check = |before, free_bytes, ballast, runway, level, missing_bytes| {
+        let usage = targets.usage(before, Volume { free_bytes, total_bytes: 640 }, ballast, runway);
+        assert_eq!((usage.level, usage.missing_bytes), (level, missing_bytes));
+    };
+    check(Level::Normal, 40, 40, 20, Level::Normal, 0);
+    check(Level::Normal, 39, 40, 20, Level::Low, 21);
+    check(Level::Low, 59, 40, 20, Level::Low, 1);
+    check(Level::Low, 60, 40, 20, Level::Normal, 0);
+    // Released ballast is not free space.
+    check(Level::Low, 60, 10, 20, Level::Low, 30);
+    check(Level::Low, 0, 10, 10, Level::Low, 100);
+    check(Level::Low, 0, 10, 9, Level::Exhausted, 101);
+    check(Level::Exhausted, 0, 10, 19, Level::Exhausted, 91);
+    check(Level::Exhausted, 1, 10, 19, Level::Low, 90);
+}
+
+#[test]
+fn writes_fit_the_reserve_while_another_program_takes_all_free_space() {
+    let disk = SmallDisk::new();
+    let mut keeper = disk.open(256 << 10);
+    assert_eq!((keeper.round().level, keeper.ballast.bytes()), (Level::Normal, 4 * MIB));
+    // The next flush would be urgent, and still finds no room.
+    let mut written = 0;
+    loop {
+        disk.fill();
+        if keeper.round().level == Level::Exhausted {
+            break;
+        }
+        disk.fill();
+        assert_eq!(keeper.usage.level, Level::Low);
+        assert!(write(&keeper, written), "write {written} needed free space");
+        written += 1;
+    }
+    assert!(written >= 32, "{written} writes");
+    assert_eq!((disk.tables(), keeper.ballast.bytes()), (0, MIB));
+
+    disk.free();
+    assert_eq!(keeper.round().level, Level::Normal);
+    keeper.flush.take().expect("the flush was due").join().unwrap();
+    assert_eq!((disk.tables(), keeper.ballast.bytes()), (1, 4 * MIB));
+}
+
+#[test]
+fn store_opens_on_a_full_disk_without_a_flush_and_loses_nothing() {
+    let disk = SmallDisk::new();
+    for start in 0..3 {
+        let keeper = disk.open(32 << 20);
+        assert_eq!(keeper.usage.level == Level::Normal, start == 0);
+        (0..4).for_each(|number| assert!(write(&keeper, start * 4 + number)));
+        drop(keeper);
+        disk.fill();
+    }
+    assert_eq!(disk.tables(), 0);
+    disk.free();
+    let keeper = disk.open(32 << 20);
+    assert_eq!(disk.tables(), 1);
+    for number in 0..12_u32 {
+        assert!(keeper.engine.get(Space::Log, &number.to_be_bytes()).unwrap().is_some());
+    }
+}
+
+#[test]
+fn new_log_is_preallocated_after_a_flush() {
+    let disk = SmallDisk::new();
+    let mut keeper = disk.open(1 << 20);
+    let first = keeper.log.path.clone();
+    (0..20).for_each(|number| assert!(write(&keeper, number)));
+    keeper.round();
+    while keeper.flush.is_some() {
+        std::thread::yield_now();
+        keeper.round();
+    }
+    assert_eq!(disk.tables(), 1);
+    assert_ne!(keeper.log.path, first);
+    assert!(write(&keeper, 20));
+}
+
+#[test]
+fn deleted_or_sparse_ballast_is_allocated_again() {
+    let disk = SmallDisk::new();
+    let mut keeper = disk.open(32 << 20);
+    fs::remove_file(&keeper.ballast.0).unwrap();
+    keeper.round();
+    assert_eq!(keeper.ballast.bytes(), 4 * MIB);
+    File::create(&keeper.ballast.0).unwrap().set_len(4 * MIB).unwrap();
+    assert_eq!(keeper.ballast.bytes(), 0);
+    keeper.round();
+    assert_eq!(keeper.ballast.bytes(), 4 * MIB);
+}
+
+#[test]
+fn full_disk_is_recognised_among_the_causes_of_an_error() {
+    assert!(is_no_space(&Error::Dir(Errno::ENOSPC.into())));
+    assert!(!is_no_space(&Error::Dir(Errno::EIO.into())));
+}
