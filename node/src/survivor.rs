@@ -27,6 +27,7 @@ use prost::Message as _;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, backup, v1};
 use rowlock_raft_store::audit::ChangeBytes;
+use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::snapshot::SnapshotReader;
 use rowlock_raft_store::store::{self, Identity, Store, Tuning};
 use rowlock_raft_store::types::LogId;
@@ -235,6 +236,11 @@ impl Checkpoint {
         turn: OwnedMutexGuard<()>,
     ) -> anyhow::Result<(Saved, Self)> {
         delete_checkpoint(data);
+        // A checkpoint flushes the memtables, and a flush on a full disk stops the node.
+        ensure!(
+            store.disk_usage().level == Level::Normal,
+            "the node's disk is too full for a checkpoint: make room, or stop the node and use --node-data"
+        );
         let copy = StoreCopy { dir: data.join(CHECKPOINT), node: store.identity().node, layout };
         let checkpoint = Self { copy, _turn: turn };
         store

@@ -28,6 +28,7 @@ use nix::fcntl::{FallocateFlags, PosixFadviseAdvice, fallocate, posix_fadvise};
 use nix::sys::statvfs::statvfs;
 
 use crate::engine::rocks::{RocksEngine, Setup};
+use crate::keys::Space;
 use crate::store::Error;
 
 const MIB: u64 = 1 << 20;
@@ -261,6 +262,8 @@ struct Keeper {
     engine: Arc<RocksEngine>,
     ballast: Ballast,
     files: Files,
+    /// Logs whose content is flushed. They may exist for a while longer, as when a check of the files reads them.
+    flushed_logs: Vec<PathBuf>,
     log: Runway,
     manifest: Runway,
     table_bytes: u64,
@@ -292,6 +295,7 @@ impl Keeper {
             engine: Arc::new(RocksEngine::open_as(dir, setup)?),
             ballast,
             files,
+            flushed_logs: Vec::new(),
             log: Runway::default(),
             manifest: Runway::default(),
             table_bytes: 0,
@@ -345,7 +349,7 @@ impl Keeper {
         self.usage = targets.usage(self.usage.level, volume, ballast, self.log.bytes());
         let resized = self.resize_ballast(targets, ballast);
         self.report(resized);
-        self.flush_if_due(targets, log_bytes)
+        self.flush_if_due(targets)
     }
 
     /// Releases ballast until `bytes` are free, as far as it goes. Returns how many of them are.
@@ -383,10 +387,12 @@ impl Keeper {
         Ok(())
     }
 
-    fn flush_if_due(&mut self, targets: Targets, log_bytes: u64) -> io::Result<()> {
+    fn flush_if_due(&mut self, targets: Targets) -> io::Result<()> {
         if self.flush.is_some() {
             return Ok(());
         }
+        let logs = self.files.logs.iter().filter(|log| !self.flushed_logs.contains(log));
+        let log_bytes = logs.map(|log| length(log)).sum();
         let Some(due) = self.engine.flush_due(log_bytes) else { return Ok(()) };
         // Twice the size, since a compaction or another node may write to the same disk meanwhile.
         let needed = 2 * due.bytes + targets.runway;
@@ -398,6 +404,9 @@ impl Keeper {
             return Ok(());
         }
         self.make_room(needed, targets)?;
+        if due.spaces.len() == Space::ALL.len() {
+            self.flushed_logs.clone_from(&self.files.logs);
+        }
         let engine = Arc::clone(&self.engine);
         // RocksDB may delay a flush for long, and the checks must go on.
         let flush = std::thread::Builder::new().name("flush".to_owned()).spawn(move || {

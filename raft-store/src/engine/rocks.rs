@@ -23,8 +23,6 @@ const WRITE_BUFFER_BYTES: usize = 32 << 20;
 const URGENT_FACTOR: u64 = 4;
 /// With [`Setup::caller_flushes`], RocksDB flushes by itself only at this many times the usual limits.
 const BACKSTOP_FACTOR: u8 = 16;
-/// Smaller memtables are not flushed for the sake of old logs, which may just be waiting for their deletion.
-const FLUSH_BYTES_MIN: u64 = 1 << 20;
 const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
 const KEEP_LOGS: &str = "avoid_flush_during_recovery=true";
 const LOG_FILES_KEPT: usize = 4;
@@ -212,12 +210,11 @@ impl RocksEngine {
         Space::ALL.into_iter().map(|space| self.property(space, LIVE_BYTES)).sum()
     }
 
-    /// Returns the flush that RocksDB would start under its usual limits, given the size of the write-ahead logs.
+    /// Returns the flush that RocksDB would start under its usual limits, given the size of the logs that it needs.
     pub(crate) fn flush_due(&self, log_bytes: u64) -> Option<FlushDue> {
         let sizes = Space::ALL.map(|space| (space, self.property(space, MEMTABLE_BYTES)));
-        let total: u64 = sizes.iter().map(|&(_, bytes)| bytes).sum();
         let largest = sizes.iter().map(|&(_, bytes)| bytes).max()?;
-        let all = log_bytes >= WAL_BYTES_MAX && total >= FLUSH_BYTES_MIN;
+        let all = log_bytes >= WAL_BYTES_MAX;
         let (spaces, sizes): (Vec<Space>, Vec<u64>) =
             sizes.into_iter().filter(|&(_, bytes)| all || bytes >= self.write_buffer_bytes).unzip();
         let is_urgent = log_bytes >= WAL_BYTES_MAX * URGENT_FACTOR

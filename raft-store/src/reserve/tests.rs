@@ -2,7 +2,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 use crate::engine::{Batch, Engine as _};
-use crate::keys::Space;
 
 const TOTAL_BYTES: u64 = 64 * MIB;
 
