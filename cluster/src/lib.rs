@@ -18,6 +18,7 @@ pub mod crowd;
 mod diagnosis;
 pub mod follow;
 pub mod import;
+pub mod integrity;
 pub mod location;
 pub mod majority;
 pub mod members;

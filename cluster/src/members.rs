@@ -176,9 +176,20 @@ pub(crate) mod tests {
 
     /// Three nodes, and two shards on them; the second is moving to node 4.
     pub(crate) fn view() -> View {
-        let node = |node| v1::ClusterNode { node, addr: format!("h:{node}"), draining: node == 3 };
+        let node = |node| v1::ClusterNode {
+            node,
+            addr: format!("h:{node}"),
+            draining: node == 3,
+            ..Default::default()
+        };
         let place = |nodes: &[u64]| v1::Placement { nodes: nodes.to_vec() };
-        let member = |node, votes, missing| v1::ShardMember { replica: node, node, votes, missing };
+        let member = |node, votes, missing| v1::ShardMember {
+            replica: node,
+            node,
+            votes,
+            missing,
+            incarnation: 0,
+        };
         let voters = || vec![member(1, true, 0), member(2, true, 0), member(3, true, 4)];
         let moving = [voters(), vec![member(4, false, 700)]].concat();
         let led = |shard, members| v1::ShardMembers { shard, index: 7, members };

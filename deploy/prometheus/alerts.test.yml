@@ -29,6 +29,29 @@ tests:
       - eval_time: 20m
         alertname: ManyElections
 
+  - name: a damaged store pages once, not for each of its shards
+    interval: 1m
+    input_series:
+      - series: 'rowlock_replica_damaged{shard="0", instance="a"}'
+        values: "0 0 1x5"
+      - series: 'rowlock_replica_damaged{shard="1", instance="a"}'
+        values: "0 0 1x5"
+      - series: 'rowlock_replicas_differ{shard="1", instance="b"}'
+        values: "0 0 1x5"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ReplicaDamaged
+      - eval_time: 3m
+        alertname: ReplicaDamaged
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "The node at a has damaged data: run rowctl node repair with its id" }
+      - eval_time: 3m
+        alertname: ReplicasDiffer
+        exp_alerts:
+          - exp_labels: { severity: critical, shard: "1" }
+            exp_annotations: { summary: "The replicas of shard 1 differ, and no majority agrees; keep their data" }
+
   - name: nobody leads
     interval: 1m
     input_series:

@@ -53,6 +53,22 @@ groups:
         annotations:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has halted; keep its data"
 
+      - alert: ReplicaDamaged
+        expr: |
+          max by (instance) (rowlock_replica_damaged) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node at {{ $labels.instance }} has damaged data: run rowctl node repair with its id"
+
+      - alert: ReplicasDiffer
+        expr: |
+          max by (shard) (rowlock_replicas_differ) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The replicas of shard {{ $labels.shard }} differ, and no majority agrees; keep their data"
+
       - alert: ShardWithoutLeader
         expr: |
           sum by (shard) (rowlock_leader) == 0

@@ -357,7 +357,8 @@ mod tests {
             placements: placements.clone(),
             ..v1::ClusterRecord::default()
         };
-        let member = |node, votes| v1::ShardMember { replica: node, node, votes, missing: 0 };
+        let member =
+            |node, votes| v1::ShardMember { replica: node, node, votes, ..Default::default() };
         let said = |epoch, index, members| v1::LookReply {
             record: Some(record(epoch)),
             led: vec![v1::ShardMembers { shard: 0, index, members }],

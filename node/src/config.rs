@@ -108,6 +108,8 @@ pub struct Args {
     pub archive_pinned_mib: u32,
     #[command(flatten)]
     pub disk: DiskLimits,
+    #[command(flatten)]
+    pub check: CheckPace,
     /// PEM file with the certificate of the CA that signs the certificates of nodes, API servers and operators.
     /// `rowctl cert` makes all of them. The files are read again when they change.
     #[arg(long, requires_all = ["tls_cert", "tls_key"])]
@@ -169,6 +171,24 @@ pub enum TlsMode {
     Required,
     /// Also callers without TLS, who may do everything.
     Optional,
+}
+
+/// Pace of the background checks for damaged data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
+pub struct CheckPace {
+    /// Pause between two checks of the store's files, and comparisons of replicas. After a long check the pause is nine
+    /// times its duration.
+    #[arg(long, default_value_t = Self::default().check_interval_seconds, value_parser = clap::value_parser!(u64).range(1..=31_536_000))]
+    pub check_interval_seconds: u64,
+    /// Rate at which those checks read, in MiB per second.
+    #[arg(long, default_value_t = Self::default().check_mib_per_second, value_parser = clap::value_parser!(u64).range(1..=65_536))]
+    pub check_mib_per_second: u64,
+}
+
+impl Default for CheckPace {
+    fn default() -> Self {
+        Self { check_interval_seconds: 60, check_mib_per_second: 8 }
+    }
 }
 
 /// Certificate files, and whether callers without TLS are accepted too.
@@ -275,6 +295,7 @@ pub struct Config {
     pub feed_pinned_mib: u64,
     pub feed_changes: u64,
     pub archive_pinned_mib: u32,
+    pub check: CheckPace,
     /// `None`: there is no TLS.
     pub tls: Option<TlsConfig>,
 }
@@ -350,6 +371,7 @@ impl TryFrom<Args> for Config {
             feed_pinned_mib: args.feed_pinned_mib,
             feed_changes: args.feed_changes,
             archive_pinned_mib: args.archive_pinned_mib,
+            check: args.check,
             tls,
         })
     }

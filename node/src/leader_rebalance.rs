@@ -116,7 +116,7 @@ fn led_term(group: &Group) -> Option<u64> {
     (metrics.state == ServerState::Leader).then_some(metrics.current_term)
 }
 
-/// Returns true if the replica here has a vote and is almost up to date.
+/// Returns true if the replica here has a vote, is not damaged, and is almost up to date.
 fn is_ready(group: &Group) -> bool {
     let watch = group.raft().metrics();
     let metrics = watch.borrow_watched();
@@ -124,7 +124,7 @@ fn is_ready(group: &Group) -> bool {
     let (committed, applied) = (index(&metrics.cluster_committed), index(&metrics.last_applied));
     let lag = committed.zip(applied).map(|(committed, applied)| committed.saturating_sub(applied));
     let votes = metrics.membership_config.voter_ids().any(|id| id == group.replica().0);
-    votes && lag.is_some_and(|lag| lag <= MISSING_ENTRIES_MAX)
+    votes && !group.condition().is_damaged() && lag.is_some_and(|lag| lag <= MISSING_ENTRIES_MAX)
 }
 
 #[cfg(test)]

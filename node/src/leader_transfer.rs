@@ -81,7 +81,7 @@ fn candidates(group: &Group) -> Vec<Candidate> {
         .filter_map(|id| {
             let (replica, node) = (ReplicaId(id), group.node_of(ReplicaId(id))?);
             let last = matched.get(&id).and_then(Option::as_ref).map(|last| last.index);
-            Some(Candidate { node, replica, last })
+            (!group.is_damaged_on(node)).then_some(Candidate { node, replica, last })
         })
         .collect()
 }

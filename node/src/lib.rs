@@ -29,6 +29,7 @@ mod grpc;
 mod health;
 pub mod host;
 mod http;
+mod integrity;
 pub mod join;
 mod last_backup;
 mod leader_rebalance;

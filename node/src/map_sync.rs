@@ -42,6 +42,7 @@ pub(crate) fn own_record(groups: &Groups) -> Option<ClusterRecord> {
 /// Polls all other nodes, and returns the map updated with their responses.
 pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> Map {
     let mut now = before.clone();
+    now.stores.clear();
     let epoch = Some(now.record.epoch);
     let cluster = &before.layout.cluster.0[..];
     let asked = peers.all_members().into_iter().map(|(id, mut node)| async move {
@@ -53,7 +54,10 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
         match answer {
             // The address may belong to another cluster by now, whose record must not enter this map.
             Ok(reply) if reply.cluster != cluster || reply.node != id.0 => {}
-            Ok(reply) => now.learn(reply.record, &reply.led),
+            Ok(reply) => {
+                now.stores.insert(id, reply.store);
+                now.learn(reply.record, &reply.led);
+            }
             Err(status) => now.is_shut_out |= is_removal_of(&status, peers.here()),
         }
     }

@@ -23,7 +23,7 @@ use rowlock_raft_store::residency::Residency;
 
 use crate::access::Access;
 use crate::clock::Clock;
-use crate::group::{Busiest, ConsumerLag, Follower, Groups, Retry};
+use crate::group::{Busiest, Condition, ConsumerLag, Follower, Groups, Retry};
 use crate::health::HealthMetrics;
 use crate::last_backup;
 use crate::log_archive;
@@ -101,6 +101,9 @@ pub(crate) struct Metrics {
     build_info: Family<BuildLabels, Gauge>,
     cluster_version: Family<ShardLabel, Gauge>,
     cluster_version_max: Gauge,
+    replica_damaged: Family<ShardLabel, Gauge>,
+    replicas_differ: Family<ShardLabel, Gauge>,
+    pub(crate) store_checked: Gauge,
     event_cache: Family<CacheLabel, Gauge>,
     feed: Family<CacheLabel, Gauge>,
     consumer_lag: Family<ConsumerLabel, Gauge>,
@@ -178,6 +181,9 @@ impl Metrics {
             build_info: Family::default(),
             cluster_version: Family::default(),
             cluster_version_max: Gauge::default(),
+            replica_damaged: Family::default(),
+            replicas_differ: Family::default(),
+            store_checked: Gauge::default(),
             event_cache: Family::default(),
             feed: Family::default(),
             consumer_lag: Family::default(),
@@ -256,6 +262,21 @@ impl Metrics {
             "halted",
             "1 where an assertion failed while an entry was applied: the replica stands still",
             new.halted.clone(),
+        );
+        registry.register(
+            "replica_damaged",
+            "1 where a file of the store fails its checksums, or the state differs from that of a majority",
+            new.replica_damaged.clone(),
+        );
+        registry.register(
+            "replicas_differ",
+            "1 where the replicas of the shard differ, and no majority agrees",
+            new.replicas_differ.clone(),
+        );
+        registry.register(
+            "store_checked_timestamp_seconds",
+            "When the last check of the store's files ended; 0: there was none since the start",
+            new.store_checked.clone(),
         );
         registry.register(
             "build_info",
@@ -533,6 +554,8 @@ impl Metrics {
         self.follower_lag.clear();
         self.replicas_missing.clear();
         self.cluster_version.clear();
+        self.replica_damaged.clear();
+        self.replicas_differ.clear();
         let wall_ms = clock.wall_us() / 1_000;
         for group in groups.iter() {
             let label = ShardLabel { shard: group.shard().0 };
@@ -555,6 +578,8 @@ impl Metrics {
             if group.state().applied_index().is_some() {
                 set(&self.cluster_version, group.state().version().number().into());
             }
+            set(&self.replica_damaged, u64::from(group.condition().is_damaged()));
+            set(&self.replicas_differ, u64::from(group.condition() == Condition::Disputed));
             self.set_event_cache(label.shard, group.state().residency());
             self.set_feed(label.shard, group.state().feed_usage());
             for lag in group.consumer_lags() {

@@ -23,6 +23,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::reserve::{self, Volume, is_no_space};
 use rowlock_raft_store::store::{self, Store};
 use tokio::runtime;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -35,6 +36,7 @@ use crate::config::Config;
 use crate::group::{Groups, Sweeper};
 use crate::health::{Handover, Health};
 use crate::host::{self, LogLength, Opener};
+use crate::integrity::{self, Integrity, repair};
 use crate::leader_rebalance::rebalance_leaders;
 use crate::leader_transfer::transfer_all;
 use crate::log_archive::Archives;
@@ -63,31 +65,51 @@ pub struct Node {
     grpc_addr: SocketAddr,
     metrics_addr: SocketAddr,
     stop: CancellationToken,
+    /// Cancelled if the node stops because its store is to be replaced.
+    released: CancellationToken,
     ended: oneshot::Receiver<()>,
     raft: JoinHandle<anyhow::Result<()>>,
     admin: JoinHandle<anyhow::Result<()>>,
 }
 
-/// Runs a node until a signal, a Stop call, or a fault.
+/// Runs a node until a signal, a Stop call, or a fault. During a repair it starts again on an empty store.
 pub fn run(config: Config) -> anyhow::Result<()> {
     open_files::raise_limit();
     let signals = runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut node = Node::start(config)?;
     signals.block_on(async {
-        let mut terminate =
-            tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())
-                .context("listen for SIGTERM")?;
-        tokio::select! {
-            _ = terminate.recv() => tracing::info!("SIGTERM: stopping"),
-            interrupted = tokio::signal::ctrl_c() => {
-                interrupted.context("listen for SIGINT")?;
-                tracing::info!("SIGINT: stopping");
+        let mut terminate = signal(SignalKind::terminate()).context("listen for SIGTERM")?;
+        let mut interrupt = signal(SignalKind::interrupt()).context("listen for SIGINT")?;
+        let mut signalled = std::pin::pin!(async {
+            tokio::select! {
+                _ = terminate.recv() => tracing::info!("SIGTERM: stopping"),
+                _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
             }
-            _ = &mut node.ended => {}
+        });
+        loop {
+            let mut node = Node::start(config.clone())?;
+            tokio::select! {
+                () = &mut signalled => return node.stop(),
+                _ = &mut node.ended => {}
+            }
+            let is_released = node.released.is_cancelled();
+            match node.stop() {
+                _ if is_released => {}
+                Err(error) if repair::is_damage(&error) => {
+                    let error = repair::explain(&config, error);
+                    tokio::select! {
+                        () = &mut signalled => return Err(error),
+                        released = repair::await_release(&config) => {
+                            if !released.unwrap_or(false) {
+                                return Err(error);
+                            }
+                        }
+                    }
+                }
+                ended => return ended,
+            }
+            repair::discard_store(&config.data).context("delete the damaged store")?;
         }
-        anyhow::Ok(())
-    })?;
-    node.stop()
+    })
 }
 
 impl Node {
@@ -105,6 +127,7 @@ impl Node {
             meta::load_record(&config.data).context("read the cluster's record")?.is_some();
         claim(&config, changed).context("claim the data directory")?;
         survivor::delete_checkpoint(&config.data);
+        repair::delete_discarded(&config.data).context("delete a discarded store")?;
         let metrics_port = TcpListener::bind(config.metrics_listen)
             .with_context(|| format!("listen on {}", config.metrics_listen))?;
         let (grpc_addr, metrics_addr) = (grpc.local_addr()?, metrics_port.local_addr()?);
@@ -112,7 +135,7 @@ impl Node {
         metrics_port.set_nonblocking(true)?;
         tracing::info!(version = %crate::BUILD, node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
 
-        let stop = CancellationToken::new();
+        let (stop, released) = (CancellationToken::new(), CancellationToken::new());
         let (ended_sender, ended) = oneshot::channel();
         let loaded = http::Loaded::default();
         let core = Core {
@@ -121,6 +144,7 @@ impl Node {
             grpc,
             metrics_addr,
             stop: stop.clone(),
+            released: released.clone(),
             loaded: Arc::clone(&loaded),
         };
         let raft = thread("raft", move |runtime| {
@@ -136,7 +160,7 @@ impl Node {
                 http::serve(loaded, listener, shutdown).await.context("serve the metrics port")
             })
         })?;
-        Ok(Self { grpc_addr, metrics_addr, stop, ended, raft, admin })
+        Ok(Self { grpc_addr, metrics_addr, stop, released, ended, raft, admin })
     }
 
     pub fn grpc_addr(&self) -> SocketAddr {
@@ -175,6 +199,7 @@ struct Core {
     grpc: TcpListener,
     metrics_addr: SocketAddr,
     stop: CancellationToken,
+    released: CancellationToken,
     loaded: http::Loaded,
 }
 
@@ -191,7 +216,7 @@ fn supervise<F: Future<Output = ()> + Send + 'static>(
 
 impl Core {
     async fn run(self) -> anyhow::Result<()> {
-        let Self { config, access, grpc, metrics_addr, stop, loaded } = self;
+        let Self { config, access, grpc, metrics_addr, stop, released, loaded } = self;
         let started = Instant::now();
         let map = match meta::load_record(&config.data).context("read the cluster's record")? {
             Some(record) => Map::of_record(Layout::of(&config), record),
@@ -231,7 +256,9 @@ impl Core {
             archives: Arc::new(Archives::open(&config.data, store.pins(), pinned_bytes_max)),
             shutdown: shutdown.clone(),
         });
-        opener.open_all().await?;
+        // Raft passes a fault on as text.
+        let fault = || store.faults().borrow().clone();
+        opener.open_all().await.map_err(|error| fault().map_or(error, anyhow::Error::new))?;
         let file = Box::new(meta::IdentityFile(config.data.clone()));
         let versions =
             Versions::open(ClusterVersion::NEWEST, config.initial_version, file, &groups);
@@ -248,6 +275,21 @@ impl Core {
         let peers =
             Arc::new(Peers::new(here.clone(), tls, own, others, panics.clone(), shutdown.clone()));
         peers.update(&map);
+        let integrity = Integrity::open(integrity::Parts {
+            here: config.node,
+            data: config.data.clone(),
+            pace: config.check,
+            store: Arc::clone(&store),
+            groups: Arc::clone(&groups),
+            peers: Arc::clone(&peers),
+            clock: Arc::clone(&clock),
+            metrics: Arc::clone(&metrics),
+            map: current.clone(),
+            released: released.clone(),
+            shutdown: shutdown.clone(),
+        });
+        let checks = Arc::clone(&integrity);
+        supervise(&mut tasks, panics, "integrity", move || Arc::clone(&checks).run());
         if config.bootstrap {
             opener.bootstrap(&map, &versions, &mut tasks).await?;
         }
@@ -361,6 +403,7 @@ impl Core {
             clock,
             health,
             peers: Arc::clone(&peers),
+            integrity: Arc::clone(&integrity),
             started,
             stop: stop.clone(),
         })
@@ -381,8 +424,12 @@ impl Core {
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
-        let repair = RepairServer::new(grpc::Repair { groups: Arc::clone(&groups) })
-            .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
+        let repair = RepairServer::new(grpc::Repair {
+            groups: Arc::clone(&groups),
+            here: here.clone(),
+            integrity,
+        })
+        .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
         let members = MembersServer::new(grpc::Members {
             here: here.clone(),
             map: current.clone(),
@@ -425,6 +472,7 @@ impl Core {
         let mut faults = store.faults();
         let fault = tokio::select! {
             () = stop.cancelled() => None,
+            () = released.cancelled() => None,
             fault = faults.wait_for(Option::is_some) => fault.ok().and_then(|fault| fault.clone()),
         };
         if let Some(fault) = fault {

@@ -105,7 +105,7 @@ pub(crate) struct Chains {
 
 #[derive(Debug, thiserror::Error)]
 #[error("audit chain of event {1} of slot {0}")]
-struct Corruption(u16, u32, #[source] codec::Error);
+pub(crate) struct Corruption(u16, u32, #[source] codec::Error);
 
 /// Reads an event's chain head from disk. Returns the empty chain if there is none.
 pub(crate) fn read_head(

@@ -11,23 +11,28 @@
 mod batch;
 pub mod memory;
 pub mod rocks;
+mod scrub;
 pub mod wal;
 
 use std::fmt::Debug;
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub use batch::{Batch, Op};
 
 use crate::keys::{KeyRange, Space};
 
-/// Error of a storage engine. Every one is a fault, so no caller branches on the variant.
+/// Error of a storage engine. Every one is a fault.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("storage engine")]
     Rocks(#[from] rocksdb::Error),
     #[error(transparent)]
     Log(#[from] wal::Error),
+    #[error("table {path} has {found} bytes instead of {expected}")]
+    TableLength { path: PathBuf, found: u64, expected: u64 },
+    #[error("a table or the manifest can't be opened")]
+    TableSkipped,
     #[error("start a thread for a view")]
     Thread(#[source] std::io::Error),
     #[error("the view's thread is gone")]
@@ -36,6 +41,36 @@ pub enum Error {
     #[error("simulated {0}")]
     Simulated(&'static str),
 }
+
+impl Error {
+    /// Returns true if stored data is wrong or missing. Other errors, such as a full disk, may pass.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Rocks(error) => {
+                let is_missing = error.as_ref().contains("No such file or directory");
+                error.kind() == rocksdb::ErrorKind::Corruption || is_missing
+            }
+            Self::Log(error) => matches!(error, wal::Error::Damaged { .. }),
+            Self::TableLength { .. } | Self::TableSkipped => true,
+            Self::Thread(_) | Self::ViewGone | Self::Simulated(_) => false,
+        }
+    }
+
+    /// Like [`Self::is_damage`], for an error of a read: there an I/O error means a bad sector.
+    pub fn is_unreadable(&self) -> bool {
+        let is_eio = match self {
+            Self::Rocks(error) => error.as_ref().contains("Input/output error"),
+            Self::Log(wal::Error::Read { source, .. }) => {
+                source.raw_os_error() == Some(nix::libc::EIO)
+            }
+            _ => false,
+        };
+        is_eio || self.is_damage()
+    }
+}
+
+/// Callback of a long read, with the number of bytes since its last call. It may sleep, or end the read early.
+pub type Pace<'a> = dyn FnMut(usize) -> ControlFlow<()> + 'a;
 
 /// Keys and values in key order, and the key to continue from.
 #[derive(Debug, Default)]
@@ -59,6 +94,11 @@ pub trait Engine: Debug + Send + Sync + 'static {
     fn view(&self) -> Result<Box<dyn View>, Error>;
     /// Copies everything to `dir`, which must not exist yet. The copy can be opened as a store of its own.
     fn checkpoint(&self, dir: &Path) -> Result<(), Error>;
+    /// Reads the engine's files past all caches, and verifies their checksums. Does not hold up writers. An error here
+    /// does not affect other operations.
+    fn check_files(&self, _pace: &mut Pace<'_>) -> Result<(), Error> {
+        Ok(())
+    }
 }
 
 /// Consistent view of everything at one moment.

@@ -23,6 +23,18 @@ pub struct Fault {
     cause: Arc<dyn std::error::Error + Send + Sync>,
 }
 
+impl Fault {
+    /// Returns true if stored data is wrong or missing, so that a restart would meet the same fault.
+    pub fn is_damage(&self) -> bool {
+        let cause = &*self.cause;
+        cause.downcast_ref::<Error>().is_some_and(Error::is_damage)
+            || cause.is::<crate::group::Corruption>()
+            || cause.is::<crate::log::Corruption>()
+            || cause.is::<crate::feed::Corruption>()
+            || cause.is::<crate::audit::Corruption>()
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 #[error("it panicked")]
 struct Panicked;

@@ -87,7 +87,7 @@ pub enum Error {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Corruption {
+pub(crate) enum Corruption {
     #[error("feed row")]
     Checksum(#[from] checksum::Error),
     #[error("feed row")]

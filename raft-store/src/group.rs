@@ -16,7 +16,7 @@
 //! - A halted group writes nothing.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
@@ -32,6 +32,7 @@ use tokio::sync::watch;
 
 use crate::applied::Applied;
 use crate::audit::{Chains, ChangeBytes};
+use crate::cut::Cuts;
 use crate::engine::Batch;
 use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
@@ -135,6 +136,9 @@ pub(crate) struct Group {
     pub(crate) checked: bool,
     pub(crate) version_max: ClusterVersion,
     pub(crate) waker: Waker,
+    pub(crate) cuts: Cuts,
+    /// The state differs from that of a majority, and must not be copied.
+    pub(crate) diverged: AtomicBool,
     live: RwLock<Live>,
     disk_state: Mutex<DiskState>,
     encoded: Mutex<Encoded>,
@@ -231,6 +235,8 @@ impl Group {
             checked,
             version_max,
             waker,
+            cuts: Cuts::default(),
+            diverged: AtomicBool::new(false),
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),
                 feed: feed.usage(),

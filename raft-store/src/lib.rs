@@ -19,6 +19,7 @@
 mod applied;
 pub mod audit;
 pub mod checksum;
+mod cut;
 pub mod engine;
 pub mod failpoint;
 pub mod fault;

@@ -26,6 +26,7 @@ use rowlock_types::Subject;
 use sha2::{Digest as _, Sha256};
 
 use crate::applied::Applied;
+use crate::engine::{Pace, View};
 use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
 use crate::group::{Corruption, Group, Live};
@@ -48,6 +49,8 @@ pub enum Error {
     Fault(#[from] Fault),
     #[error("a snapshot is being installed")]
     Installing,
+    #[error("the read was stopped")]
+    Stopped,
     #[error("read a view")]
     Engine(#[from] engine::Error),
     #[error("applied record")]
@@ -373,8 +376,14 @@ impl Group {
     /// Returns a hash of all records, equal to [`State::digest`] of a fully loaded state.
     pub(crate) fn digest(&self) -> Result<StateDigest, Error> {
         self.read_of(None, |_| ())?;
-        self.flush()?;
-        let mut view = self.disk.view()?;
+        self.digest_of(self.flushed_view()?, &mut |_| ControlFlow::Continue(()))
+    }
+
+    pub(crate) fn digest_of(
+        &self,
+        mut view: Box<dyn View>,
+        pace: &mut Pace<'_>,
+    ) -> Result<StateDigest, Error> {
         let applied = match view.get(Space::Meta, &keys::meta(self.id, Meta::Applied))? {
             Some(stored) => Applied::decode(&stored)?,
             None => Applied::default(),
@@ -396,6 +405,10 @@ impl Group {
                 hash.update(key);
                 hash.update((bytes.len() as u64).to_le_bytes());
                 hash.update(bytes);
+            }
+            if pace(found.rows.iter().map(|(key, bytes)| key.len() + bytes.len()).sum()).is_break()
+            {
+                return Err(Error::Stopped);
             }
             match found.next {
                 Some(next) if !found.rows.is_empty() => rest.from = next,

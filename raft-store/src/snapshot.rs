@@ -21,6 +21,7 @@ mod install;
 mod receive;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::{fmt, io};
 
 pub(crate) use backup::save;
@@ -74,6 +75,8 @@ pub enum Error {
     Members(String),
     #[error("the snapshot is of {found}, not of {expected}")]
     Meta { expected: Box<SnapshotMeta>, found: Box<SnapshotMeta> },
+    #[error("the state differs from that of the other replicas")]
+    Diverged,
     #[error("a received snapshot can't be forwarded")]
     NotBuilt,
     #[error("start a thread to load a snapshot")]
@@ -101,6 +104,7 @@ impl SnapshotData {
     /// Returns a reader for the chunks to send.
     pub fn into_reader(self) -> Result<SnapshotReader, Error> {
         match self {
+            Self::Built(built) if built.diverged => Err(Error::Diverged),
             Self::Built(built) => Ok(SnapshotReader::new(built)),
             Self::Received(_) => Err(Error::NotBuilt),
         }
@@ -112,6 +116,7 @@ pub struct BuiltSnapshot {
     view: Box<dyn View>,
     group: ShardId,
     applied: Applied,
+    diverged: bool,
 }
 
 impl fmt::Debug for BuiltSnapshot {
@@ -131,7 +136,8 @@ pub(crate) fn current(group: &Group) -> Result<Snapshot, Error> {
         None => Applied::default(),
     };
     let meta = applied.meta();
-    let built = BuiltSnapshot { view, group: group.id, applied };
+    let diverged = group.diverged.load(Ordering::Relaxed);
+    let built = BuiltSnapshot { view, group: group.id, applied, diverged };
     Ok(Snapshot { meta, snapshot: SnapshotData::Built(built) })
 }
 

@@ -4,13 +4,15 @@
 //! - Entries are applied in the order of the log, each once; an answer is given after its entry was
 //!   applied.
 //! - Nothing is written here: the state is written behind (`group.rs`). Only commands on evicted events wait for the
-//!   disk (`residency.rs`).
+//!   disk (`residency.rs`), and an entry that reaches a cut is flushed at once (`cut.rs`).
 //! - A panic in apply halts this group alone. Its state is not written any more, the panic's message is kept, readers
 //!   are refused, and the other groups go on.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -23,6 +25,7 @@ use rowlock_proto::version::{ClusterVersion, TooNew};
 use rowlock_types::{Change, CommandKind, Subject};
 use tokio::sync::watch;
 
+use crate::engine::Pace;
 use crate::failpoint::Point;
 use crate::fault::Fault;
 use crate::group::{Group, Live};
@@ -114,6 +117,23 @@ impl StateHandle {
     /// Returns the digest by which replicas are compared. Flushes, and reads the whole state from disk.
     pub fn digest(&self) -> Result<StateDigest, residency::Error> {
         self.group.digest()
+    }
+
+    /// Returns the digest after the first entry that brings the clock to `clock_ms`. If there is none within `wait`,
+    /// returns the current one. Blocks.
+    pub fn digest_at(
+        &self,
+        clock_ms: u64,
+        wait: Duration,
+        pace: &mut Pace<'_>,
+    ) -> Result<StateDigest, residency::Error> {
+        self.read(|_| ())?;
+        self.group.digest_of(self.group.view_at(clock_ms, wait)?, pace)
+    }
+
+    /// Marks the state as differing from that of a majority: it is then neither saved nor sent as a snapshot.
+    pub fn set_diverged(&self, diverged: bool) {
+        self.group.diverged.store(diverged, Ordering::Relaxed);
     }
 
     /// Loads the events whose sale begins soon.
@@ -341,6 +361,9 @@ impl StateMachine {
         for (responder, answer) in answers {
             responder.send(answer);
         }
+        if self.group.cuts.any() {
+            self.group.reach_cuts(progress.clock_ms);
+        }
         if wants_flush {
             self.group.waker.wake();
         }
@@ -385,7 +408,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let entry = entry?;
             bytes += raft_bytes::payload_bytes(&entry.0);
             some.push(entry);
-            if bytes >= APPLY_BYTES_MAX {
+            // Any entry may reach a cut.
+            if bytes >= APPLY_BYTES_MAX || self.group.cuts.any() {
                 self.apply_some(&mut some).map_err(io::Error::other)?;
                 bytes = 0;
             }

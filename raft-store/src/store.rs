@@ -126,6 +126,24 @@ pub enum Error {
     InUse(ShardId),
 }
 
+impl Error {
+    /// Returns true if stored data is wrong or missing.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Engine(error) => error.is_damage(),
+            Self::Fault(fault) => fault.is_damage(),
+            Self::Checksum(error) => !matches!(error, checksum::Error::Version(_)),
+            Self::Short => true,
+            _ => false,
+        }
+    }
+}
+
+/// Returns true if the id is of a replica that its shard began with. Such an id is computed, not drawn.
+pub const fn is_founder(replica: ReplicaId) -> bool {
+    replica.0 < RANDOM_ID_MIN
+}
+
 /// An opened group: the parts for `Raft::new` and the node's services.
 #[derive(Debug)]
 pub struct Group {

@@ -87,7 +87,7 @@ pub enum Command {
     Backup(backup::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
     Clock(clock::Args),
-    /// Add, drain, remove and replace nodes.
+    /// Add, drain, remove, replace and repair nodes.
     Node(node::Args),
     /// Show where replicas are, and move them and their leaders.
     ///
@@ -95,7 +95,7 @@ pub enum Command {
     Group(group::Args),
     /// Show how far an upgrade is, and finalise it.
     Upgrade(upgrade::Args),
-    /// Compare replicas and check every invariant.
+    /// Check the nodes' files, compare replicas, and check every invariant.
     Verify,
     /// Show the log of a shard, and skip an entry that halts it.
     Log(log::Args),

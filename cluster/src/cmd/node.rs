@@ -1,4 +1,6 @@
-//! `rowctl node`: adds, drains, removes and replaces nodes.
+//! `rowctl node`: adds, drains, removes, replaces and repairs nodes.
+
+mod repair;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -101,6 +103,15 @@ enum Action {
         #[arg(long, value_name = "DIR")]
         certs: Option<PathBuf>,
     },
+    /// Rebuild a damaged node from the other replicas, and wait until that is done.
+    ///
+    /// The node keeps its id, flags and certificate. It deletes its store once no shard needs it, and gets a new copy.
+    /// If the node has stopped or refuses to start, run this first, and then start it as usual. Sales go on meanwhile.
+    /// If you interrupt this command, the repair goes on; run it again to follow it.
+    ///
+    /// Example: rowctl --endpoints 10.0.0.1:6800 node repair 3
+    #[command(verbatim_doc_comment)]
+    Repair(repair::Args),
     /// Record that a node has a new address.
     ///
     /// Example: rowctl --endpoints 10.0.0.1:6800 node set-address 3 10.0.0.9:6800
@@ -191,6 +202,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
             )?;
             revoke(context, certs.as_deref(), node)?;
         }
+        Action::Repair(args) => repair::run(args, context).await?,
         Action::SetAddress { node, addr } => {
             let set = v1::SetAddress { node: *node, addr: addr.clone() };
             admin::change(&endpoints, Change::SetAddress(set)).await?;

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Context;
 use crate::output::table;
-use crate::{admin, majority};
+use crate::{admin, integrity, majority};
 
 /// Timeout for the replicas of a shard to reach one revision.
 const AGREE_WAIT: Duration = Duration::from_secs(30);
@@ -47,6 +47,11 @@ pub async fn run(context: &Context) -> anyhow::Result<bool> {
         }
     };
     let mut report = Report { ok: true, shards: Vec::new(), problems: Vec::new() };
+    let checking = Instant::now();
+    // First, since an audit that reads a damaged block stops its node.
+    report.problems = integrity::check_now(&map.nodes).await;
+    report.problems.extend(integrity::findings(&map.nodes).await);
+    let deadline = deadline + checking.elapsed();
     let checks = map.shards.iter().map(|shard| check(&endpoints, &map, shard.shard, deadline));
     for (shard, problems) in futures_util::future::join_all(checks).await {
         report.shards.push(shard);

@@ -9,6 +9,7 @@ mod booking_lifecycle;
 mod box_office;
 mod compose;
 mod conventions;
+mod damaged_replica;
 mod diagnosis;
 mod full_disk;
 mod imports;

@@ -406,6 +406,7 @@ impl World {
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
+            check: rowlock_node::config::CheckPace::default(),
             tls: None,
         }
     }

@@ -47,6 +47,9 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::ForgetArchiveRequest>("LogArchive/Forget", &[Operator]),
     audited::<v1::ReadLogRequest>("Repair/ReadLog", &[Operator]),
     audited::<v1::EmptyEntryRequest>("Repair/EmptyEntry", &[Operator]),
+    unaudited("Repair/Check", &[Operator, ReadOnly]),
+    unaudited("Repair/DigestAtCut", &[Node]),
+    unaudited("Repair/ReportComparison", &[Node]),
 ];
 
 const PACKAGE: &str = "/rowlock.v1.";

@@ -128,7 +128,8 @@ impl Feed {
 
     fn is_stalled(&self) -> bool {
         let Progress { applied, halted, .. } = *self.progress.borrow();
-        halted || applied.is_none() || self.group.has_left()
+        let serves = self.group.condition().serves_clients();
+        halted || applied.is_none() || self.group.has_left() || !serves
     }
 
     async fn read(&mut self) -> Result<(), feed::Error> {

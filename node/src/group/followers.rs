@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
 
-use rowlock_proto::ReplicaId;
+use rowlock_proto::{NodeId, ReplicaId};
 
 use super::Group;
 
@@ -55,8 +55,8 @@ impl Group {
             .collect()
     }
 
-    /// Returns the members that are ready to lead or to become voters: they respond and are caught up. Empty if this
-    /// replica does not lead.
+    /// Returns the members that are ready to lead or to become voters: they respond, are caught up, and are not
+    /// damaged. Empty if this replica does not lead.
     pub(crate) fn ready(&self) -> BTreeSet<ReplicaId> {
         let watch = self.raft.metrics();
         let metrics = watch.borrow_watched();
@@ -77,9 +77,12 @@ impl Group {
             let heard = heard.get(id).and_then(Option::as_ref);
             heard.is_some_and(|heard| heard.elapsed() <= READY_SILENCE_MAX)
         };
-        let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
-        let ready = members.filter(|id| *id == self.replica.0 || (is_caught_up(id) && answers(id)));
-        ready.map(ReplicaId).collect()
+        let members = metrics.membership_config.membership().nodes();
+        let ready = members.filter(|&(id, at)| {
+            *id == self.replica.0
+                || (is_caught_up(id) && answers(id) && !self.is_damaged_on(NodeId(at.node)))
+        });
+        ready.map(|(&id, _)| ReplicaId(id)).collect()
     }
 
     /// Returns the current Raft term. Each election begins a new one.

@@ -19,6 +19,7 @@
 mod busiest;
 mod call;
 mod cold_queue;
+mod condition;
 mod consumers;
 mod feed;
 mod followers;
@@ -48,6 +49,7 @@ pub(crate) use busiest::Busiest;
 pub(crate) use call::{
     Answer, AnswerTo, Answers, Body, Call, Connection, Position, Retry, Trace, connection,
 };
+pub(crate) use condition::Condition;
 pub(crate) use consumers::ConsumerLag;
 pub(crate) use feed::{Batch as FeedBatch, Feed};
 pub(crate) use followers::Follower;
@@ -103,6 +105,7 @@ pub(crate) struct Group {
     /// Term in which this replica transferred its leadership on request; 0 if it did not.
     transferred_term: AtomicU64,
     health: Arc<Health>,
+    conditions: Mutex<condition::Conditions>,
     /// Number of open feeds.
     watchers: AtomicU32,
     metrics: GroupMetrics,
@@ -176,6 +179,7 @@ impl Group {
             has_left: AtomicBool::new(false),
             transferred_term: AtomicU64::new(0),
             health,
+            conditions: Mutex::default(),
             watchers: AtomicU32::new(0),
             metrics,
             shutdown,

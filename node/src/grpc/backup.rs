@@ -72,6 +72,9 @@ impl Backup for Service {
         request: Request<v1::SaveShardRequest>,
     ) -> Result<Response<Self::SaveStream>, Status> {
         let v1::SaveShardRequest { shard, min_index } = request.into_inner();
+        if self.group(shard)?.condition().is_damaged() {
+            return Err(Status::failed_precondition("the replica is damaged: see `rowctl doctor`"));
+        }
         let state = self.group(shard)?.state().clone();
         let mut progress = state.watch();
         let reached = progress.wait_for(|now| now.applied.is_some_and(|it| it.index >= min_index));

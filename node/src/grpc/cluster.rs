@@ -18,6 +18,7 @@ use tonic::{Request, Response, Status};
 use crate::clock::Clock;
 use crate::group::{Group, Groups};
 use crate::health::Health;
+use crate::integrity::Integrity;
 use crate::meta::CurrentMap;
 use crate::net::{Peers, Transports};
 use crate::version::{self, Versions};
@@ -40,6 +41,7 @@ pub(crate) struct Service {
     pub(crate) clock: Arc<Clock>,
     pub(crate) health: Arc<Health>,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) integrity: Arc<Integrity>,
     pub(crate) started: Instant,
     /// Cancelled to stop the process, as after a signal.
     pub(crate) stop: CancellationToken,
@@ -75,7 +77,7 @@ impl Cluster for Service {
             cluster_version_max: self.versions.supported.number(),
             cluster_version_required: self.versions.required().number(),
 
-            alarms: self.health.alarms(),
+            alarms: [self.integrity.alarms(), self.health.alarms()].concat(),
             disk_free_bytes: disk.free_bytes,
             disk_total_bytes: disk.total_bytes,
         }))
@@ -135,7 +137,7 @@ impl Cluster for Service {
         // take any for seconds.
         if !group.ready().contains(&to) {
             return Err(Status::failed_precondition(format!(
-                "node {to_node} can't lead the shard now: it does not answer, or has to catch up first"
+                "node {to_node} can't lead the shard now: it does not answer, has to catch up first, or is damaged"
             )));
         }
         if self.health.is_worse(NodeId(to_node)) {

@@ -79,6 +79,10 @@ impl Service {
             let body = Body::Retry(Retry::WrongNode);
             return answer_to.send(Answer { id, at: None, body });
         };
+        if !group.condition().serves_clients() {
+            let retry = Retry::Unavailable { after_ms: STOPPING_RETRY_MS };
+            return answer_to.send(Answer { id, at: None, body: Body::Retry(retry) });
+        }
         let trace = call.trace.and_then(|wire| trace(*wire));
         match call.body {
             Some(v1::call::Body::Command(command)) => match command::decode(command) {

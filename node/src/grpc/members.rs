@@ -24,6 +24,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::access::is_removal_of;
 use crate::group::{Answer, AnswerTo, Body, Call, Group, Groups};
+use crate::integrity::{repair, store_health};
 use crate::map_sync::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::meta::record::{self, Refused};
 use crate::meta::{CurrentMap, Map};
@@ -62,6 +63,7 @@ impl Members for Service {
             shards: map.layout.shards,
             replicas: map.layout.replicas,
             clock_bound_ms: map.layout.clock_bound_ms,
+            store: Some(store_health(&self.groups, self.here.incarnation.0)),
         }))
     }
 
@@ -97,6 +99,9 @@ impl Members for Service {
             return Err(Status::unavailable(
                 "no replica of the shard should be here, as far as is known",
             ));
+        }
+        if self.map.borrow().discarded_stores(self.here.node).contains(&self.here.incarnation.0) {
+            return Err(Status::unavailable("the store is being replaced"));
         }
         let replicas = Arc::clone(&self.replicas);
         // A task of its own, so that it is not cancelled half-way if the other side disconnects.
@@ -193,7 +198,11 @@ impl Service {
     /// Checks that all nodes are up and know these calls, before the cluster gets its first record. Earlier versions
     /// halt at a command that they don't know, and take the list of nodes from their flags.
     async fn check_first(&self, change: &Change) -> Result<(), Status> {
-        let lost = if let Change::Replace(replace) = change { replace.node } else { 0 };
+        let lost = match change {
+            Change::Replace(v1::ReplaceNode { node, .. })
+            | Change::Repair(v1::RepairNode { node, .. }) => *node,
+            _ => 0,
+        };
         for (node, members) in self.peers.all_members() {
             if node.0 == lost {
                 continue;
@@ -264,6 +273,15 @@ impl Service {
                     check_without(&map, NodeId(*node), |node| self.is_up(node))?;
                 }
                 record::replace(next, *node, addr)
+            }
+            Change::Repair(v1::RepairNode { node, stores }) => {
+                let map = Map { record: next.clone(), ..Map::clone(&self.map.borrow()) };
+                let mut map = poll_peers(&map, &self.groups, &self.peers).await;
+                let own = store_health(&self.groups, self.here.incarnation.0);
+                map.stores.insert(self.here.node, Some(own));
+                repair::check_peers(&map, NodeId(*node), |node| self.is_up(node))
+                    .map_err(Status::failed_precondition)?;
+                record::discard(next, *node, stores).map(|()| 0)
             }
             Change::Move(v1::MoveReplica { shard, from, to }) => {
                 record::move_replica(next, *shard, *from, *to).map(|()| 0)

@@ -1,4 +1,4 @@
-//! The `Repair` service: reads logs, and gets a shard past an entry that halts it.
+//! The `Repair` service: checks for damage, reads logs, and gets a shard past an entry that halts it.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use openraft::EntryPayload as Payload;
 use rowlock_core::codec;
 use rowlock_proto::v1::repair_server::Repair;
-use rowlock_proto::{ShardId, v1};
+use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::Entry;
 use rowlock_types::Command;
@@ -14,6 +14,8 @@ use tonic::{Request, Response, Status};
 
 use super::cluster::blocking;
 use crate::group::Groups;
+use crate::integrity::Integrity;
+use crate::net::LocalNode;
 
 /// Entries of one answer.
 const ENTRIES_MAX: u32 = 1_000;
@@ -22,9 +24,18 @@ const ENTRIES_MAX: u32 = 1_000;
 #[derive(Clone, Debug)]
 pub(crate) struct Service {
     pub(crate) groups: Arc<Groups>,
+    pub(crate) here: LocalNode,
+    pub(crate) integrity: Arc<Integrity>,
 }
 
 impl Service {
+    /// Refuses a request that was meant for another node, or comes from another cluster.
+    fn check_meant(&self, from: Option<&v1::Hello>) -> Result<(), Status> {
+        let from = from.ok_or_else(|| Status::invalid_argument("no hello"))?;
+        let accepted = self.here.check_hello(NodeId(from.from_node), from);
+        accepted.map(drop).map_err(Status::failed_precondition)
+    }
+
     fn state(&self, shard: u32) -> Result<StateHandle, Status> {
         let group = self.groups.get(ShardId(shard));
         let group = group.ok_or_else(|| Status::not_found("no replica of the shard is here"))?;
@@ -57,6 +68,33 @@ impl Repair for Service {
         emptied.map_err(|error| Status::failed_precondition(error.to_string()))?;
         tracing::warn!(shard, index, "an operator emptied an entry of the log");
         Ok(Response::new(v1::EmptyEntryReply {}))
+    }
+
+    async fn check(
+        &self,
+        _request: Request<v1::CheckRequest>,
+    ) -> Result<Response<v1::CheckReply>, Status> {
+        let checked = self.integrity.check_now().await;
+        checked.map_err(|error| Status::aborted(format!("{error:#}")))?;
+        Ok(Response::new(v1::CheckReply {}))
+    }
+
+    async fn digest_at_cut(
+        &self,
+        request: Request<v1::CutRequest>,
+    ) -> Result<Response<v1::CutDigest>, Status> {
+        self.check_meant(request.get_ref().from.as_ref())?;
+        let digest = self.integrity.digest(request.get_ref()).await;
+        digest.map(Response::new).map_err(|error| Status::unavailable(format!("{error:#}")))
+    }
+
+    async fn report_comparison(
+        &self,
+        request: Request<v1::Comparison>,
+    ) -> Result<Response<v1::ComparisonReply>, Status> {
+        self.check_meant(request.get_ref().from.as_ref())?;
+        self.integrity.record(request.into_inner());
+        Ok(Response::new(v1::ComparisonReply {}))
     }
 }
 

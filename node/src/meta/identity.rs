@@ -202,6 +202,7 @@ mod tests {
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
+            check: crate::config::CheckPace::default(),
             tls: None,
         }
     }

@@ -1,6 +1,10 @@
 //! The cluster map: slots to shards, shards to replicas, nodes to addresses.
 
-use rowlock_proto::v1::{ClusterNode, ClusterRecord, Placement, ShardMember, ShardMembers};
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::v1::{
+    ClusterNode, ClusterRecord, Placement, ShardMember, ShardMembers, StoreHealth,
+};
 use rowlock_proto::{NodeId, ReplicaId, ShardId, Slot};
 
 use crate::config::{ClusterId, Config};
@@ -57,6 +61,8 @@ pub(crate) struct Map {
     pub(crate) shards: Vec<Shard>,
     /// True if the others refuse this node because it was removed. The map is then outdated.
     pub(crate) is_shut_out: bool,
+    /// Health of the stores of the other nodes that answered the last poll. `None`: the node's program does not say.
+    pub(crate) stores: BTreeMap<NodeId, Option<StoreHealth>>,
 }
 
 impl Map {
@@ -89,6 +95,7 @@ impl Map {
             node: node.0,
             addr: addr.clone(),
             draining: false,
+            discarded_stores: Vec::new(),
         };
         let record = ClusterRecord {
             epoch: 0,
@@ -96,13 +103,25 @@ impl Map {
             last_node: all.last().map_or(0, |node| node.0),
             placements,
         };
-        Self { layout: Layout::of(config), record, shards, is_shut_out: false }
+        Self {
+            layout: Layout::of(config),
+            record,
+            shards,
+            is_shut_out: false,
+            stores: BTreeMap::new(),
+        }
     }
 
     /// Returns the map of a reconfigured cluster. The actual replicas are unknown until their leaders report them.
     pub(crate) fn of_record(layout: Layout, record: ClusterRecord) -> Self {
         let shard = |shard| Shard { id: ShardId(shard), index: None, replicas: Vec::new() };
-        Self { layout, record, shards: (0..layout.shards).map(shard).collect(), is_shut_out: false }
+        Self {
+            layout,
+            record,
+            shards: (0..layout.shards).map(shard).collect(),
+            is_shut_out: false,
+            stores: BTreeMap::new(),
+        }
     }
 
     /// Updates the map with a newer record, and with newer members of shards, as their leaders see them.
@@ -132,6 +151,19 @@ impl Map {
     pub(crate) fn addr(&self, node: NodeId) -> Option<&str> {
         let known = self.record.nodes.iter().find(|known| known.node == node.0);
         known.map(|known| known.addr.as_str())
+    }
+
+    /// Returns the incarnations of a node's stores that an operator had repaired.
+    pub(crate) fn discarded_stores(&self, node: NodeId) -> &[u64] {
+        let known = self.record.nodes.iter().find(|known| known.node == node.0);
+        known.map_or(&[], |known| &known.discarded_stores)
+    }
+
+    /// Returns the other nodes that report their replica of the shard as damaged.
+    pub(crate) fn damaged_nodes(&self, shard: ShardId) -> BTreeSet<NodeId> {
+        let is_damaged = |health: &StoreHealth| health.damaged_shards.contains(&shard.0);
+        let stores = self.stores.iter().filter(|(_, it)| it.as_ref().is_some_and(is_damaged));
+        stores.map(|(&node, _)| node).collect()
     }
 
     /// The other nodes of the cluster, and their addresses.
@@ -176,8 +208,6 @@ impl Map {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     fn map(nodes: u64, shards: u32, replicas: u32) -> Map {
@@ -200,6 +230,7 @@ mod tests {
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
+            check: crate::config::CheckPace::default(),
             tls: None,
         })
     }
@@ -243,7 +274,8 @@ mod tests {
     fn map_ignores_older_records_and_memberships() {
         let mut map = map(3, 2, 3);
         let reported = |index, node| {
-            let members = vec![ShardMember { replica: 7, node, votes: true, missing: 0 }];
+            let members =
+                vec![ShardMember { replica: 7, node, votes: true, ..ShardMember::default() }];
             ShardMembers { shard: 1, index, members }
         };
         map.learn(

@@ -69,7 +69,8 @@ fn add_at(record: &mut ClusterRecord, addr: &str) -> Result<u64, Refused> {
         return Err(Refused::NoIdsLeft);
     }
     record.last_node += 1;
-    let node = ClusterNode { node: record.last_node, addr: addr.to_owned(), draining: false };
+    let node =
+        ClusterNode { node: record.last_node, addr: addr.to_owned(), ..ClusterNode::default() };
     record.nodes.push(node);
     Ok(record.last_node)
 }
@@ -153,6 +154,17 @@ pub(crate) fn replace(record: &mut ClusterRecord, lost: u64, addr: &str) -> Resu
     }
     rebalance(record);
     Ok(new_id)
+}
+
+/// Marks stores of a node as discarded. They stay listed, since a replica that lags may still name them.
+pub(crate) fn discard(record: &mut ClusterRecord, id: u64, stores: &[u64]) -> Result<(), Refused> {
+    let discarded = &mut node(record, id)?.discarded_stores;
+    for store in stores {
+        if !discarded.contains(store) {
+            discarded.push(*store);
+        }
+    }
+    Ok(())
 }
 
 pub(crate) fn move_replica(
@@ -257,7 +269,8 @@ mod tests {
     use super::*;
 
     fn record(nodes: u64, shards: u64) -> ClusterRecord {
-        let node = |node| ClusterNode { node, addr: format!("h{node}:1"), draining: false };
+        let node =
+            |node| ClusterNode { node, addr: format!("h{node}:1"), ..ClusterNode::default() };
         let position =
             |shard| Placement { nodes: (0..3).map(|i| (shard + i) % nodes + 1).collect() };
         ClusterRecord {

@@ -66,7 +66,8 @@ pub(crate) fn committed_members(group: &Group) -> Option<v1::ShardMembers> {
     let member = |(&replica, location): (&u64, &ReplicaLocation)| {
         let has = matched.get(&replica).and_then(Option::as_ref).map_or(0, |id: &LogId| id.index);
         let missing = if replica == group.replica().0 { 0 } else { last.saturating_sub(has) };
-        v1::ShardMember { replica, node: location.node, votes: voters.contains(&replica), missing }
+        let (node, incarnation) = (location.node, location.incarnation.0);
+        v1::ShardMember { replica, node, votes: voters.contains(&replica), missing, incarnation }
     };
     Some(v1::ShardMembers {
         shard: group.shard().0,
@@ -98,7 +99,12 @@ impl Replicas {
         let _guard = self.busy.lock().await;
         let group = self.opener.groups.get(shard);
         // A stored replica that is not open was closed earlier, but could not be deleted then.
-        let is_removed = group.is_none_or(|group| has_left(&group, members, index) == Some(true));
+        let is_removed = group.is_none_or(|group| {
+            // A node on an emptied disk begins with its founding ids again, and those must not come back.
+            let was_founder =
+                store::is_founder(group.replica()) && !members.contains(&group.replica().0);
+            was_founder || has_left(&group, members, index) == Some(true)
+        });
         if is_removed {
             self.close(shard).await?;
         }
@@ -244,6 +250,10 @@ impl ReplicaHosts for Mover {
     fn addr(&self, node: NodeId) -> String {
         self.map.borrow().addr(node).unwrap_or_default().to_owned()
     }
+
+    fn is_discarded(&self, node: NodeId, store: Incarnation) -> bool {
+        self.map.borrow().discarded_stores(node).contains(&store.0)
+    }
 }
 
 /// Requests of a leader to other nodes.
@@ -259,6 +269,11 @@ pub(crate) trait ReplicaHosts: Sync {
     ) -> impl Future<Output = Option<(ReplicaId, Incarnation)>> + Send;
 
     fn addr(&self, node: NodeId) -> String;
+
+    /// Returns true if an operator has discarded this store of a node.
+    fn is_discarded(&self, _node: NodeId, _store: Incarnation) -> bool {
+        false
+    }
 }
 
 /// Takes the next step towards replicas on the `wanted` nodes, for a shard that this node leads, and returns it.
@@ -269,13 +284,14 @@ pub(crate) async fn advance(
     hosts: &impl ReplicaHosts,
 ) -> Option<Step> {
     let shard = group.shard();
-    let StepInput { view, at } = step_input(group)?;
+    let StepInput { view, at } = step_input(group, hosts)?;
     let (mut open, mut incarnations) = (BTreeMap::new(), BTreeMap::new());
     let step = loop {
         let step = next_step(&view, wanted, &open);
         let Step::Open(node) = step else { break step };
         let members = view.voters.keys().chain(view.learners.keys()).map(|id| id.0).collect();
         let opened = hosts.open(node, shard, members, at.as_ref()?.index).await;
+        let opened = opened.filter(|&(_, store)| !hosts.is_discarded(node, store));
         incarnations.extend(opened.map(|(_, incarnation)| (node, incarnation)));
         open.insert(node, opened.map(|(replica, _)| replica));
     };
@@ -328,7 +344,7 @@ async fn transfer_leadership(group: &Group, to: ReplicaId) {
 }
 
 /// Returns the group as its leader sees it. `None`: the last change of members is not committed yet.
-fn step_input(group: &Group) -> Option<StepInput> {
+fn step_input(group: &Group, hosts: &impl ReplicaHosts) -> Option<StepInput> {
     let ready = group.ready();
     let watch = group.raft().metrics();
     let metrics = watch.borrow_watched();
@@ -340,12 +356,15 @@ fn step_input(group: &Group) -> Option<StepInput> {
     let (voters, all) = (sets.last()?, members.voter_ids().collect::<BTreeSet<u64>>());
     let location =
         |(&id, location): (&u64, &ReplicaLocation)| (ReplicaId(id), NodeId(location.node));
+    let discarded =
+        members.nodes().filter(|(_, at)| hosts.is_discarded(NodeId(at.node), at.incarnation));
     let view = View {
         here: group.replica(),
         voters: members.nodes().filter(|(id, _)| voters.contains(id)).map(location).collect(),
         learners: members.nodes().filter(|(id, _)| !all.contains(id)).map(location).collect(),
         is_joint: sets.len() > 1,
         ready,
+        discarded: discarded.map(|(&id, _)| ReplicaId(id)).collect(),
     };
     Some(StepInput { view, at: *members.log_id() })
 }
@@ -389,7 +408,7 @@ mod tests {
         let placements = vec![Placement { nodes: vec![node.0] }];
         let record = ClusterRecord { epoch, placements, ..ClusterRecord::default() };
         let mut map = Map::of_record(layout, record);
-        let member = v1::ShardMember { replica: 1, node: 1, votes: true, missing: 0 };
+        let member = v1::ShardMember { replica: 1, node: 1, votes: true, ..Default::default() };
         map.learn(None, &[ShardMembers { shard: SHARD.0, index: 5, members: vec![member] }]);
         Arc::new(map)
     }

@@ -15,6 +15,8 @@
 //! - A new set of voters without a responsive majority, which could commit nothing: that change is not proposed.
 //! - A learner that loses its disk, and whose node the others then refuse: its old replica is removed first.
 //! - An unresponsive node: it is skipped, and the existing replicas stay.
+//! - A replica in a discarded store: it is removed before anything else, so that its node can replace the store. This
+//!   is the one voter that goes before its replacement is there, and the remaining ones need a responsive majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,6 +34,8 @@ pub(crate) struct View {
     pub(crate) is_joint: bool,
     /// Replicas that answer and are almost up to date.
     pub(crate) ready: BTreeSet<ReplicaId>,
+    /// Members in stores that an operator has discarded.
+    pub(crate) discarded: BTreeSet<ReplicaId>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -96,8 +100,14 @@ pub(crate) fn next_step(
     if view.is_joint {
         return if votes(&view.here) { Step::LeaveJoint } else { view.transfer_leadership(wanted) };
     }
-    let outgoing = view.next_to_remove(wanted);
     let voters = || view.voters.keys().copied();
+    match view.discarded.first() {
+        Some(_) if view.discarded.contains(&view.here) => return view.transfer_leadership(wanted),
+        Some(old) if votes(old) => return view.set_voters(voters().filter(|id| id != old)),
+        Some(&old) => return Step::RemoveLearners(BTreeSet::from([old])),
+        None => {}
+    }
+    let outgoing = view.next_to_remove(wanted);
     let missing: Vec<NodeId> =
         wanted.iter().copied().filter(|&node| !view.has_voter_on(node)).collect();
     for &node in &missing {
@@ -167,6 +177,7 @@ mod tests {
                 learners: BTreeMap::new(),
                 is_joint: false,
                 ready: (1..=replicas).map(ReplicaId).collect(),
+                discarded: BTreeSet::new(),
             };
             Self { view, nodes: (1..=nodes).map(has).collect(), old: BTreeSet::new(), next_id: 100 }
         }
@@ -274,6 +285,22 @@ mod tests {
             assert!(self.view.learners.is_empty() && !self.view.is_joint);
             steps
         }
+    }
+
+    #[test]
+    fn p10_replica_in_a_discarded_store_goes_only_if_the_others_are_a_majority() {
+        let wanted = [1, 2, 3].map(NodeId);
+        let step = |old: u64, ready: &[u64]| {
+            let view = View {
+                discarded: BTreeSet::from([ReplicaId(old)]),
+                ready: ready.iter().copied().map(ReplicaId).collect(),
+                ..World::new(3, 3).view
+            };
+            next_step(&view, &wanted, &BTreeMap::new())
+        };
+        assert_eq!(step(3, &[1, 2]), Step::SetVoters([1, 2].map(ReplicaId).into()));
+        assert_eq!(step(3, &[1, 3]), Step::Wait);
+        assert_eq!(step(1, &[1, 3]), Step::TransferLeader(ReplicaId(3)));
     }
 
     #[test]

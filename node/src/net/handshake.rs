@@ -108,18 +108,23 @@ impl LocalNode {
 }
 
 /// Refuses a node that comes back under an old id without the data that it had acknowledged: it would vote with an
-/// empty log, and a leader without committed entries could win.
+/// empty log, and a leader without committed entries could win. Members in `discarded` stores don't count: the node
+/// was repaired, and a replica that lags would otherwise refuse the leader that could tell it so.
 pub(super) fn check_incarnation(
     groups: &Groups,
     node: NodeId,
     incarnation: Incarnation,
+    discarded: &[u64],
 ) -> Result<(), String> {
     let mut known = groups.iter().filter_map(|group| group.incarnation_of(node));
-    if known.all(|known| known == incarnation) || is_injected(Bug::StrangerTrusted) {
+    if known.all(|known| known == incarnation || discarded.contains(&known.0))
+        || is_injected(Bug::StrangerTrusted)
+    {
         return Ok(());
     }
     Err(format!(
-        "node {node} came back without the data that it joined with, and takes no part under this id: put \
-         its data directory back, or a new node in its place (rowctl node replace {node})"
+        "node {node} came back without the data that it joined with, and takes no part: put \
+         its data directory back, rebuild it (rowctl node repair {node}), or put a new node in its place \
+         (rowctl node replace {node})"
     ))
 }

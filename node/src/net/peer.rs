@@ -51,6 +51,8 @@ pub(crate) struct Peer {
     link: Mutex<Option<Link>>,
     /// Reason why one of the two nodes refuses the other's identity.
     refused: Mutex<Option<String>>,
+    /// Stores of the other node that the cluster record lists as discarded.
+    discarded: Mutex<Vec<u64>>,
     next_exchange: AtomicU64,
 }
 
@@ -92,7 +94,16 @@ impl Peer {
     pub(crate) fn new(here: LocalNode, there: NodeId, channel: Channel) -> Arc<Self> {
         let (link, refused) = (Mutex::new(None), Mutex::new(None));
         let (remote, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
-        Arc::new(Self { here, there, remote, channel, link, refused, next_exchange })
+        Arc::new(Self {
+            here,
+            there,
+            remote,
+            channel,
+            link,
+            refused,
+            discarded: Mutex::default(),
+            next_exchange,
+        })
     }
 
     pub(super) fn hello(&self) -> v1::Hello {
@@ -106,6 +117,10 @@ impl Peer {
     /// Returns why the handshake was refused by either side, or `None` if it succeeded or has not happened yet.
     pub(crate) fn refused(&self) -> Option<String> {
         self.refused.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_discarded(&self, stores: &[u64]) {
+        *self.discarded.lock().unwrap_or_else(PoisonError::into_inner) = stores.to_vec();
     }
 
     fn set_refused(&self, why: Option<String>) {
@@ -200,7 +215,8 @@ impl Peer {
         };
         let Some(hello) = hello else { return down("no hello") };
         let accepted = self.here.check_hello(self.there, &hello).and_then(|remote| {
-            check_incarnation(groups, self.there, remote.incarnation)?;
+            let discarded = self.discarded.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            check_incarnation(groups, self.there, remote.incarnation, &discarded)?;
             self.here.versions.adopt(&hello)?;
             Ok(remote)
         });

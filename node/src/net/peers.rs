@@ -7,6 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::members_client::MembersClient;
+use rowlock_proto::v1::repair_client::RepairClient;
 use rowlock_proto::{NodeId, v1};
 use rowlock_tls::Tls;
 use tokio_util::sync::CancellationToken;
@@ -71,6 +72,9 @@ impl Peers {
                 Err(error) => tracing::error!(%node, addr, %error, "no address of a node"),
             }
         }
+        for (&node, other) in others.iter() {
+            other.peer.set_discarded(map.discarded_stores(node));
+        }
     }
 
     fn connect(&self, node: NodeId, addr: &str, channel: Channel) -> PeerEntry {
@@ -113,6 +117,10 @@ impl Peers {
 
     pub(crate) fn cluster(&self, node: NodeId) -> Option<ClusterClient<Channel>> {
         self.channel(node).map(ClusterClient::new)
+    }
+
+    pub(crate) fn repair(&self, node: NodeId) -> Option<RepairClient<Channel>> {
+        self.channel(node).map(RepairClient::new)
     }
 
     pub(crate) fn all_members(&self) -> Vec<(NodeId, MembersClient<Channel>)> {

@@ -50,7 +50,8 @@ impl Service {
                 "node {there} is not of this cluster"
             )));
         }
-        check_incarnation(&self.groups, there, remote.incarnation)
+        let map = Arc::clone(&self.map.borrow());
+        check_incarnation(&self.groups, there, remote.incarnation, map.discarded_stores(there))
             .map_err(Status::failed_precondition)?;
         self.here.versions.adopt(hello).map_err(Status::failed_precondition)?;
         Ok(there)

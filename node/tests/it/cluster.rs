@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use rowlock_node::config::{ClusterId, Config, Peers};
+use rowlock_node::config::{CheckPace, ClusterId, Config, Peers};
 use rowlock_node::run::Node;
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::v1::cluster_client::ClusterClient;
@@ -89,6 +89,7 @@ impl Cluster {
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
+            check: CheckPace { check_interval_seconds: 1, ..CheckPace::default() },
             tls: None,
         }
     }

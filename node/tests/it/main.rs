@@ -7,6 +7,7 @@ mod cluster;
 mod consumers;
 mod failure;
 mod holds;
+mod integrity;
 mod members;
 mod organisations;
 mod ports;

@@ -12,7 +12,7 @@ use rocksdb::{
     DBCompressionType, DBRawIterator, DBRecoveryMode, Options, ReadOptions, WriteBatch,
 };
 
-use super::{Batch, Engine, Error, Op, Rows, View, wal};
+use super::{Batch, Engine, Error, Op, Pace, Rows, View, scrub, wal};
 use crate::keys::{KeyRange, Space};
 
 /// Total size of write-ahead logs at which RocksDB flushes the idle column families. Otherwise one vote that is never
@@ -148,7 +148,7 @@ fn space_options(space: Space, write_buffer_bytes: usize) -> Options {
     options
 }
 
-fn handle(db: &DB, space: Space) -> &ColumnFamily {
+pub(super) fn handle(db: &DB, space: Space) -> &ColumnFamily {
     db.cf_handle(space.name()).expect("every column family is opened with the database")
 }
 
@@ -197,6 +197,7 @@ impl RocksEngine {
         });
         let options = options(setup)?;
         let db = Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?);
+        scrub::check_table_lengths(&db)?;
         Ok(Self { db, write_buffer_bytes: setup.write_buffer_bytes as u64 })
     }
 
@@ -289,6 +290,10 @@ impl Engine for RocksEngine {
         self.sync()?;
         Ok(Checkpoint::new(&self.db)?.create_checkpoint(dir)?)
     }
+
+    fn check_files(&self, pace: &mut Pace<'_>) -> Result<(), Error> {
+        scrub::check(&self.db, pace)
+    }
 }
 
 enum ViewRequest {
@@ -325,8 +330,10 @@ impl RocksView {
                             answer.send(row.map_err(Error::from)).ok();
                         }
                         ViewRequest::Rows(space, range, bytes_max, answer) => {
-                            let cursor =
-                                snapshot.raw_iterator_cf_opt(handle(&db, space), bounded(&range));
+                            // A view is read in full, which would push everything else out of the cache.
+                            let mut options = bounded(&range);
+                            options.fill_cache(false);
+                            let cursor = snapshot.raw_iterator_cf_opt(handle(&db, space), options);
                             answer.send(read_rows(cursor, &range, bytes_max)).ok();
                         }
                     }

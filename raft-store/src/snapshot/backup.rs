@@ -71,7 +71,7 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
     };
     let (term, revision) = (last.leader_id.term, built.applied.revision);
     let point = BackupPoint { term, index: last.index, revision, clock_ms };
-    Ok((point, SnapshotReader::new(built)))
+    Ok((point, SnapshotData::Built(built).into_reader()?))
 }
 
 impl SnapshotReceiver {

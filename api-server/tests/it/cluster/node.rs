@@ -262,6 +262,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         archive_pinned_mib: 64,
         feed_pinned_mib: 64,
         feed_changes: 500_000,
+        check: rowlock_node::config::CheckPace::default(),
         tls: None,
     }
 }

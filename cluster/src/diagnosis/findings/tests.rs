@@ -43,7 +43,7 @@ pub(in crate::diagnosis) fn healthy() -> Facts {
         };
         (node, Ok(Reading { status, ..Reading::default() }))
     };
-    let member = |node| v1::ShardMember { replica: node, node, votes: true, missing: 0 };
+    let member = |node| v1::ShardMember { replica: node, node, votes: true, ..Default::default() };
     let led = |shard| v1::ShardMembers { shard, index: 1, members: NODES.map(member).into() };
     let placements = vec![v1::Placement { nodes: NODES.into() }; 2];
     let view = View {

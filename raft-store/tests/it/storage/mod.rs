@@ -6,6 +6,7 @@
 //! - `reopen`: the same under RocksDB, and an opening that is cut too
 //! - `fault`: failed writes and syncs, damaged rows, a halted group, the directory of another node
 //! - `rocks`: what RocksDB leaves after a power cut
+//! - `damage`: files that are damaged while RocksDB runs; digests at a cut
 //! - `write_behind`: when the state is written
 //! - `pins`: entries that are kept for an archive
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
@@ -16,6 +17,7 @@ mod audit;
 mod cluster;
 mod cold;
 mod crash;
+mod damage;
 mod fault;
 mod install;
 mod net;

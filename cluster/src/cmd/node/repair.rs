@@ -1,0 +1,293 @@
+//! `rowctl node repair`: has a node replace its store, and follows the progress.
+//!
+//! The command only records the order. Leaders and the node carry it out (`node/src/integrity/repair.rs`), so it may
+//! be interrupted at any time, and a second run finds the same repair and follows it.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use rowlock_proto::v1;
+use rowlock_proto::v1::change_request::Change;
+use serde::Serialize;
+
+use crate::cmd::Context;
+use crate::members::View;
+use crate::playground::{start, state};
+use crate::{admin, integrity};
+
+const PAUSE: Duration = Duration::from_millis(250);
+/// Shortest time between two lines about the same step.
+const NOTE_INTERVAL: Duration = Duration::from_secs(2);
+/// Time for which a node may be silent while it deletes its store and starts again.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// Time for all shards to report their members, as after the election that a stopped node causes.
+const LEADERS_WAIT: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct Args {
+    node: u64,
+    /// Rebuild a running node even if the check finds no damage.
+    #[arg(long)]
+    force: bool,
+    /// Return as soon as the repair has begun.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Outcome {
+    NotDamaged,
+    Begun,
+    WaitingForStart,
+    Repaired,
+}
+
+#[derive(Debug, Serialize)]
+struct Report {
+    node: u64,
+    outcome: Outcome,
+}
+
+pub(super) async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
+    let outcome = repair(args, context).await?;
+    context.output.show(&Report { node: args.node, outcome }, |&Report { node, outcome }| {
+        let again = format!("`rowctl node repair {node}`");
+        match outcome {
+            Outcome::NotDamaged => format!(
+                "Node {node} is not damaged, so nothing was changed. To rebuild it anyway, add --force."
+            ),
+            Outcome::Begun => format!("The repair of node {node} has begun: {again} follows it."),
+            Outcome::WaitingForStart => format!(
+                "The shards no longer need the store of node {node}. Start the node as usual: it deletes the store, \
+                 and gets a new copy. Then {again} shows the progress."
+            ),
+            Outcome::Repaired => format!("Node {node} is repaired: all its replicas are new, and vote."),
+        }
+    })
+}
+
+async fn repair(args: &Args, context: &Context) -> anyhow::Result<Outcome> {
+    let (node, endpoints) = (args.node, context.endpoints()?);
+    let nodes = admin::map(&endpoints).await?.nodes;
+    let addr = nodes.iter().find(|it| it.node == node).map(|it| it.addr.clone());
+    let addr = addr.with_context(|| format!("there is no node {node}: see `rowctl node list`"))?;
+    // The peers are checked too, since theirs will be the only copies.
+    context.output.note("checking the data of all nodes");
+    if let Some(failed) = integrity::check_now(&nodes).await.first() {
+        context.output.note(failed);
+    }
+    integrity::findings(&nodes).await.iter().for_each(|line| context.output.note(line));
+    let view = settled_view(&endpoints).await?;
+    let store = store_of(&addr, &view, node).await;
+    let status = admin::status(&addr).await.ok();
+    let is_damaged = status.as_ref().is_some_and(|status| {
+        status.alarms.iter().any(|alarm| alarm.kind == integrity::DAMAGED)
+            || status.replicas.iter().any(|replica| replica.role == "halted")
+    });
+    let stores = to_discard(&view, node, store, is_damaged || args.force);
+    let is_under_way = !discarded(&view, node).is_empty() && step(&view, node, store) != Step::Done;
+    let mut epoch = view.record.epoch;
+    if !stores.is_empty() || (store.is_none() && !is_under_way) {
+        let order = Change::Repair(v1::RepairNode { node, stores });
+        let reply = admin::change(&endpoints, order).await.map_err(|error| {
+            // The answer of a node that does not know this change.
+            match error.to_string().contains("no change is named") {
+                true => anyhow::anyhow!(
+                    "a node runs an earlier version, which can't take part in a repair: upgrade it first, or stop \
+                     node {node} and run `rowctl node replace {node}`"
+                ),
+                false => error,
+            }
+        })?;
+        epoch = reply.record.map_or(epoch, |record| record.epoch);
+    } else if !is_under_way {
+        let mut alarms = status.iter().flat_map(|status| &status.alarms);
+        anyhow::ensure!(
+            !alarms.any(|alarm| alarm.kind == integrity::DIFFER),
+            "replicas differ, but no majority says that node {node} is the wrong one. Nothing was changed: see \
+             \"A damaged replica\" in docs/DISASTERS.md"
+        );
+        return Ok(Outcome::NotDamaged);
+    }
+    if args.no_wait {
+        return Ok(Outcome::Begun);
+    }
+    follow(context, node, &addr, epoch, store.is_some()).await
+}
+
+/// Returns a view in which every shard has a leader, or the last one if that takes too long.
+async fn settled_view(endpoints: &[String]) -> anyhow::Result<View> {
+    let deadline = Instant::now() + LEADERS_WAIT;
+    loop {
+        let view = View::read(endpoints).await?;
+        if view.all().all(|shard| view.shards.contains_key(&shard)) || Instant::now() >= deadline {
+            return Ok(view);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Returns the incarnation of the store that the node runs on, or `None` if it does not say.
+async fn store_of(addr: &str, view: &View, node: u64) -> Option<u64> {
+    let reply = admin::look(addr).await.ok()?;
+    let is_it = reply.node == node && hex::encode(&reply.cluster) == view.cluster;
+    reply.store.filter(|_| is_it).map(|store| store.incarnation)
+}
+
+fn discarded(view: &View, node: u64) -> &[u64] {
+    let known = view.record.nodes.iter().find(|it| it.node == node);
+    known.map_or(&[], |it| &it.discarded_stores)
+}
+
+fn members(view: &View, shard: u32, node: u64) -> impl Iterator<Item = &v1::ShardMember> {
+    let all = view.shards.get(&shard).into_iter().flat_map(|(_, led)| &led.members);
+    all.filter(move |member| member.node == node)
+}
+
+/// Returns the stores of `node` that must go and are not discarded yet: the running one if it is damaged, and any
+/// other that has members, since it is lost or can't be opened.
+fn to_discard(view: &View, node: u64, running: Option<u64>, is_damaged: bool) -> Vec<u64> {
+    let named = view.all().flat_map(|shard| members(view, shard, node)).map(|it| it.incarnation);
+    let mut stores: BTreeSet<u64> = named.filter(|&store| Some(store) != running).collect();
+    stores.extend(running.filter(|_| is_damaged));
+    stores.into_iter().filter(|store| !discarded(view, node).contains(store)).collect()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    /// This number of shards still has a replica in the old store, or no leader to say so.
+    Removing {
+        left: usize,
+    },
+    /// The node does not run on a new store yet.
+    Starting,
+    Copying {
+        done: usize,
+        all: usize,
+        entries_missing: u64,
+    },
+    Done,
+}
+
+fn step(view: &View, node: u64, running: Option<u64>) -> Step {
+    let discarded = discarded(view, node);
+    let is_old = |store: u64| discarded.contains(&store);
+    let has_old = |shard: u32| members(view, shard, node).any(|it| is_old(it.incarnation));
+    if running.is_none_or(is_old) || view.all().any(has_old) {
+        let left = view.all().filter(|&it| has_old(it) || !view.shards.contains_key(&it)).count();
+        return if left > 0 { Step::Removing { left } } else { Step::Starting };
+    }
+    let wanted: Vec<u32> = view.all().filter(|&it| view.wanted(it).contains(&node)).collect();
+    let new = || wanted.iter().flat_map(|&shard| members(view, shard, node));
+    let (done, all) = (new().filter(|it| it.votes).count(), wanted.len());
+    let entries_missing = new().filter(|it| !it.votes).map(|it| it.missing).sum();
+    if done == all { Step::Done } else { Step::Copying { done, all, entries_missing } }
+}
+
+/// Shows the progress until the repair is done, or needs the operator to start the node.
+async fn follow(
+    context: &Context,
+    node: u64,
+    addr: &str,
+    epoch: u64,
+    was_running: bool,
+) -> anyhow::Result<Outcome> {
+    let endpoints = context.endpoints()?;
+    let mut heard = was_running.then(Instant::now);
+    let (mut noted, mut noted_at) = (String::new(), Instant::now());
+    let mut last_step = None;
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        // The only endpoint may be the node that is starting again.
+        let view = View::read(&endpoints).await;
+        let is_silent = heard.is_some_and(|heard| heard.elapsed() > SILENCE_MAX);
+        let view = match view {
+            Ok(view) if view.record.epoch >= epoch => view,
+            Err(error) if is_silent => return Err(error),
+            Ok(_) | Err(_) => continue,
+        };
+        let running = store_of(addr, &view, node).await;
+        heard = running.map(|_| Instant::now()).or(heard);
+        let step = step(&view, node, running);
+        let mut note = match step {
+            Step::Done => return Ok(Outcome::Repaired),
+            Step::Removing { left } => format!("removing the old replicas: {left} shards to go"),
+            Step::Starting
+                if running.is_none() && is_in_playground(context, node)? && heard.is_none() =>
+            {
+                start::restart_node(&context.directory(), node).await?;
+                heard = Some(Instant::now());
+                format!("started node {node}")
+            }
+            Step::Starting if heard.is_none() => return Ok(Outcome::WaitingForStart),
+            Step::Starting => format!("node {node} deletes its store, and starts again"),
+            Step::Copying { done, all, entries_missing } => {
+                format!(
+                    "copying: {done} of {all} replicas are new, {entries_missing} log entries are on their way"
+                )
+            }
+        };
+        anyhow::ensure!(
+            !is_silent || running.is_some(),
+            "node {node} does not answer any more: read its log, and start it. The repair then goes on by itself"
+        );
+        let others = view.record.nodes.iter().map(|it| it.node).filter(|&it| it != node);
+        for down in others.filter(|it| !view.up.contains(it)) {
+            note = format!("{note}; node {down} does not answer");
+        }
+        let kind = Some(std::mem::discriminant(&step));
+        if note != noted && (kind != last_step || noted_at.elapsed() >= NOTE_INTERVAL) {
+            context.output.note(&note);
+            (noted, noted_at, last_step) = (note, Instant::now(), kind);
+        }
+    }
+}
+
+fn is_in_playground(context: &Context, node: u64) -> anyhow::Result<bool> {
+    if !context.endpoints.is_empty() {
+        return Ok(false);
+    }
+    let running = state::read(&context.directory())?;
+    Ok(running.is_some_and(|running| running.nodes.iter().any(|it| it.id == node)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::members::tests::view;
+
+    /// Node 2 has a voter in both shards of this view. Gives them these stores; 0 removes the voter.
+    fn with_stores(stores: [u64; 2], discarded: &[u64]) -> View {
+        let mut view = view();
+        view.record.nodes[1].discarded_stores = discarded.to_vec();
+        for ((_, led), store) in view.shards.values_mut().zip(stores) {
+            led.members[1].incarnation = store;
+            led.members.retain(|it| it.node != 2 || store > 0);
+        }
+        view
+    }
+
+    #[test]
+    fn repeated_repair_does_not_discard_the_new_store() {
+        let none: [u64; 0] = [];
+        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, Some(7), false), none);
+        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, Some(7), true), [7]);
+        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, None, false), [7], "it is down");
+        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, Some(8), false), [7], "it was wiped");
+        assert_eq!(to_discard(&with_stores([7, 0], &[7]), 2, Some(7), true), none);
+        assert_eq!(to_discard(&with_stores([8, 0], &[7]), 2, Some(8), false), none);
+    }
+
+    #[test]
+    fn repair_is_done_when_every_wanted_replica_votes_in_a_new_store() {
+        let step = |stores, running| step(&with_stores(stores, &[7]), 2, running);
+        assert_eq!(step([7, 0], Some(7)), Step::Removing { left: 1 });
+        assert_eq!(step([7, 7], Some(8)), Step::Removing { left: 2 });
+        assert_eq!(step([0, 0], Some(7)), Step::Starting);
+        assert_eq!(step([0, 0], None), Step::Starting);
+        assert_eq!(step([8, 0], Some(8)), Step::Copying { done: 1, all: 2, entries_missing: 0 });
+        assert_eq!(step([8, 8], Some(8)), Step::Done);
+    }
+}
