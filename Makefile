@@ -43,6 +43,7 @@ jepsen:
 	./.ci/install-build-tools
 	bash scripts/jepsen-tools
 	$(RELEASE) $(PROGRAMS) -p rowlock-jepsen --bins
+	bash scripts/previous-release
 	"$(TARGET)/release/rowlock-jepsen" power --cuts 500 --flips 1000
 	"$(TARGET)/release/rowlock-jepsen" fuzz --seconds 8
 	"$(TARGET)/release/rowlock-jepsen" sim --seeds $(SEEDS)

@@ -282,6 +282,9 @@ pub async fn compare(
     for (&node, &address) in nodes {
         match insist(deadline, || status(address)).await {
             Ok(status) => {
+                // No fault leaves damage behind, so the nodes' own checks must not report any.
+                let alarms = status.alarms.iter().filter(|alarm| alarm.kind.starts_with("replica"));
+                found.extend(alarms.map(|it| format!("node {node}: {}: {}", it.kind, it.detail)));
                 for replica in status.replicas {
                     hosts.entry(replica.shard).or_default().insert(node, address);
                 }

@@ -38,6 +38,8 @@ pub enum Error {
 pub struct Layout {
     /// Folder of their logs and keys.
     pub dir: PathBuf,
+    /// The program that they begin with, if it is not the one beside this program.
+    pub program: Option<PathBuf>,
     /// Nodes as clients see them.
     pub endpoints: Vec<String>,
     /// Address of the payment provider.
@@ -50,6 +52,7 @@ pub struct Layout {
 #[derive(Debug)]
 struct Server {
     listen: SocketAddr,
+    program: PathBuf,
     child: Option<Child>,
 }
 
@@ -57,21 +60,24 @@ struct Server {
 #[derive(Debug)]
 pub struct ApiServers {
     layout: Layout,
-    binary: PathBuf,
     servers: Vec<Server>,
 }
 
 impl ApiServers {
     /// Starts `count` servers.
     pub fn start(layout: Layout, count: u64) -> Result<Self, Error> {
-        let binary = supervisor::sibling("rowlock-api")?;
+        let program =
+            layout.program.clone().map_or_else(|| supervisor::sibling("rowlock-api"), Ok)?;
         for (name, text) in [("signing", SEED), ("provider", API_KEY), ("webhooks", WEBHOOK_SECRET)]
         {
             fs::write(key_path(&layout.dir, name), text)?;
         }
         let ports = free_ports(count, layout.seed ^ 0x6170_6900)?;
-        let servers = ports.into_iter().map(|listen| Server { listen, child: None }).collect();
-        let mut all = Self { layout, binary, servers };
+        let servers = ports
+            .into_iter()
+            .map(|listen| Server { listen, program: program.clone(), child: None })
+            .collect();
+        let mut all = Self { layout, servers };
         for number in 0..all.servers.len() {
             all.restart(number)?;
         }
@@ -102,7 +108,7 @@ impl ApiServers {
         endpoints.rotate_left(turn);
         let key = |name| key_path(&layout.dir, name);
         let capture = if layout.capture_apart { "apart" } else { "at-once" };
-        let child = Command::new(&self.binary)
+        let child = Command::new(&server.program)
             .arg(format!("--listen={}", server.listen))
             .arg(format!("--cluster-endpoints={}", endpoints.join(",")))
             .arg("--rate-limit=false")
@@ -126,6 +132,13 @@ impl ApiServers {
             .spawn()?;
         server.child = Some(child);
         Ok(())
+    }
+
+    /// Sets the program that a server runs from its next start on.
+    pub fn set_program(&mut self, number: usize, program: &Path) {
+        if let Some(server) = self.servers.get_mut(number) {
+            program.clone_into(&mut server.program);
+        }
     }
 
     /// SIGKILL, and waits until the process is gone.

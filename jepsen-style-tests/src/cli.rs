@@ -20,7 +20,8 @@ use tracing_subscriber::EnvFilter;
 use crate::analysis::analyze;
 use crate::faults::Kind;
 use crate::history;
-use crate::report::{NOT_BUILT, Source, Verdict};
+use crate::nemesis::upgrade::Programs;
+use crate::report::{Source, Verdict};
 use crate::run::{self, Options};
 use crate::tools::{Tool, Tools};
 use crate::workload::choice::{self, Workload};
@@ -38,6 +39,8 @@ const RATE_MIN: u64 = 500;
 const FEED_CHANGES: u64 = 5_000;
 /// Shortest run that has time for every kind of fault.
 const WHOLE_MIN: Duration = RUN_MAX;
+/// Length of the run that a rolling upgrade gets after those with the other faults.
+const UPGRADE_LENGTH: Duration = Duration::from_secs(150);
 /// Shortest run: any shorter one has no time for a fault and its healing.
 const RUN_MIN: Duration = Duration::from_secs(8);
 
@@ -79,7 +82,7 @@ enum Command {
     Edn(EdnArgs),
 }
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 struct RunArgs {
     /// Duration in minutes.
     #[arg(long, default_value_t = MINUTES_DEFAULT)]
@@ -107,6 +110,10 @@ struct RunArgs {
     /// Only these workloads besides the carts. Unless given, the seed picks them.
     #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
+    /// Folder with the previous release's rowlock-node and rowlock-api, for the fault rolling-upgrade. Unless given,
+    /// the one that scripts/previous-release builds.
+    #[arg(long, value_name = "DIR", value_parser = programs)]
+    old_programs: Option<Programs>,
     /// Names the workloads and the kinds of fault, and which can't be caused here; runs nothing.
     #[arg(long)]
     list: bool,
@@ -168,6 +175,29 @@ fn kind(text: &str) -> Result<Kind, String> {
         let names: Vec<&str> = Kind::ALL.iter().map(|kind| kind.as_str()).collect();
         format!("one of {}", names.join(", "))
     })
+}
+
+fn programs(dir: &str) -> Result<Programs, String> {
+    let found = Programs::in_folder(Path::new(dir));
+    found.ok_or_else(|| "it does not have both rowlock-node and rowlock-api".to_owned())
+}
+
+fn old_programs(args: &RunArgs) -> Option<Programs> {
+    args.old_programs.clone().or_else(|| {
+        let target = std::env::current_exe().ok()?.parent()?.parent()?.to_owned();
+        Programs::in_folder(&target.join("previous-release"))
+    })
+}
+
+/// Returns the length and the faults of each run. A rolling upgrade shares its run only with `kill-api`, so it gets one
+/// more run if there are other faults.
+fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration, Vec<Kind>)> {
+    let mut kinds = if args.only.is_empty() { Kind::ALL.to_vec() } else { args.only.clone() };
+    let has_others = kinds.iter().any(|kind| ![Kind::RollingUpgrade, Kind::KillApi].contains(kind));
+    let is_apart = can_upgrade && has_others && kinds.contains(&Kind::RollingUpgrade);
+    kinds.retain(|&kind| !is_apart || kind != Kind::RollingUpgrade);
+    let runs = lengths(total).into_iter().map(|length| (length, kinds.clone()));
+    runs.chain(is_apart.then(|| (UPGRADE_LENGTH, vec![Kind::RollingUpgrade]))).collect()
 }
 
 fn workload(text: &str) -> Result<Workload, String> {
@@ -263,7 +293,8 @@ fn replicas(args: &RunArgs, seed: u64) -> u32 {
 /// Returns the workloads in the run of a seed, besides the carts.
 fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
     let chosen = if args.workload.is_empty() { choice::of(seed) } else { args.workload.clone() };
-    if args.only.contains(&Kind::KillApi) { choice::over_http(chosen) } else { chosen }
+    let needs_apis = |kind: &Kind| matches!(kind, Kind::KillApi | Kind::RollingUpgrade);
+    if args.only.iter().any(needs_apis) { choice::over_http(chosen) } else { chosen }
 }
 
 /// In a third of the runs that follow the feed, nodes keep little of it.
@@ -309,7 +340,12 @@ fn run_all(
     let tools = probe(data, &spaces)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("start")?;
-    for (number, length) in (0..).zip(lengths(total)) {
+    let old_programs = old_programs(args);
+    for (number, (length, kinds)) in (0..).zip(runs(args, total, old_programs.is_some())) {
+        let is_upgrade = old_programs.is_some() && kinds.contains(&Kind::RollingUpgrade);
+        let only = if is_upgrade { kinds.clone() } else { args.only.clone() };
+        let only = only.into_iter().filter(|kind| kinds.contains(kind)).collect();
+        let args = &RunArgs { only, ..args.clone() };
         let seed = seed.wrapping_add(number);
         let dir = fresh(data, seed)?;
         tracing::info!(seed, ?length, dir = %dir.display(), "run begins");
@@ -327,7 +363,8 @@ fn run_all(
             rate_min: rate_min(args),
             feed_changes: feed_changes(args, seed),
             workloads: workloads(args, seed),
-            kinds: if args.only.is_empty() { Kind::ALL.to_vec() } else { args.only.clone() },
+            kinds,
+            old_programs: old_programs.clone(),
             tools: tools.clone(),
             replay: replay.clone(),
         };
@@ -465,13 +502,11 @@ fn show_kinds(args: &RunArgs) -> ExitCode {
     }
     println!("\nFaults:");
     for &kind in Kind::ALL {
-        match tools.why_not(kind) {
+        let lacks_old = kind == Kind::RollingUpgrade && old_programs(args).is_none();
+        match tools.why_not(kind).or(lacks_old.then_some(run::NO_OLD_PROGRAMS)) {
             None => println!("{kind}"),
             Some(why) => println!("{kind:<18} can't be caused here: {why}"),
         }
-    }
-    for kind in NOT_BUILT {
-        println!("{kind:<18} not built yet");
     }
     ExitCode::SUCCESS
 }
@@ -506,6 +541,9 @@ fn replay(args: &RunArgs, seed: u64, length: Duration) -> String {
     if !args.only.is_empty() {
         let names: Vec<&str> = args.only.iter().map(|kind| kind.as_str()).collect();
         line.push_str(&format!(" --only {}", names.join(",")));
+    }
+    if let Some(dir) = args.old_programs.as_ref().and_then(|old| old.node.parent()) {
+        line.push_str(&format!(" --old-programs {}", dir.display()));
     }
     if !args.workload.is_empty() {
         let names: Vec<&str> = args.workload.iter().map(|workload| workload.as_str()).collect();
@@ -572,6 +610,20 @@ mod tests {
         };
         let of = |seed| (nodes(&args, seed), replicas(&args, seed));
         assert_eq!([1, 2, 5, 10].map(of), [(3, 3), (3, 3), (5, 5), (5, 3)]);
+    }
+
+    #[test]
+    fn rolling_upgrade_gets_a_run_of_its_own() {
+        let runs = |only: &str, can_upgrade| {
+            let line = Args::try_parse_from(["rowlock-jepsen", "run", "--only", only]);
+            let Ok(Args { command: Command::Run(args) }) = line else { panic!("{only}") };
+            runs(&args, RUN_MAX, can_upgrade)
+        };
+        let (pause, upgrade) = (Kind::Pause, Kind::RollingUpgrade);
+        assert_eq!(runs("rolling-upgrade", true), [(RUN_MAX, vec![upgrade])]);
+        let apart = [(RUN_MAX, vec![pause]), (UPGRADE_LENGTH, vec![upgrade])];
+        assert_eq!(runs("pause,rolling-upgrade", true), apart);
+        assert_eq!(runs("pause,rolling-upgrade", false), [(RUN_MAX, vec![pause, upgrade])]);
     }
 
     #[test]

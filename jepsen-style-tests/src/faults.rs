@@ -24,6 +24,8 @@ pub enum Kind {
     KillAll,
     /// SIGTERM to one node after another; each is back before the next goes.
     RollingRestart,
+    /// The previous release is upgraded node by node, rolled back, upgraded again, and finalised.
+    RollingUpgrade,
     /// The leadership of each shard is transferred to another node, as an operator would do it.
     LeaderTransfer,
     /// SIGSTOP to a node, then SIGCONT.
@@ -129,6 +131,7 @@ impl Kind {
         Self::ShardMove,
         Self::RemoveNode,
         Self::LostDisk,
+        Self::RollingUpgrade,
         Self::KillApi,
     ];
 
@@ -139,6 +142,7 @@ impl Kind {
             Self::KillMajority => "kill-majority",
             Self::KillAll => "kill-all",
             Self::RollingRestart => "rolling-restart",
+            Self::RollingUpgrade => "rolling-upgrade",
             Self::LeaderTransfer => "leader-transfer",
             Self::Pause => "pause",
             Self::PauseLeader => "pause-leader",
@@ -193,6 +197,7 @@ impl Kind {
             | Self::KillRandom
             | Self::KillAll
             | Self::RollingRestart
+            | Self::RollingUpgrade
             | Self::Pause
             | Self::PauseLeader
             | Self::PacketLoss

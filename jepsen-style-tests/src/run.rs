@@ -23,6 +23,7 @@ use crate::checker::deadline::CALL_TIMEOUT;
 use crate::checker::{Violation, coverage, final_state};
 use crate::faults::{FaultLog, Kind};
 use crate::history::{self, Operation};
+use crate::nemesis::upgrade::{self, Programs, Upgrade};
 use crate::nemesis::{self, Played, schedule};
 use crate::recorder::{Clock, Recorder};
 use crate::report::page;
@@ -47,6 +48,9 @@ const FOLLOWED_MAX: Duration = Duration::from_secs(120);
 const FINAL_READS_MAX: Duration = Duration::from_secs(120);
 /// Reason for a fault that could have been caused, but did not happen.
 pub const NO_TIME: &str = "no time";
+/// Reason why there is no rolling upgrade.
+pub const NO_OLD_PROGRAMS: &str =
+    "the previous release is not built: run scripts/previous-release, or give --old-programs";
 /// Limit on how often a request that changes something is sent.
 const SENT_MAX: u32 = 4;
 
@@ -87,6 +91,8 @@ pub struct Options {
     /// Changes that nodes keep of a feed, if not all that a run can have.
     pub feed_changes: Option<u64>,
     pub kinds: Vec<Kind>,
+    /// Programs of the previous release. A run with [`Kind::RollingUpgrade`] must have no other fault of nodes.
+    pub old_programs: Option<Programs>,
     /// Besides the carts.
     pub workloads: Vec<Workload>,
     pub tools: Tools,
@@ -118,6 +124,8 @@ struct Kinds {
     scheduled: Vec<Kind>,
     /// API servers are killed all the time, beside the other faults.
     kill_apis: bool,
+    /// The programs from which the cluster is upgraded.
+    upgrade: Option<Programs>,
     not_run: BTreeMap<Kind, String>,
 }
 
@@ -132,6 +140,13 @@ impl Kinds {
             let late = options.length < api_tier::DEATHS_MIN;
             match why {
                 Some(why) => drop(kinds.not_run.insert(kind, why)),
+                None if kind == Kind::RollingUpgrade => match &options.old_programs {
+                    None => drop(kinds.not_run.insert(kind, NO_OLD_PROGRAMS.to_owned())),
+                    Some(_) if options.length < upgrade::LENGTH_MIN => {
+                        kinds.not_run.insert(kind, NO_TIME.to_owned());
+                    }
+                    Some(old) => kinds.upgrade = Some(old.clone()),
+                },
                 None if kind != Kind::KillApi => kinds.scheduled.push(kind),
                 None if has_apis && late => drop(kinds.not_run.insert(kind, NO_TIME.to_owned())),
                 None if has_apis => kinds.kill_apis = true,
@@ -145,7 +160,7 @@ impl Kinds {
 /// Carries out one run and checks it.
 pub async fn run(options: Options) -> Result<Outcome, Error> {
     let mut kinds = Kinds::of(&options);
-    let mut cluster = start(&options, &kinds.scheduled).await?;
+    let mut cluster = start(&options, &kinds).await?;
     let clients = connect(&cluster).await?;
     // Must differ from the first worker's random numbers: its requests would have the same names.
     let mut random = StdRng::seed_from_u64(options.seed ^ STAGE_SEED);
@@ -163,6 +178,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         endpoints: cluster.client_addresses().values().map(ToString::to_string).collect(),
         keeps_feed: options.feed_changes.is_none(),
         kill_apis: kinds.kill_apis,
+        api_program: kinds.upgrade.as_ref().map(|old| old.api.clone()),
         faults: Arc::default(),
     };
     let mut side_workloads = SideWorkloads::start(&env, &options.workloads).await?;
@@ -181,8 +197,16 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     }
     let (steps, left) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
     kinds.not_run.extend(left.into_iter().map(|kind| (kind, NO_TIME.to_owned())));
-    let Played { mut faults, mut findings, missed } =
-        nemesis::play(&mut cluster, &steps, clock).await;
+    let Played { mut faults, mut findings, missed } = match &kinds.upgrade {
+        None => nemesis::play(&mut cluster, &steps, clock).await,
+        Some(old) => {
+            let new =
+                Programs { node: options.binary.clone(), api: supervisor::sibling("rowlock-api")? };
+            let (api_tier, client) = (side_workloads.started_api_tier(), &clients[0]);
+            let upgrade = Upgrade { cluster: &mut cluster, api_tier, client, old, new };
+            Box::pin(upgrade.play(clock, options.length)).await
+        }
+    };
     while let Some(ended) = workers.join_next().await {
         ended?;
     }
@@ -190,6 +214,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     faults.append(&mut env.faults.lock().unwrap_or_else(PoisonError::into_inner));
     faults.sort_by_key(|fault| fault.start_ns);
     let scheduled = steps.iter().map(|step| step.kind);
+    let scheduled = scheduled.chain(kinds.upgrade.is_some().then_some(Kind::RollingUpgrade));
     let mut log = FaultLog {
         scheduled: scheduled.chain(kinds.kill_apis.then_some(Kind::KillApi)).collect(),
         faults,
@@ -271,10 +296,11 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
 }
 
 /// Starts the nodes, and waits until all shards have leaders.
-async fn start(options: &Options, kinds: &[Kind]) -> Result<Cluster, Error> {
-    let needed = |tool: Tool| kinds.iter().any(|&kind| tools::needs(kind).contains(&tool));
+async fn start(options: &Options, kinds: &Kinds) -> Result<Cluster, Error> {
+    let needed =
+        |tool: Tool| kinds.scheduled.iter().any(|&kind| tools::needs(kind).contains(&tool));
     let layout = Layout {
-        binary: options.binary.clone(),
+        binary: kinds.upgrade.as_ref().map_or(&options.binary, |old| &old.node).clone(),
         data: options.dir.clone(),
         nodes: options.nodes,
         shards: options.shards,
@@ -392,6 +418,7 @@ mod tests {
             rate_min: 0,
             feed_changes: None,
             kinds: vec![Kind::KillApi],
+            old_programs: None,
             workloads: vec![Workload::Money],
             tools: Tools::none(),
             replay: String::new(),
@@ -415,6 +442,21 @@ mod tests {
         let found = conclude(&options, ended).unwrap().violations;
         let check_of = |what: &str| found.iter().find(|it| it.what == what).unwrap().check;
         assert_eq!((check_of("a node fell"), check_of("no strace")), ("cluster", "coverage"));
+    }
+
+    #[test]
+    fn rolling_upgrade_without_old_programs_or_time_is_listed_as_not_run() {
+        let of = |seconds, old_programs| {
+            Kinds::of(&Options {
+                kinds: vec![Kind::RollingUpgrade],
+                old_programs,
+                ..options(seconds)
+            })
+        };
+        let old = Some(Programs { node: PathBuf::new(), api: PathBuf::new() });
+        assert_eq!(of(60, None).not_run[&Kind::RollingUpgrade], NO_OLD_PROGRAMS);
+        assert_eq!(of(59, old.clone()).not_run[&Kind::RollingUpgrade], NO_TIME);
+        assert!(of(60, old).upgrade.is_some());
     }
 
     #[test]

@@ -87,6 +87,8 @@ struct Node {
     listen: SocketAddr,
     /// Flags that tell the node about the others.
     flags: Vec<String>,
+    /// The program of the node's next start, if it is not the layout's.
+    program: Option<PathBuf>,
     // Dropped before the disk, on which it has open files.
     child: Option<Child>,
     disk: Disk,
@@ -153,7 +155,10 @@ impl Cluster {
             if let Some(clock) = &clock {
                 fs::write(clock, TRUE_TIME)?;
             }
-            nodes.insert(node, Node { listen, flags: Vec::new(), child: None, disk, clock });
+            nodes.insert(
+                node,
+                Node { listen, flags: Vec::new(), program: None, child: None, disk, clock },
+            );
         }
         for (&node, entry) in &mut nodes {
             let peers: Vec<String> = listens
@@ -219,7 +224,7 @@ impl Cluster {
         }
         let log = OpenOptions::new().create(true).append(true).open(log_path)?;
         let layout = &self.layout;
-        let mut command = Command::new(&layout.binary);
+        let mut command = Command::new(entry.program.as_ref().unwrap_or(&layout.binary));
         if let (Some(clock), Some(library)) = (&entry.clock, layout.tools.faketime()) {
             command
                 .env("LD_PRELOAD", library)
@@ -249,6 +254,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Sets the program that a node runs from its next start on.
+    pub fn set_program(&mut self, node: u64, program: PathBuf) -> Result<(), Error> {
+        self.nodes.get_mut(&node).ok_or(Error::NoNode(node))?.program = Some(program);
+        Ok(())
+    }
+
     /// Returns an address for a node that is to join.
     pub fn free_address(&self, seed: u64) -> Result<SocketAddr, Error> {
         free_ports(1, seed)?.pop().ok_or(Error::NoPort)
@@ -260,7 +271,8 @@ impl Cluster {
             self.nodes.values().map(|other| other.listen.to_string()).collect();
         let flags = vec![format!("--join={}", others.join(","))];
         let disk = self.layout.disk(node)?;
-        self.nodes.insert(node, Node { listen, flags, child: None, disk, clock: None });
+        self.nodes
+            .insert(node, Node { listen, flags, program: None, child: None, disk, clock: None });
         self.restart(node)
     }
 

@@ -125,6 +125,7 @@ pub const fn needs(kind: Kind) -> &'static [Tool] {
         | Kind::KillMajority
         | Kind::KillAll
         | Kind::RollingRestart
+        | Kind::RollingUpgrade
         | Kind::LeaderTransfer
         | Kind::Pause
         | Kind::PauseLeader

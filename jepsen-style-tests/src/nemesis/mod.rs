@@ -15,6 +15,7 @@ mod members;
 mod paths;
 mod processes;
 pub mod schedule;
+pub mod upgrade;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -168,6 +169,7 @@ async fn act(cluster: &mut Cluster, kind: Kind, aim: &Aim) -> Result<Vec<u64>, E
         Kind::ShardMove => members::move_replica(cluster, aim).await,
         Kind::RemoveNode => members::remove(cluster, aim).await,
         Kind::LostDisk => members::replace(cluster, aim).await,
+        Kind::RollingUpgrade => Err(Error::Tool("an upgrade has a run of its own".to_owned())),
         // API servers are killed by their own workload, all the time.
         Kind::KillApi => Err(Error::Tool("API servers are no nodes".to_owned())),
     }

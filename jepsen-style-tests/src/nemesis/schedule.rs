@@ -67,6 +67,7 @@ const fn beyond(kind: Kind) -> Duration {
         | Kind::SlowDisk
         | Kind::LyingDisk
         | Kind::PowerCut
+        | Kind::RollingUpgrade
         | Kind::KillApi => Duration::ZERO,
     }
 }
@@ -118,8 +119,8 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
 mod tests {
     use super::*;
 
-    /// API servers are killed all the time, without a schedule.
-    const KINDS: &[Kind] = Kind::ALL.split_last().unwrap().1;
+    /// API servers are killed all the time, and an upgrade has a run of its own: neither has a schedule.
+    const KINDS: &[Kind] = Kind::ALL.split_at(Kind::ALL.len() - 2).0;
     const LONG: Duration = Duration::from_secs(300);
 
     #[test]

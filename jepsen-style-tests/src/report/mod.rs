@@ -14,9 +14,6 @@ use crate::faults::Kind;
 use crate::run::{NO_TIME, Outcome};
 use crate::workload::choice::Workload;
 
-/// Faults that this suite is meant to cause and can't yet, named in every verdict.
-pub const NOT_BUILT: &[&str] = &["rolling-upgrade"];
-
 /// Origin of a finding. The name of the variant is the key in the verdict.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -153,11 +150,10 @@ impl Verdict {
         }
     }
 
-    /// Lists once each the faults that happened in no run, and those that are not built yet.
+    /// Lists once each the faults that happened in no run.
     pub fn close(&mut self) {
         let happened = |kind: &String| self.faults.contains_key(kind);
         self.not_run.retain(|kind| !happened(kind));
-        self.not_run.extend(NOT_BUILT.iter().map(|&kind| kind.to_owned()));
         self.not_run.sort();
         self.not_run.dedup();
     }
@@ -231,6 +227,5 @@ mod tests {
         assert_eq!(json["failures"][1], failure);
         assert!(!verdict.not_run.contains(&"pause".to_owned()));
         assert!(verdict.not_run.contains(&"kill-all".to_owned()));
-        assert!(verdict.not_run.contains(&"rolling-upgrade".to_owned()));
     }
 }

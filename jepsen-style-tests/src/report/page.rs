@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::NOT_BUILT;
 use crate::checker::{CHECKS, Violation};
 use crate::faults::{Fault, Kind};
 use crate::history::{Asked, Outcome};
@@ -91,7 +90,6 @@ fn operations(asked: &[Asked], until_ns: u64) -> Vec<(u64, u64, u8)> {
 pub fn page(asked: &[Asked], about: &About<'_>) -> serde_json::Result<String> {
     let until_ns = u64::try_from(about.length.as_nanos()).unwrap_or(u64::MAX);
     let count = |name: &str| about.violations.iter().filter(|found| found.check == name).count();
-    let never = "not built yet";
     let data = Data {
         about: about.text,
         replay: about.replay,
@@ -114,12 +112,7 @@ pub fn page(asked: &[Asked], about: &About<'_>) -> serde_json::Result<String> {
             .map(|(workload, done)| (workload.as_str(), *done, workload.describe()))
             .collect(),
         checks: CHECKS.iter().map(|&(name, what)| (name, count(name), what)).collect(),
-        not_run: about
-            .not_run
-            .iter()
-            .map(|(kind, why)| (kind.as_str(), why.as_str()))
-            .chain(NOT_BUILT.iter().map(|&kind| (kind, never)))
-            .collect(),
+        not_run: about.not_run.iter().map(|(kind, why)| (kind.as_str(), why.as_str())).collect(),
     };
     // Text of a node's log may contain something that ends the script.
     let data = serde_json::to_string(&data)?.replace('<', "\\u003c");

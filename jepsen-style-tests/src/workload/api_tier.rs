@@ -14,12 +14,13 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::sync::Mutex;
 
-use super::harness::{Failed, WorkloadEnv};
+use super::harness::{Failed, PAUSE, WorkloadEnv};
 use super::web::Web;
 use crate::api_servers::{ApiServers, Error, Layout};
 use crate::faults::{Fault, Kind};
 
 const SERVERS: u64 = 2;
+const START_MAX: Duration = Duration::from_secs(60);
 /// Time until the next server is killed, and until it is started again.
 const ALIVE_MS: Range<u64> = 3_000..9_000;
 const DEAD_MS: Range<u64> = 200..2_500;
@@ -42,6 +43,7 @@ impl ApiTier {
         let psp = Psp::start().await?;
         let layout = Layout {
             dir: env.history.parent().map(Path::to_owned).unwrap_or_default(),
+            program: env.api_program.clone(),
             endpoints: env.endpoints.clone(),
             provider: psp.url.clone(),
             capture_apart: random.random(),
@@ -74,6 +76,26 @@ impl ApiTier {
             let fault = Fault { kind, target: format!("api {number}"), start_ns, end_ns };
             env.faults.lock().unwrap_or_else(PoisonError::into_inner).push(fault);
         }
+    }
+
+    /// Kills a server, and starts another program in its place. Waits until that listens.
+    pub async fn replace(&self, number: usize, program: &Path) -> Result<(), Failed> {
+        let other = |error: Error| Failed::Other(error.to_string());
+        let mut servers = self.servers.lock().await;
+        // Killing would hide that a server has ended by itself.
+        if let Some(finding) = servers.findings().pop() {
+            return Err(Failed::Other(finding));
+        }
+        servers.set_program(number, program);
+        servers.kill(number).await.and_then(|()| servers.restart(number)).map_err(other)?;
+        let Some(&address) = servers.addresses().get(number) else { return Ok(()) };
+        let listens = async {
+            while tokio::net::TcpStream::connect(address).await.is_err() {
+                tokio::time::sleep(PAUSE).await;
+            }
+        };
+        let waited = tokio::time::timeout(START_MAX, listens).await;
+        waited.map_err(|_| Failed::Other(format!("it does not listen: {:?}", servers.findings())))
     }
 
     /// Restarts servers that ended by themselves. Returns these, and those that panicked.

@@ -73,6 +73,8 @@ pub struct WorkloadEnv {
     pub keeps_feed: bool,
     /// True if API servers are to be killed; `faults` records it.
     pub kill_apis: bool,
+    /// The program that API servers begin with, if it is not today's.
+    pub api_program: Option<PathBuf>,
     pub faults: Arc<Mutex<Vec<Fault>>>,
 }
 

@@ -81,6 +81,11 @@ impl SideWorkloads {
         Ok(api_tier)
     }
 
+    /// Returns the API servers, if a workload has started them.
+    pub fn started_api_tier(&self) -> Option<Arc<ApiTier>> {
+        self.api_tier.clone()
+    }
+
     /// Waits until all callers have gone, and no API server is killed any more.
     pub async fn leave(&mut self) -> Result<(), JoinError> {
         for (_, running) in &mut self.workloads_running {

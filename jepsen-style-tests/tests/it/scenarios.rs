@@ -138,6 +138,7 @@ fn the_feed_is_on_record_whatever_a_run_is_about() {
             endpoints: Vec::new(),
             keeps_feed: true,
             kill_apis: false,
+            api_program: None,
             faults: Arc::default(),
         };
         let side_workloads = SideWorkloads::start(&env, &[]).await.unwrap();

@@ -49,6 +49,7 @@ async fn break_and_judge() {
         rate_min: 0,
         feed_changes: None,
         kinds: vec![Kind::KillLeader, Kind::IsolateLeader],
+        old_programs: None,
         workloads: vec![
             Workload::Crowd,
             Workload::Watch,
