@@ -15,6 +15,7 @@ use rowlock_client::{Client, Config};
 use rowlock_proto::{EventId, UserId};
 use serde_json::{Value, json};
 
+use crate::diagnosis::await_diagnosis;
 use crate::playground::{PATIENCE, free_ports, json as rowctl_json};
 use crate::shop::{Shop, event, signed_in, text, token};
 use crate::slow_node::{SetOnDrop, alarms_of, pid_of, until};
@@ -150,6 +151,10 @@ async fn p3_p6_cluster_survives_full_disks_during_an_onsale() {
     let report: Value = serde_json::from_str(report.lines().last().unwrap()).unwrap();
     assert!(report["holds_ok"].as_u64() > Some(0) && report["double_sales"] == 0, "{report}");
 
+    let cluster = ["--data", data.to_str().unwrap()];
+    let cause = await_diagnosis(&cluster, Some("disk-low"));
+    assert!(cause["nodes"] == json!(NODES) && text(&cause, "/why").contains("MiB more"), "{cause}");
+
     // Nothing new is begun.
     let refused = hold(data, &event, &seats[3], &anna).await;
     assert_eq!(refused.status(), 503);
@@ -198,6 +203,7 @@ async fn p3_p6_cluster_survives_full_disks_during_an_onsale() {
     let is_held = async || hold(data, &event, &seats[3], &anna).await.status() == 201;
     until("the refused request succeeds with its key", is_held).await;
     assert_eq!(rowctl_json(&["verify"], data)["ok"], true);
+    await_diagnosis(&cluster, None);
     for dir in &disks.0 {
         assert_eq!(fs::metadata(dir.join("store.reserve")).unwrap().len(), RESERVE_BYTES);
     }

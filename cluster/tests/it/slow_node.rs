@@ -12,6 +12,7 @@ use rowlock_proto::v1::cluster_client::ClusterClient;
 use serde_json::Value;
 use tonic::transport::Endpoint;
 
+use crate::diagnosis::await_diagnosis;
 use crate::playground::{PATIENCE, Running, free_ports, json};
 use crate::require_servers;
 
@@ -95,6 +96,8 @@ async fn leader_that_runs_a_quarter_of_the_time_hands_over_and_says_so() {
     until("node 1 raises its alarm", is_starved).await;
     until("node 1 leads nothing", async || shards_led(data, 1).await == 0).await;
     assert!(is_starved().await);
+    let cause = await_diagnosis(&["--data", data.to_str().unwrap()], Some("starved"));
+    assert!(cause["why"].as_str().unwrap().contains("Node 1: the process did not run"), "{cause}");
     let log = std::fs::read_to_string(data.join("node-1.log")).unwrap();
     assert!(log.contains("the process did not run for"), "{log}");
 }

@@ -126,6 +126,8 @@ fn current(level: &Level) -> v1::LogLevel {
 fn settings(config: &Config) -> Vec<v1::NodeSetting> {
     let tls = config.tls.as_ref().map(|tls| if tls.is_optional { "optional" } else { "required" });
     let peers = config.peers.0.iter().map(|(node, addr)| format!("{node}={addr}"));
+    let or_default =
+        |mib: Option<u64>| mib.map_or_else(|| "default".to_owned(), |it| it.to_string());
     let settings = [
         ("node", config.node.to_string()),
         ("cluster", config.cluster.to_string()),
@@ -136,6 +138,9 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("replicas", config.replicas.to_string()),
         ("bootstrap", config.bootstrap.to_string()),
         ("clock-bound-ms", config.clock_bound_ms().to_string()),
+        ("disk-reserve-mib", or_default(config.disk.disk_reserve_mib)),
+        ("disk-free-min-mib", or_default(config.disk.disk_free_min_mib)),
+        ("disk-slow-ms", config.disk.disk_slow_ms.to_string()),
         ("event-cache-mib", config.event_cache_mib.to_string()),
         ("feed-pinned-mib", config.feed_pinned_mib.to_string()),
         ("feed-changes", config.feed_changes.to_string()),

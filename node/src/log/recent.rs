@@ -24,13 +24,15 @@ const LINE_BYTES_MAX: usize = 1_000;
 
 /// Fields that describe the cluster, wherever they are logged.
 const TEXT_FIELDS: &[&str] = &[
-    "at", "call", "cluster", "filter", "leader", "node", "nodes", "replica", "retry", "shard",
-    "step", "task", "until", "version",
+    "alarm", "at", "call", "cluster", "filter", "leader", "node", "nodes", "replica", "retry",
+    "shard", "step", "task", "until", "version",
 ];
 /// Fields that are safe in these modules, which never see commands or users. Elsewhere an error may quote a command.
 const TEXT_FIELDS_OF_MODULES: &[(&str, &[&str])] = &[
     ("rowlock_node::clock::saved", &["error"]),
     ("rowlock_node::grpc::members", &["change"]),
+    ("rowlock_node::health", &["detail"]),
+    ("rowlock_node::health::handover", &["detail", "to"]),
     ("rowlock_node::map_sync", &["error"]),
     ("rowlock_node::moves", &["to"]),
     ("rowlock_node::net::peer", &["reason"]),

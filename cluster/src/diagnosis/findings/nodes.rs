@@ -89,7 +89,10 @@ impl Checks<'_> {
         let facts = self.facts;
         for (&node, answer) in &facts.later.0 {
             let Err(silence) = answer else { continue };
-            if !self.explained_nodes.insert(node) {
+            // A starved node may miss a round, and has said why in the other.
+            let mut alarms = facts.earlier.get(node).into_iter().flat_map(|it| &it.status.alarms);
+            let is_starved = *silence == Silence::TimedOut && alarms.any(|it| it.kind == "starved");
+            if is_starved || !self.explained_nodes.insert(node) {
                 continue;
             }
             let shards = self.shards_on(node);
@@ -201,7 +204,7 @@ impl Checks<'_> {
             )
             .step("If it stays starved, add a node and move the replicas away", &drain),
             "replicas-differ" => new(
-                "a-damaged-replica",
+                "if-the-repair-is-refused",
                 "replicas differ, and no majority agrees, on",
                 "Without a majority nobody can tell which of them is right.",
             )

@@ -201,6 +201,13 @@ fn alarms_are_grouped_by_kind_and_explain_lag() {
         };
         check(|facts| both(facts, 3, slow), &[&format!("{kind} 3")], command);
     }
+    let miss_a_round = |facts: &mut Facts| {
+        raise(reading(&mut facts.earlier, 3), "starved", None);
+        facts.later.0.insert(3, Err(Silence::TimedOut));
+    };
+    check(miss_a_round, &["starved 3"], "vmstat");
+    let differ = |node: &mut Reading| raise(node, "replicas-differ", Some(0));
+    check(|facts| all(facts, differ), &["replicas-differ 1 2 3"], "rowctl verify");
     let damage = |node: &mut Reading| {
         raise(node, "replica-damaged", Some(1));
         node.status.replicas[1].fault = "checksum mismatch".to_owned();
