@@ -15,10 +15,10 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::metrics::Metrics;
 use super::printable;
-use crate::admin;
 use crate::cmd::status::{self, Known, Status};
 use crate::cmd::{Context, ENDPOINTS};
 use crate::members::View;
+use crate::{admin, integrity};
 
 /// Deadline of one question, with its connection.
 const ANSWER_WAIT: Duration = Duration::from_millis(1_900);
@@ -26,6 +26,9 @@ const ANSWER_WAIT: Duration = Duration::from_millis(1_900);
 const MAP_GRACE: Duration = Duration::from_millis(300);
 /// Pause between the two rounds. A condition that lasts through both is more than an election or a busy moment.
 const ROUND_PAUSE: Duration = Duration::from_secs(1);
+/// Stores up to this size are checked for damage between the rounds. Reading a larger one at full speed would slow sales
+/// down, so its alarm comes from the node's background check.
+const CHECKED_STORE_BYTES_MAX: u64 = 256 << 20;
 
 /// Reason why a node gave no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -162,6 +165,17 @@ async fn read(map: &v1::ClusterMap, node: &v1::NodeEntry) -> Result<Reading, Sil
     })
 }
 
+/// Brings the alarms about damage up to date, if that is cheap.
+async fn check_small_stores(map: &v1::ClusterMap, round: &Round) {
+    let is_small = |it: &Reading| (1..=CHECKED_STORE_BYTES_MAX).contains(&it.store_bytes);
+    // A leader's check has its followers compute checksums too, so all stores must be small.
+    if round.readings().all(|(_, reading)| is_small(reading)) {
+        let nodes = map.nodes.iter().filter(|it| round.get(it.node).is_some());
+        // A check that takes longer is finished by its node, and shows in the next run.
+        timeout(ANSWER_WAIT, integrity::check_now(&nodes.cloned().collect::<Vec<_>>())).await.ok();
+    }
+}
+
 /// The operator's way to this cluster, which the commands in findings repeat.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
@@ -230,7 +244,7 @@ impl Facts {
             Err(silent) => return Ok(Self { now, target, silent, ..Self::default() }),
         };
         let earlier = Round::ask(&map).await;
-        tokio::time::sleep(ROUND_PAUSE).await;
+        tokio::join!(tokio::time::sleep(ROUND_PAUSE), check_small_stores(&map, &earlier));
         let looks = join_all(map.nodes.iter().map(|node| ask(admin::look(&node.addr))));
         let (later, looks) = tokio::join!(Round::ask(&map), looks);
         let view = View::of(&map, looks.into_iter().flatten().collect());

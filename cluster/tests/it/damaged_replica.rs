@@ -16,6 +16,7 @@ use rowlock_client::{Client, Error, key};
 use rowlock_cluster::workload::setup;
 use serde_json::Value;
 
+use crate::diagnosis::await_diagnosis;
 use crate::playground::{PATIENCE, Running, client, free_ports, json};
 use crate::{require_servers, rowctl};
 
@@ -94,6 +95,10 @@ async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_nod
 
     flip_a_byte(data, 2);
     // The alarm names the command.
+    let cluster = ["--data", data.to_str().unwrap()];
+    let cause = await_diagnosis(&cluster, Some("replica-damaged"));
+    assert_eq!(cause["nodes"], serde_json::json!([2]));
+    assert_eq!(cause["steps"][0]["run"], format!("rowctl node repair 2 {}", cluster.join(" ")));
     let found = failure(&["verify"], data);
     assert!(found.contains("node 2: replica-damaged: the store is damaged"), "{found}");
     assert!(found.contains("rowctl node repair 2") && !found.contains("node 1: "), "{found}");
@@ -133,4 +138,5 @@ async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_nod
     }
     assert!(!held.is_empty() && held.iter().all(|id| stored.contains(id)));
     assert_eq!(json(&["verify"], data)["ok"], true);
+    await_diagnosis(&cluster, None);
 }

@@ -141,6 +141,8 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("disk-reserve-mib", or_default(config.disk.disk_reserve_mib)),
         ("disk-free-min-mib", or_default(config.disk.disk_free_min_mib)),
         ("disk-slow-ms", config.disk.disk_slow_ms.to_string()),
+        ("check-interval-seconds", config.check.check_interval_seconds.to_string()),
+        ("check-mib-per-second", config.check.check_mib_per_second.to_string()),
         ("event-cache-mib", config.event_cache_mib.to_string()),
         ("feed-pinned-mib", config.feed_pinned_mib.to_string()),
         ("feed-changes", config.feed_changes.to_string()),
