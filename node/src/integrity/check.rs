@@ -1,7 +1,7 @@
 //! Runs the checks: paced in the background, or at full speed for an operator.
 
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -31,8 +31,8 @@ pub(super) struct Checks {
     bytes_per_second: u64,
     /// The time at which all that was read so far is paid for.
     paid_until: Mutex<Instant>,
-    /// Number of checks that found damaged files.
-    failed: AtomicU64,
+    /// True if a check has found damaged files since the node started.
+    failed: AtomicBool,
     /// Locked during an operator's check.
     requested: Arc<tokio::sync::Mutex<()>>,
 }
@@ -42,7 +42,7 @@ impl Checks {
         Self {
             bytes_per_second: pace.check_mib_per_second << 20,
             paid_until: Mutex::new(Instant::now()),
-            failed: AtomicU64::new(0),
+            failed: AtomicBool::new(false),
             requested: Arc::default(),
         }
     }
@@ -94,15 +94,14 @@ impl Integrity {
     }
 
     async fn check_files(self: &Arc<Self>, speed: Speed) -> anyhow::Result<()> {
-        let failed = self.checks.failed.load(Ordering::Relaxed);
         let store = Arc::clone(&self.parts.store);
         let checked = self.read(speed, move |pace| store.engine().check_files(pace)).await?;
         match checked {
-            // Another check may have found damage in a file that this one had passed already.
-            Ok(()) if failed != self.checks.failed.load(Ordering::Relaxed) => {}
+            // RocksDB may have rewritten the file from its caches, but the operator must still hear of the disk.
+            Ok(()) if self.checks.failed.load(Ordering::Relaxed) => {}
             Ok(()) => self.update(|findings| findings.files = None),
             Err(error) if error.is_unreadable() => {
-                self.checks.failed.fetch_add(1, Ordering::Relaxed);
+                self.checks.failed.store(true, Ordering::Relaxed);
                 let what = format!("{:#}", anyhow::Error::new(error));
                 self.update(|findings| findings.files = Some(what));
             }

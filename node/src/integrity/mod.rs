@@ -11,7 +11,8 @@
 //! ```
 //!
 //! Invariants:
-//! - A finding outlasts a restart, and ends only with the store or with a later check that finds nothing.
+//! - A finding outlasts a restart, and ends only with the store or with a later check that finds nothing. For
+//!   files, that check must come after a restart.
 //! - A damaged replica keeps its vote and its log until a committed entry removes it (P3).
 
 mod check;
