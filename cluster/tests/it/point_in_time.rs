@@ -15,7 +15,8 @@ use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::path::Path as Key;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use reqwest::Method;
-use rowlock_client::types::{Booking, BookingId, Paper};
+use rowlock_client::money::Paper;
+use rowlock_client::types::{Booking, BookingId};
 use serde_json::{Value, json};
 
 use crate::backup::{bookings, sum};
