@@ -168,7 +168,7 @@ async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
     sell(2).await;
     let expected = sales(running.0).await;
     assert_eq!(expected.len(), 3);
-    assert!(expected.values().all(|(it, papers)| it.buyer.is_some() && !papers.is_empty()));
+    assert!(expected.values().all(|(it, papers)| it.extras.buyer.is_some() && !papers.is_empty()));
     let slot = expected.keys().next().unwrap().slot();
     let shard = client(running.0).await.shard_of(slot).0 as usize;
     let at = quiet_moment().await;
