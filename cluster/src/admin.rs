@@ -94,6 +94,19 @@ pub fn status_error(status: Status) -> anyhow::Error {
     if text.is_empty() { status.into() } else { anyhow::Error::msg(text) }
 }
 
+/// Explains a failure of a connection's first call. A node refuses a certificate only after the client's side of the
+/// handshake is over, and the connection may close before the reason is read.
+fn first_call_error(status: Status) -> anyhow::Error {
+    let is_closed = status.code() != Code::Cancelled && status.source().is_some();
+    let error = status_error(status);
+    if !is_closed || TLS.get().is_none() {
+        return error;
+    }
+    anyhow::anyhow!(
+        "{error}. If the node refuses this certificate, as after a revocation, its log says `caller refused`"
+    )
+}
+
 /// The map, from the first node that gives it.
 pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
     let mut last = anyhow::anyhow!("no endpoints");
@@ -101,7 +114,10 @@ pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
         let map = async {
             let mut client = InventoryClient::new(channel(addr, ASK_TIMEOUT).await?);
             let reply = client.get_map(v1::GetMapRequest {}).await;
-            Ok(reply.map_err(status_error).with_context(|| asked(addr, "the map"))?.into_inner())
+            Ok(reply
+                .map_err(first_call_error)
+                .with_context(|| asked(addr, "the map"))?
+                .into_inner())
         };
         match map.await {
             Ok(map) => return Ok(map),

@@ -359,6 +359,6 @@ mod tests {
         assert!(refused([(0, 0), (1, 0)]).contains("shard 1 has begun"));
         assert!(refused([(0, 0), (2, there + 1)]).contains("shard 1 has begun"), "a later backup");
         assert!(refused([(3, 40), (2, there)]).contains("shard 0 has begun"));
-        assert!(refused([(2, there), (2, there)]).contains("already"));
+        assert!(refused([(2, there - 2), (2, there)]).contains("already"));
     }
 }
