@@ -1,9 +1,11 @@
 //! Simulated leaders with a slow, hung or full disk, or a starved process.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use rowlock_client::{Client, Error};
 use rowlock_jepsen::sim::world::{SYNC_US_MAX, World};
 use rowlock_jepsen::sim::{calm, in_virtual_time};
@@ -27,16 +29,16 @@ struct Scene {
 
 /// Returns the trace of the run.
 fn play(act: impl AsyncFnOnce(&Scene)) -> String {
-    let (trace, panics) = in_virtual_time(1, async {
+    let ((trace, findings), panics) = in_virtual_time(1, async {
         let (world, client) = calm(1).await.unwrap();
         let event = make(&client, Bounds::default(), 9).await.unwrap().event;
         let scene = Scene { world, client, event, keys: AtomicU64::new(100) };
         scene.sell(2 * SECOND).await;
-        act(&scene).await;
-        assert_eq!(scene.world.findings(), Vec::<String>::new());
-        scene.world.trace_hash()
+        // The simulation collects panics instead of printing them.
+        AssertUnwindSafe(act(&scene)).catch_unwind().await.ok();
+        (scene.world.trace_hash(), scene.world.findings())
     });
-    assert_eq!(panics, Vec::<String>::new());
+    assert_eq!((panics, findings), (vec![], vec![]));
     trace
 }
 

@@ -136,6 +136,8 @@ struct State {
     pace: Pace,
     usage: Usage,
     alarms: BTreeMap<Kind, Alarm>,
+    /// Time of a sync on the best peer. Idle peers report none, so the last one is kept while the disk counts as slow.
+    best_sync: Option<Duration>,
     /// The last report of each peer, and when it arrived.
     peers: BTreeMap<NodeId, (v1::NodeHealth, Instant)>,
 }
@@ -178,8 +180,10 @@ impl State {
         Some(format!("{free} of {total} are free and {reserve}; free at least {missing} MiB more"))
     }
 
-    fn disk_slow(&self, slow_sync: Duration) -> Option<String> {
+    fn disk_slow(&mut self, slow_sync: Duration) -> Option<String> {
         let best = self.reports().filter_map(|it| it.sync_us).min().map(Duration::from_micros);
+        let best = best.or(self.best_sync.filter(|_| self.alarms.contains_key(&Kind::DiskSlow)));
+        self.best_sync = best;
         let limit = best.map_or(slow_sync * SLOW_ALONE_FACTOR, |best| {
             slow_sync.max(best.saturating_mul(SLOW_FACTOR))
         });

@@ -121,6 +121,17 @@ fn disk_is_slow_after_three_slow_seconds() {
 }
 
 #[test]
+fn slow_disk_keeps_its_alarm_when_the_peers_become_idle() {
+    let mut scene = Scene::new(&[Some(peer(1, 0))]);
+    scene.run(4_000, 100);
+    scene.peers = vec![Some(v1::NodeHealth::default())];
+    scene.run(60_000, 100);
+    assert_eq!(scene.alarms(), ["disk-slow"]);
+    scene.run(17_000, 1);
+    assert!(!scene.health.has_alarm());
+}
+
+#[test]
 fn hung_sync_raises_the_alarm_before_it_ends() {
     let mut scene = Scene::new(&[Some(peer(1, 0))]);
     while !scene.health.has_alarm() {
