@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use jiff::Timestamp;
 use rowlock_proto::v1;
 use rowlock_tls::Expiry;
@@ -66,18 +66,21 @@ impl Silence {
     }
 }
 
-/// Awaits a call to a node for at most `wait`.
-pub(crate) async fn within<T>(
+/// Gives a call to a node at most `wait`.
+pub(crate) fn within<T>(
     wait: Duration,
     call: impl Future<Output = anyhow::Result<T>>,
-) -> Result<T, Silence> {
-    let answer = timeout(wait, Box::pin(call)).await.map_err(|_| Silence::TimedOut)?;
-    answer.map_err(|error| Silence::of(&error))
+) -> impl Future<Output = Result<T, Silence>> {
+    // The future of a connection is large, and callers join several.
+    timeout(wait, Box::pin(call))
+        .map(|answer| answer.map_err(|_| Silence::TimedOut)?.map_err(|error| Silence::of(&error)))
 }
 
-/// Awaits a call that a node answers from memory.
-pub(crate) async fn ask<T>(call: impl Future<Output = anyhow::Result<T>>) -> Result<T, Silence> {
-    within(ANSWER_WAIT, call).await
+/// Sets the deadline of a call that a node answers from memory.
+pub(crate) fn ask<T>(
+    call: impl Future<Output = anyhow::Result<T>>,
+) -> impl Future<Output = Result<T, Silence>> {
+    within(ANSWER_WAIT, call)
 }
 
 /// Returns the newest map that the endpoints give, or else why each was silent.

@@ -8,6 +8,7 @@ use rowlock_cluster::backup::Manifest;
 use rowlock_proto::v1;
 use tonic::Code;
 
+use crate::diagnosis::await_diagnosis;
 use crate::node::Node;
 use crate::playground::free_ports;
 use crate::{require_servers, rowctl};
@@ -78,6 +79,8 @@ async fn other_backup_is_refused_at_the_same_time_after_an_interruption_and_afte
     std::fs::remove_dir_all(dir.path().join("node-1/store")).unwrap();
     let [_first, second_node] = start(dir.path(), port);
     assert!(refusal(loser).contains("bound to another backup"));
+    let cause = await_diagnosis(&["--endpoints", &endpoint], Some("restore-unfinished"));
+    assert_eq!(cause["shards"], serde_json::json!([1]));
     // An earlier rowctl names no backup, so the node itself must refuse.
     let head = Some(v1::RestoreHead { shard: 1, ..v1::RestoreHead::default() });
     let parts = futures_util::stream::iter([v1::RestorePart { head, ..Default::default() }]);

@@ -18,7 +18,7 @@ impl Checks<'_> {
     pub(super) fn no_answer(&mut self) {
         let facts = self.facts;
         let nodes = facts.later.0.iter();
-        let nodes = nodes.filter_map(|(id, it)| Some((self.node(*id), it.clone().err()?)));
+        let nodes = nodes.filter_map(|(id, it)| Some((self.node(*id), it.as_ref().err()?.clone())));
         let silent: Vec<_> = facts.silent.iter().cloned().chain(nodes).collect();
         let each: Vec<_> = silent.iter().map(|(who, why)| format!("{who}: {why}")).collect();
         let why = format!("{}.", each.join("; "));
@@ -66,7 +66,6 @@ impl Checks<'_> {
             let sides = pairs.iter().flat_map(|&(by, of, reason)| [(by, reason), (of, reason)]);
             let odd = sides.max_by_key(|(node, _)| count(*node));
             let Some((node, reason)) = wiped.or(odd) else { return };
-            pairs.retain(|it| it.2 != reason || wiped.is_none());
             let what = format!("{} is refused by other nodes", self.node(node));
             let why = format!("The handshake fails: {reason}.");
             let finding = Finding::new("node-refused", "CLUSTER.md#troubleshooting", &what, &why);
@@ -121,8 +120,10 @@ impl Checks<'_> {
                     "On its machine, look for the state T (stopped) or D (waiting for a disk)",
                     "ps -o pid,stat,pcpu,rss,args -C rowlock-node",
                 ),
-                Silence::Refused => finding.step("Start it", &self.start(node)),
-                Silence::Old | Silence::Other(_) => finding,
+                Silence::Refused if !shards.is_empty() => {
+                    finding.step("Start it", &self.start(node))
+                }
+                Silence::Refused | Silence::Old | Silence::Other(_) => finding,
             };
             finding = finding.step("Its log says why it failed", &self.log(node));
             if *silence == Silence::Refused && !shards.is_empty() {
@@ -130,7 +131,7 @@ impl Checks<'_> {
                 finding = finding.step("If the log says that its data is damaged", &repair);
             }
             let (when, verb) = match shards.is_empty() {
-                true => ("If it was drained", "remove"),
+                true => ("If it is no longer needed", "remove"),
                 false => ("Only if its machine is gone for good", "replace"),
             };
             finding = finding.step(when, &self.rowctl(&format!("node {verb} {node}")));

@@ -54,7 +54,7 @@ impl Checks<'_> {
             finding = finding.step(&action, &self.start(node));
         }
         finding = finding.step(
-            "If their disks are gone for good, save what is left, and restore it into a new cluster as the manual says",
+            "If their disks are gone for good, follow the manual. It stops the API servers, and then saves what is left",
             &self.rowctl("backup create --from-survivor rescue"),
         );
         self.findings
