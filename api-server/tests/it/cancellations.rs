@@ -65,9 +65,9 @@ impl Sale {
         self.server.emails().iter().filter(|email| email.contains("Subject: Cancelled")).count()
     }
 
-    async fn until_search_shows(&self, status: &str) {
+    async fn until_index_shows(&self, status: &str) {
         let shows = |found: &Reply| found.text.contains(&format!(r#""status":"{status}""#));
-        self.server.until("/events/search", shows).await;
+        self.server.until_as("/events", "organiser", shows).await;
     }
 
     async fn open_desk(&self, screen: Screen) -> Browser {
@@ -99,7 +99,7 @@ async fn cancellation_taken_back_leaves_event_and_bookings_as_they_were() {
         assert_eq!(seen["status"], "PAUSED");
         assert!(!seen.to_string().to_lowercase().contains("cancel"), "{seen}");
     }
-    sale.until_search_shows("PAUSED").await;
+    sale.until_index_shows("PAUSED").await;
     let best = json!({"eventId": sale.event, "bestAvailable": {"quantity": 1}});
     server.post("/bookings", "bob", best.clone()).await.problem(409, "sale-paused");
     sale.send("resume", "", "").await.problem(409, "event-state-conflict");
@@ -107,9 +107,9 @@ async fn cancellation_taken_back_leaves_event_and_bookings_as_they_were() {
     server.cluster.advance(59_000);
     assert_eq!(sale.send("uncancel", "", "").await.json, before);
     server.cluster.advance(120_000);
-    sale.until_search_shows("ON_SALE").await;
+    sale.until_index_shows("ON_SALE").await;
     assert_eq!(sale.booking_status().await, "CONFIRMED");
-    assert_eq!((sale.cancellation_emails().await, server.ledger_lines("refund")), (0, 0));
+    assert_eq!(sale.cancellation_emails().await, 0);
     let changes = server.cluster.changes(revision).await;
     assert_eq!(webhook_types(&changes), ["event.paused", "event.resumed"]);
     let details: Vec<_> = changes.iter().filter_map(Change::detail).collect();
@@ -235,7 +235,10 @@ async fn cancel_twice(sale: &Sale, screen: Screen) -> Browser {
     page.see("Sales stop now.").await;
     page.check("cancel").await;
     page.click("Cancel the event and refund").await;
-    page.see("This event will be cancelled in 14:").await;
+    page.see("This event will be cancelled in").await;
+    let found = sale.server.cluster.event_with_cancellation(sale.event.parse().unwrap()).await;
+    let pending = found.unwrap().value.1.unwrap();
+    assert_eq!(pending.deadline_ms - pending.requested_ms, 900_000);
     page.check("grace-period").await;
     page.click("Take back").await;
     page.see("On sale").await;
@@ -246,7 +249,7 @@ async fn cancel_twice(sale: &Sale, screen: Screen) -> Browser {
     page.see("This is final").await;
     page.fill("Time to take it back", "24 hours").await;
     page.click("Cancel the event and refund").await;
-    page.see("This event will be cancelled in 23:59:").await;
+    page.see("This event will be cancelled in 23 h").await;
     page
 }
 

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { count, minutes, money, when } from "../shared/format.js";
+import { count, money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, doing, field, say, select } from "../shared/ui.js";
 
@@ -45,15 +45,18 @@ export const cancelButton = (event, reload) =>
     };
     grace.addEventListener("change", explain);
     explain();
-    const choice = maxGraceSeconds > 0 ? [field(t("Time to take it back"), { as: grace }), effect] : [effect, el("p.small.soft", t("Cancellations can be taken back once the operator has finalised the upgrade."))];
+    const choice = maxGraceSeconds > 0 ? [field(t("Time to take it back"), { as: grace }), effect] : [effect, el("p.small.soft", t("There is no grace period yet, because the operator has not finalised the upgrade."))];
     const sure = await ask(t("Cancel “{0}”?", event.name), [when(event.date, event.timeZone), ...lines, ...choice], { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
     if (!sure) return;
     await cancel(event, Number(grace.value));
     reload();
   }, "danger");
 
-/** Formats seconds as "14:05", or "23:59:05". */
-const countdown = (seconds) => (seconds < 3_600 ? minutes(seconds) : `${Math.floor(seconds / 3_600)}:${minutes(seconds % 3_600).padStart(5, "0")}`);
+/** Formats seconds with units, since "14:05" would read as a time of day. */
+function countdown(seconds) {
+  const minutes = Math.floor(seconds / 60);
+  return minutes < 60 ? t("{0} min {1} s", minutes, seconds % 60) : t("{0} h {1} min", Math.floor(minutes / 60), minutes % 60);
+}
 
 /** Counts the grace period down, and reloads the page when it has ended. */
 function timer(event, reload) {
@@ -94,7 +97,7 @@ export function graceNotice(event, reload) {
     "section.notice.danger",
     { "aria-label": t("Being cancelled") },
     el("p", timer(event, reload)),
-    el("p", t("Sales are stopped, also at the desk. Until {0} tickets stay valid, and nobody is refunded or told.", when(event.pendingCancellation.cancelsAt, event.timeZone))),
+    el("p", t("Sales are stopped, also at the desk. Until then tickets stay valid, and nobody is refunded or told.")),
     el("div.line", takeBack, cancelNow),
   );
 }
