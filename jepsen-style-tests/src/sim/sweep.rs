@@ -262,6 +262,7 @@ mod tests {
             unknown: 1,
             undecided: 0,
             charges: 0,
+            is_finalized: false,
             faults: BTreeMap::new(),
             violations: Vec::new(),
             trace: String::new(),

@@ -89,13 +89,16 @@ impl ApiTier {
         servers.set_program(number, program);
         servers.kill(number).await.and_then(|()| servers.restart(number)).map_err(other)?;
         let Some(&address) = servers.addresses().get(number) else { return Ok(()) };
-        let listens = async {
-            while tokio::net::TcpStream::connect(address).await.is_err() {
-                tokio::time::sleep(PAUSE).await;
+        let deadline = tokio::time::Instant::now() + START_MAX;
+        while tokio::net::TcpStream::connect(address).await.is_err() {
+            let is_late = tokio::time::Instant::now() >= deadline;
+            let late = is_late.then(|| format!("API server {number} does not listen"));
+            if let Some(finding) = servers.findings().pop().or(late) {
+                return Err(Failed::Other(finding));
             }
-        };
-        let waited = tokio::time::timeout(START_MAX, listens).await;
-        waited.map_err(|_| Failed::Other(format!("it does not listen: {:?}", servers.findings())))
+            tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
     }
 
     /// Restarts servers that ended by themselves. Returns these, and those that panicked.
