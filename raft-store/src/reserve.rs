@@ -82,6 +82,8 @@ pub struct Usage {
     pub total_bytes: u64,
     /// Ballast and preallocated space that are left.
     pub reserve_bytes: u64,
+    /// Space that writes may take before the next check: free space, and that preallocated in the log.
+    pub writable_bytes: u64,
     /// Space that must be freed for the level to return to normal.
     pub missing_bytes: u64,
 }
@@ -90,13 +92,17 @@ pub struct Usage {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Volume {
     pub free_bytes: u64,
+    /// Further free space, which the file system keeps for privileged users.
+    pub privileged_bytes: u64,
     pub total_bytes: u64,
 }
 
 impl Volume {
     pub fn of(path: &Path) -> io::Result<Self> {
         let found = statvfs(path)?;
+        let privileged_blocks = found.blocks_free().saturating_sub(found.blocks_available());
         Ok(Self {
+            privileged_bytes: privileged_blocks.saturating_mul(found.fragment_size()),
             free_bytes: found.blocks_available().saturating_mul(found.fragment_size()),
             total_bytes: found.blocks().saturating_mul(found.fragment_size()),
         })
@@ -134,7 +140,7 @@ impl Targets {
 
     /// A level ends with more space than it begins with, so that it does not alternate.
     fn usage(self, before: Level, volume: Volume, ballast: u64, runway: u64) -> Usage {
-        let Volume { free_bytes, total_bytes } = volume;
+        let Volume { free_bytes, total_bytes, .. } = volume;
         let deficit = self.ballast.saturating_sub(ballast) + self.runway.saturating_sub(runway);
         let (low_below, normal_from) = (self.free + deficit, self.free + self.free / 2 + deficit);
         let usable = free_bytes + ballast.saturating_sub(self.kept()) + runway;
@@ -147,7 +153,8 @@ impl Targets {
         };
         let missing_bytes =
             if level == Level::Normal { 0 } else { normal_from.saturating_sub(free_bytes) };
-        Usage { level, free_bytes, total_bytes, reserve_bytes: ballast + runway, missing_bytes }
+        let (reserve_bytes, writable_bytes) = (ballast + runway, free_bytes + runway);
+        Usage { level, free_bytes, total_bytes, reserve_bytes, writable_bytes, missing_bytes }
     }
 }
 
@@ -362,6 +369,16 @@ impl Keeper {
         let missing = |runway: &Runway, target: u64| {
             Some(target.saturating_sub(runway.bytes())).filter(|&missing| missing > target / 8)
         };
+        let Volume { free_bytes, privileged_bytes, .. } = (self.measure)(&self.dir)?;
+        if free_bytes < targets.runway && privileged_bytes > 0 {
+            // Space that is freed on a very full ext4 goes to its reserved blocks. Only trying tells if we may use them.
+            let both = [(&mut self.manifest, targets.runway / 16), (&mut self.log, targets.runway)];
+            for (runway, target) in both {
+                if let Some(bytes) = missing(runway, target) {
+                    runway.extend(bytes).ok();
+                }
+            }
+        }
         if let Some(bytes) = missing(&self.manifest, targets.runway / 16) {
             let bytes = self.make_room(bytes, targets)?;
             let extended = self.manifest.extend(bytes);

@@ -52,6 +52,8 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 /// Callers wait this long for a leader without space to hand over, before they are refused.
 const HANDOVER_WAIT_MAX: Duration = Duration::from_secs(3);
 const HANDOVER_RETRY_MS: u32 = 100;
+/// An entry is written again as state, and other shards write at the same time.
+const ENTRY_SPACE_FACTOR: u64 = 8;
 const STARVED_PERCENT: u32 = 40;
 /// A node is starved, or its disk slow, only if it is this many times as bad as the best peer.
 const STARVED_FACTOR: u32 = 2;
@@ -169,7 +171,7 @@ impl State {
     }
 
     fn disk_low(&self) -> Option<String> {
-        let Usage { level, free_bytes, total_bytes, reserve_bytes, missing_bytes } = self.usage;
+        let Usage { level, free_bytes, total_bytes, reserve_bytes, missing_bytes, .. } = self.usage;
         let reserve = match level {
             Level::Normal => return None,
             Level::Low => format!("{} of the reserve are left", mib(reserve_bytes)),
@@ -347,6 +349,15 @@ impl Health {
     /// Returns this node's shortage of space. It takes no lock unless there is one.
     pub(crate) fn level(&self) -> Level {
         if self.any_low.load(Ordering::Relaxed) { self.disk_usage().level } else { Level::Normal }
+    }
+
+    /// Returns true if this node, as a follower, has room for an entry with this many bytes of commands.
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
+        match self.level() {
+            Level::Normal => true,
+            Level::Low => bytes as u64 * ENTRY_SPACE_FACTOR <= self.disk_usage().writable_bytes,
+            Level::Exhausted => false,
+        }
     }
 
     /// Returns true if `node` should lead instead of this node.

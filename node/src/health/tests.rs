@@ -164,6 +164,19 @@ fn low_leader_waits_for_a_newer_report_before_it_hands_over() {
 }
 
 #[test]
+fn follower_on_its_reserve_takes_only_small_entries() {
+    let mut scene = Scene::new(&[]);
+    scene.usage.writable_bytes = 2 << 20;
+    for (level, expected) in
+        [(Level::Normal, [true, true]), (Level::Low, [true, false]), (Level::Exhausted, [false; 2])]
+    {
+        scene.usage.level = level;
+        scene.run(20, 1);
+        assert_eq!([200 << 10, 1 << 20].map(|bytes| scene.health.has_room_for(bytes)), expected);
+    }
+}
+
+#[test]
 fn commands_are_refused_if_the_leader_or_the_majority_lacks_space() {
     use Level::{Exhausted, Low, Normal};
     let hold = CommandKind::HoldSeats { event: EventId(1), seats: vec![1] };

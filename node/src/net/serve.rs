@@ -12,7 +12,6 @@ use openraft::raft::AppendEntriesRequest;
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::v1::raft_server::Raft;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
-use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::types::{Entry, TypeConfig};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -182,8 +181,11 @@ impl Connection {
             }
         };
         // A follower without space falls behind instead of failing a write. It still answers heartbeats and votes.
-        let has_commands = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
-        if group.health().level() == Level::Exhausted && request.entries.iter().any(has_commands) {
+        let fits = |entry: &Entry| match &entry.payload {
+            EntryPayload::Normal(batch) => group.health().has_room_for(batch.bytes().len()),
+            EntryPayload::Blank | EntryPayload::Membership(_) => true,
+        };
+        if !request.entries.iter().all(fits) {
             self.exchanges.insert(frame.exchange, None);
             return self.reply(&frame, Kind::Reject);
         }

@@ -32,7 +32,11 @@ impl SmallDisk {
         let (root, taken) = (self.root.path().to_owned(), Arc::clone(&self.taken));
         let measure = move |_: &Path| {
             let used = used_bytes(&root) + taken.load(Ordering::Relaxed);
-            Ok(Volume { free_bytes: TOTAL_BYTES.saturating_sub(used), total_bytes: TOTAL_BYTES })
+            Ok(Volume {
+                free_bytes: TOTAL_BYTES.saturating_sub(used),
+                privileged_bytes: 0,
+                total_bytes: TOTAL_BYTES,
+            })
         };
         let setup = Setup { write_buffer_bytes, ..Setup::default() };
         let dir = self.root.path().join("store");
@@ -91,7 +95,12 @@ fn defaults_suit_small_and_large_disks() {
 fn level_ends_with_more_space_than_it_begins_with() {
     let targets = Targets { ballast: 40, runway: 20, free: 40 };
     let check = |before, free_bytes, ballast, runway, level, missing_bytes| {
-        let usage = targets.usage(before, Volume { free_bytes, total_bytes: 640 }, ballast, runway);
+        let usage = targets.usage(
+            before,
+            Volume { free_bytes, privileged_bytes: 0, total_bytes: 640 },
+            ballast,
+            runway,
+        );
         assert_eq!((usage.level, usage.missing_bytes), (level, missing_bytes));
     };
     check(Level::Normal, 40, 40, 20, Level::Normal, 0);
@@ -149,6 +158,19 @@ fn store_opens_on_a_full_disk_without_a_flush_and_loses_nothing() {
     for number in 0..12_u32 {
         assert!(keeper.engine.get(Space::Log, &number.to_be_bytes()).unwrap().is_some());
     }
+}
+
+#[test]
+fn privileged_blocks_are_used_before_the_ballast() {
+    let disk = SmallDisk::new();
+    let mut keeper = disk.open(32 << 20);
+    let volume = Volume { free_bytes: 0, privileged_bytes: 3 * MIB, total_bytes: TOTAL_BYTES };
+    keeper.measure = Box::new(move |_| Ok(volume));
+    for number in 0..100 {
+        assert!(write(&keeper, number));
+        assert_eq!(keeper.round().level, Level::Low);
+    }
+    assert!(keeper.ballast.bytes() >= 2 * MIB);
 }
 
 #[test]
