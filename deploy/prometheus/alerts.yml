@@ -248,7 +248,8 @@ groups:
           summary: "Nodes and API servers have run different programs for six hours"
 
       - alert: UpgradeNotFinalized
-        expr: min(rowlock_cluster_version) < min(rowlock_cluster_version_max)
+        expr: |
+          min(rowlock_cluster_version) < min(rowlock_cluster_version_max)
         for: 7d
         labels:
           severity: warning
@@ -256,7 +257,8 @@ groups:
           summary: "An upgrade has not been finalised for a week: see rowctl upgrade status"
 
       - alert: UpgradeHalfFinalized
-        expr: min(max by (shard) (rowlock_cluster_version)) < max(rowlock_cluster_version)
+        expr: |
+          min(max by (shard) (rowlock_cluster_version)) < max(rowlock_cluster_version)
         for: 15m
         labels:
           severity: warning
