@@ -42,7 +42,7 @@ const AT_RESTORE: u16 = 0x8000;
 /// Slot of the rows that list the restores. Row n has the last revision of the backup that the nth restore began with.
 const RESTORES: u16 = u16::MAX;
 
-const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS <= RESTORES);
+const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS < RESTORES);
 
 /// Function that returns the bytes of a change to hash.
 #[derive(Clone, Copy)]

@@ -262,7 +262,7 @@ impl Files {
 type Measure = Box<dyn Fn(&Path) -> io::Result<Volume> + Send>;
 
 /// The work of the reserve's thread.
-struct Keeper {
+struct Monitor {
     dir: PathBuf,
     limits: Limits,
     measure: Measure,
@@ -282,7 +282,7 @@ struct Keeper {
     has_warned: bool,
 }
 
-impl Keeper {
+impl Monitor {
     /// Opens the engine, also on a full disk.
     fn open(dir: &Path, setup: Setup, limits: Limits, measure: Measure) -> Result<Self, Error> {
         let ballast = Ballast::beside(dir);
@@ -437,7 +437,7 @@ impl Keeper {
     }
 }
 
-impl Drop for Keeper {
+impl Drop for Monitor {
     /// Waits for the flush, whose thread keeps the database open.
     fn drop(&mut self) {
         if let Some(flush) = self.flush.take() {
@@ -470,17 +470,17 @@ impl Reserve {
         setup: Setup,
         limits: Limits,
     ) -> Result<(Arc<RocksEngine>, Self), Error> {
-        let mut keeper = Keeper::open(dir, setup, limits, Box::new(Volume::of))?;
-        let engine = Arc::clone(&keeper.engine);
-        let usage = Arc::new(Mutex::new(keeper.round()));
+        let mut monitor = Monitor::open(dir, setup, limits, Box::new(Volume::of))?;
+        let engine = Arc::clone(&monitor.engine);
+        let usage = Arc::new(Mutex::new(monitor.round()));
         let (stop, stopped) = mpsc::channel();
         let published = Arc::clone(&usage);
         let run = move || loop {
-            let pause = if keeper.flush.is_some() { FLUSHING_INTERVAL } else { INTERVAL };
+            let pause = if monitor.flush.is_some() { FLUSHING_INTERVAL } else { INTERVAL };
             if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
-            let usage = keeper.round();
+            let usage = monitor.round();
             *published.lock().unwrap_or_else(PoisonError::into_inner) = usage;
         };
         let thread = std::thread::Builder::new().name("reserve".to_owned()).spawn(run);

@@ -119,7 +119,7 @@ impl Group {
             let mut rates = Vec::from_iter(self.metrics.busiest.rates(Instant::now(), event_of));
             rates.sort_by(|(_, one), (_, other)| other.total_cmp(one));
             let named = rates.into_iter().take(limit).map(|(event, commands_per_s)| {
-                let name = state.event(event).map(|view| view.spec.name.clone());
+                let name = state.event(event).map(|view| view.spec.name);
                 BusyEvent { event, name: name.unwrap_or_default(), commands_per_s }
             });
             named.collect()

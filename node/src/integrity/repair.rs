@@ -164,7 +164,7 @@ pub(crate) async fn await_release(config: &Config) -> anyhow::Result<bool> {
         Some(record) => Map::of_record(Layout::of(config), record),
         None => Map::at_bootstrap(config),
     };
-    let (tls, mut others) = (Access::open(config)?.tls.clone(), Vec::new());
+    let (tls, mut others) = (Access::open(config)?.tls, Vec::new());
     for (node, addr) in map.others(config.node) {
         others.push((node, MembersClient::new(net::channel(addr, tls.as_ref())?)));
     }

@@ -28,7 +28,7 @@ impl SmallDisk {
         Self { root, taken: Arc::default() }
     }
 
-    fn open(&self, write_buffer_bytes: usize) -> Keeper {
+    fn open(&self, write_buffer_bytes: usize) -> Monitor {
         let (root, taken) = (self.root.path().to_owned(), Arc::clone(&self.taken));
         let measure = move |_: &Path| {
             let used = used_bytes(&root) + taken.load(Ordering::Relaxed);
@@ -40,9 +40,9 @@ impl SmallDisk {
         };
         let setup = Setup { write_buffer_bytes, ..Setup::default() };
         let dir = self.root.path().join("store");
-        let mut keeper = Keeper::open(&dir, setup, Limits::default(), Box::new(measure)).unwrap();
-        keeper.round();
-        keeper
+        let mut monitor = Monitor::open(&dir, setup, Limits::default(), Box::new(measure)).unwrap();
+        monitor.round();
+        monitor
     }
 
     fn fill(&self) {
@@ -62,13 +62,13 @@ impl SmallDisk {
 }
 
 /// Writes and syncs 64 KiB. Returns true if that took no further space.
-fn write(keeper: &Keeper, number: u32) -> bool {
-    let blocks = || fs::metadata(&keeper.log.path).unwrap().blocks();
+fn write(monitor: &Monitor, number: u32) -> bool {
+    let blocks = || fs::metadata(&monitor.log.path).unwrap().blocks();
     let before = blocks();
     let mut batch = Batch::default();
     batch.put_with(Space::Log, &number.to_be_bytes(), |out| out.extend([7; 64 << 10]));
-    keeper.engine.write(&batch).unwrap();
-    keeper.engine.sync().unwrap();
+    monitor.engine.write(&batch).unwrap();
+    monitor.engine.sync().unwrap();
     // The file system may add a block of its own, to map the file.
     blocks() <= before + 8
 }
@@ -118,88 +118,88 @@ fn level_ends_with_more_space_than_it_begins_with() {
 #[test]
 fn writes_fit_the_reserve_while_another_program_takes_all_free_space() {
     let disk = SmallDisk::new();
-    let mut keeper = disk.open(256 << 10);
-    assert_eq!((keeper.round().level, keeper.ballast.bytes()), (Level::Normal, 4 * MIB));
+    let mut monitor = disk.open(256 << 10);
+    assert_eq!((monitor.round().level, monitor.ballast.bytes()), (Level::Normal, 4 * MIB));
     // The next flush would be urgent, and still finds no room.
     let mut written = 0;
     loop {
         disk.fill();
-        if keeper.round().level == Level::Exhausted {
+        if monitor.round().level == Level::Exhausted {
             break;
         }
         disk.fill();
-        assert_eq!(keeper.usage.level, Level::Low);
-        assert!(write(&keeper, written), "write {written} needed free space");
+        assert_eq!(monitor.usage.level, Level::Low);
+        assert!(write(&monitor, written), "write {written} needed free space");
         written += 1;
     }
     assert!(written >= 32, "{written} writes");
-    assert_eq!((disk.tables(), keeper.ballast.bytes()), (0, MIB));
+    assert_eq!((disk.tables(), monitor.ballast.bytes()), (0, MIB));
 
     disk.free();
-    assert_eq!(keeper.round().level, Level::Normal);
-    keeper.flush.take().expect("the flush was due").join().unwrap();
-    assert_eq!((disk.tables(), keeper.ballast.bytes()), (1, 4 * MIB));
+    assert_eq!(monitor.round().level, Level::Normal);
+    monitor.flush.take().expect("the flush was due").join().unwrap();
+    assert_eq!((disk.tables(), monitor.ballast.bytes()), (1, 4 * MIB));
 }
 
 #[test]
 fn store_opens_on_a_full_disk_without_a_flush_and_loses_nothing() {
     let disk = SmallDisk::new();
     for start in 0..3 {
-        let keeper = disk.open(32 << 20);
-        assert_eq!(keeper.usage.level == Level::Normal, start == 0);
-        (0..4).for_each(|number| assert!(write(&keeper, start * 4 + number)));
-        drop(keeper);
+        let monitor = disk.open(32 << 20);
+        assert_eq!(monitor.usage.level == Level::Normal, start == 0);
+        (0..4).for_each(|number| assert!(write(&monitor, start * 4 + number)));
+        drop(monitor);
         disk.fill();
     }
     assert_eq!(disk.tables(), 0);
     disk.free();
-    let keeper = disk.open(32 << 20);
+    let monitor = disk.open(32 << 20);
     assert_eq!(disk.tables(), 1);
     for number in 0..12_u32 {
-        assert!(keeper.engine.get(Space::Log, &number.to_be_bytes()).unwrap().is_some());
+        assert!(monitor.engine.get(Space::Log, &number.to_be_bytes()).unwrap().is_some());
     }
 }
 
 #[test]
 fn privileged_blocks_are_used_before_the_ballast() {
     let disk = SmallDisk::new();
-    let mut keeper = disk.open(32 << 20);
+    let mut monitor = disk.open(32 << 20);
     let volume = Volume { free_bytes: 0, privileged_bytes: 3 * MIB, total_bytes: TOTAL_BYTES };
-    keeper.measure = Box::new(move |_| Ok(volume));
+    monitor.measure = Box::new(move |_| Ok(volume));
     for number in 0..100 {
-        assert!(write(&keeper, number));
-        assert_eq!(keeper.round().level, Level::Low);
+        assert!(write(&monitor, number));
+        assert_eq!(monitor.round().level, Level::Low);
     }
-    assert!(keeper.ballast.bytes() >= 2 * MIB);
+    assert!(monitor.ballast.bytes() >= 2 * MIB);
 }
 
 #[test]
 fn new_log_is_preallocated_after_a_flush() {
     let disk = SmallDisk::new();
-    let mut keeper = disk.open(1 << 20);
-    let first = keeper.log.path.clone();
-    (0..20).for_each(|number| assert!(write(&keeper, number)));
-    keeper.round();
-    while keeper.flush.is_some() {
+    let mut monitor = disk.open(1 << 20);
+    let first = monitor.log.path.clone();
+    (0..20).for_each(|number| assert!(write(&monitor, number)));
+    monitor.round();
+    while monitor.flush.is_some() {
         std::thread::yield_now();
-        keeper.round();
+        monitor.round();
     }
     assert_eq!(disk.tables(), 1);
-    assert_ne!(keeper.log.path, first);
-    assert!(write(&keeper, 20));
+    assert_ne!(monitor.log.path, first);
+    assert!(write(&monitor, 20));
 }
 
 #[test]
 fn deleted_or_sparse_ballast_is_allocated_again() {
     let disk = SmallDisk::new();
-    let mut keeper = disk.open(32 << 20);
-    fs::remove_file(&keeper.ballast.0).unwrap();
-    keeper.round();
-    assert_eq!(keeper.ballast.bytes(), 4 * MIB);
-    File::create(&keeper.ballast.0).unwrap().set_len(4 * MIB).unwrap();
-    assert_eq!(keeper.ballast.bytes(), 0);
-    keeper.round();
-    assert_eq!(keeper.ballast.bytes(), 4 * MIB);
+    let mut monitor = disk.open(32 << 20);
+    fs::remove_file(&monitor.ballast.0).unwrap();
+    monitor.round();
+    assert_eq!(monitor.ballast.bytes(), 4 * MIB);
+    File::create(&monitor.ballast.0).unwrap().set_len(4 * MIB).unwrap();
+    assert_eq!(monitor.ballast.bytes(), 0);
+    monitor.round();
+    assert_eq!(monitor.ballast.bytes(), 4 * MIB);
 }
 
 #[test]
