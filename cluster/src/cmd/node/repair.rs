@@ -56,7 +56,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
         let again = format!("`rowctl node repair {node}`");
         match outcome {
             Outcome::NotDamaged => format!(
-                "Node {node} is not damaged, so nothing was changed. To rebuild it anyway, add --force."
+                "Node {node} is sound, and no repair of it is under way. To rebuild it anyway, add --force."
             ),
             Outcome::Begun => format!("The repair of node {node} has begun: {again} follows it."),
             Outcome::WaitingForStart => format!(
