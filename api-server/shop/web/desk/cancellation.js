@@ -64,7 +64,7 @@ function timer(event, reload) {
   // The server counts the seconds, since this device's clock may be wrong.
   const until = Date.now() + timeRemaining * 1000;
   const left = () => Math.max(0, Math.round((until - Date.now()) / 1000));
-  const text = () => t("This event will be cancelled in {0}", countdown(left()));
+  const text = () => t("This event will be cancelled in {0}", countdown(left()).replaceAll(" ", "\u00a0"));
   const shown = el("strong.countdown", { role: "timer" }, text());
   let isChecking = false;
   const clock = setInterval(async () => {
