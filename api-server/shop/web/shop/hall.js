@@ -1,4 +1,4 @@
-// Decodes the shop's compact format of a hall (`pages/hall.rs`), which loads fast on phones.
+// Decodes the shop's compact format of a hall (`src/hall.rs`), which loads fast on phones.
 
 import { Places } from "../shared/places.js";
 

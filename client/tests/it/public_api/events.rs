@@ -166,3 +166,12 @@ functions! { Booking:
 functions! { Change:
     fn decode(encoded: &[u8]) -> Result<Change, WatchError>;
 }
+
+constants! {
+    load_test::CATEGORY: &str;
+    load_test::COUNTRY: &str;
+}
+
+functions! { load_test:
+    fn is_load_test(spec: &EventSpec) -> bool;
+}

@@ -54,9 +54,9 @@ use rowlock_client::types::{
 };
 use rowlock_client::{
     Answered, CLUSTER, Client, Config, Error, Position, Principal, Refusal, Watch, WatchError,
-    accounts, audit, blocked, consume, consumers, doors, exchange, key, life, messages, money,
-    organisations, plan, queue, restores, returns, risk, seat_map, shifts, subject, terms, tls,
-    trace, transport, types, user_lists, waitlist, webhooks,
+    accounts, audit, blocked, consume, consumers, doors, exchange, key, life, load_test, messages,
+    money, organisations, plan, queue, restores, returns, risk, seat_map, shifts, subject, terms,
+    tls, trace, transport, types, user_lists, waitlist, webhooks,
 };
 use rowlock_proto::ids::ParseIdError;
 use rowlock_proto::{seat_map as map, v1};
