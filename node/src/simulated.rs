@@ -476,7 +476,8 @@ impl Node {
         for chunk in chunks {
             receiver.push(chunk)?;
         }
-        let (vote, snapshot) = receiver.finish_as_bootstrap(members, moment_ms)?;
+        let now_ms = self.clock.wall_us() / 1_000;
+        let (vote, snapshot) = receiver.finish_as_bootstrap(members, moment_ms, now_ms)?;
         group.raft().install_full_snapshot(vote, snapshot).await?;
         Ok(())
     }

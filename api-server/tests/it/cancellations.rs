@@ -194,6 +194,20 @@ async fn request_without_a_grace_period_cancels_at_once_whatever_its_body() {
 }
 
 #[tokio::test]
+async fn restore_leaves_a_day_to_take_the_cancellation_back() {
+    let mut sale = Sale::on(Server::new()).await;
+    assert_eq!(sale.send("cancel", "", MINUTE).await.status, 200);
+    let ledger = std::fs::read_to_string(sale.server.ledger()).unwrap();
+    sale.server = Server::resumed(sale.server.cluster.restored().await, &ledger);
+    // The first request starts the restored node.
+    assert_eq!(sale.seen_by("organiser").await["status"], "PAUSED");
+    sale.server.cluster.advance(23 * 60 * 60 * 1_000);
+    assert_eq!(sale.seen_by("organiser").await["status"], "PAUSED");
+    assert_eq!(sale.send("uncancel", "", "").await.at("/status"), "ON_SALE");
+    assert_eq!(sale.booking_status().await, "CONFIRMED");
+}
+
+#[tokio::test]
 async fn mistaken_request_for_a_grace_period_is_refused_and_cancels_nothing() {
     let sale = Sale::on(Server::new()).await;
     for (body, status) in [
@@ -203,6 +217,7 @@ async fn mistaken_request_for_a_grace_period_is_refused_and_cancels_nothing() {
         (r#"{"graceSeconds": "soon"}"#, 400),
         (r#"{"graceSeconds": 60"#, 400),
         (r#"[{"graceSeconds": 60}]"#, 400),
+        (r#"{"options": [{"graceSeconds": 60}]}"#, 400),
         (r#"{"grace_seconds": 60}"#, 400),
         (r#"{"gracePeriod": "PT1M"}"#, 400),
         (r#"{"graseSeconds": 60}"#, 400),

@@ -44,8 +44,8 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
          "Compare the buyer's name when a customer quotes a reference."),
         ("events", "Later events, edits, prices, blocked seats and cancellations are undone.",
          "Repeat them. Cancelling again pays no refund twice."),
-        ("grace periods", "A cancellation that was taken back later is pending again, and takes effect if its time is up.",
-         "Restore to a moment outside its grace period."),
+        ("grace periods", "A cancellation that was pending is pending again for 24 hours, even if it was taken back or carried out later.",
+         "Open each paused event in the desk, and choose Take back or Cancel now."),
         ("access codes and promotions", "Later uses are not counted, later codes are unknown, and revoked ones work.",
          "Add and revoke them again."),
         ("holds, waiting rooms and waitlists", "Later holds, positions and offers are lost. Those whose time ran out \

@@ -26,6 +26,7 @@ use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::cluster::blocking;
+use crate::clock::Clock;
 use crate::group::{Group, Groups};
 use crate::host::{await_founders, founders};
 use crate::meta::CurrentMap;
@@ -48,6 +49,7 @@ pub(crate) struct Service {
     pub(crate) here: NodeId,
     pub(crate) incarnation: Incarnation,
     pub(crate) groups: Arc<Groups>,
+    pub(crate) clock: Arc<Clock>,
     pub(crate) transports: Arc<Transports>,
     pub(crate) versions: Arc<Versions>,
     /// True if the node creates its shards by itself, without data.
@@ -163,8 +165,9 @@ impl Backup for Service {
         let required =
             version::require_of(&self.versions, &self.transports, others, receiver.version());
         required.await.map_err(|error| Status::failed_precondition(error.to_string()))?;
-        let moment_ms = head.moment_unix_ms;
-        let beginning = blocking(move || receiver.finish_as_bootstrap(members, moment_ms)).await?;
+        let (moment_ms, now_ms) = (head.moment_unix_ms, self.clock.wall_us() / 1_000);
+        let beginning =
+            blocking(move || receiver.finish_as_bootstrap(members, moment_ms, now_ms)).await?;
         let (vote, snapshot) = beginning.map_err(|error| damaged(&error))?;
         let installed = group.raft().install_full_snapshot(vote, snapshot).await;
         installed.map_err(|error| Status::internal(error.to_string()))?;

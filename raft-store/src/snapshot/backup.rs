@@ -9,15 +9,18 @@
 //! - Indexes continue from the backup's, since bookings are compared with policies by index.
 //! - Revisions continue far above the backup's: see [`REVISIONS_SKIPPED`]. The old feed is missing, so consumers read
 //!   the whole state again.
+//! - A restore cancels no event by itself: see [`extend_grace_periods`].
 //! - A restore writes only records that programs of the backup's cluster version can read.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use rowlock_core::RecordKey;
-use rowlock_core::codec::{ConsumersRecord, ShardRecord, VersionRecord};
+use rowlock_core::codec::{ConsumersRecord, GracePeriodRecord, ShardRecord, VersionRecord};
 use rowlock_core::feed::consumers::{Consumer, Consumers};
 use rowlock_proto::backup::{RESTORE_CONSUMER, REVISIONS_SKIPPED};
 use rowlock_proto::version::ClusterVersion;
+use rowlock_types::lifecycle::CANCELLATION_GRACE_MS_MAX;
 
 use super::{
     Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, current, state_prefix,
@@ -25,7 +28,7 @@ use super::{
 use crate::audit;
 use crate::engine::Batch;
 use crate::group::Group;
-use crate::keys::{Generation, Space};
+use crate::keys::{Generation, KeyRange, Space};
 use crate::types::{
     LeaderId, LogId, Membership, ReplicaLocation, Snapshot, SnapshotMeta, StoredMembership, Vote,
 };
@@ -77,16 +80,18 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
 impl SnapshotReceiver {
     /// Turns a saved state into the first snapshot of a group of `members`. Also returns the vote to install it under.
     /// The state has everything that was acknowledged before `moment_ms`; 0 stands for the state's own clock.
+    /// `now_ms` is the time of the restore.
     pub fn finish_as_bootstrap(
         self,
         members: BTreeMap<u64, ReplicaLocation>,
         moment_ms: u64,
+        now_ms: u64,
     ) -> Result<(Vote, Snapshot), Error> {
         let (saved, SnapshotData::Received(mut received)) = self.finish()? else {
             return Err(Error::NotBuilt);
         };
         let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
-        adapt_to_new_cluster(&mut received, moment_ms)?;
+        adapt_to_new_cluster(&mut received, moment_ms, now_ms)?;
         first_snapshot(received, index, members)
     }
 
@@ -127,7 +132,7 @@ fn first_snapshot(
 }
 
 /// Changes the values that must differ between the two clusters.
-fn adapt_to_new_cluster(received: &mut Received, moment_ms: u64) -> Result<(), Error> {
+fn adapt_to_new_cluster(received: &mut Received, moment_ms: u64, now_ms: u64) -> Result<(), Error> {
     let row = row_key(&received.group, received.generation, RecordKey::Shard);
     let mut record = match received.group.disk.get(Space::State, &row)? {
         Some(record) => ShardRecord::decode(&record)?,
@@ -144,9 +149,29 @@ fn adapt_to_new_cluster(received: &mut Received, moment_ms: u64) -> Result<(), E
     batch.put(Space::State, &row, &record.encode());
     let moment_ms = if moment_ms == 0 { record.clock_ms } else { moment_ms };
     register_reconciliation(received, &record, moment_ms, &mut batch)?;
+    extend_grace_periods(received, now_ms, &mut batch)?;
     // The new cluster has nodes of its own.
     batch.delete(Space::State, &row_key(&received.group, received.generation, RecordKey::Cluster));
     Ok(received.group.disk.write("write a snapshot's rows", &batch)?)
+}
+
+/// Gives each pending cancellation the longest grace period from now. It may have been taken back after the backup, and
+/// with its old deadline it would refund all buyers as soon as the shard starts.
+fn extend_grace_periods(received: &Received, now_ms: u64, batch: &mut Batch) -> Result<(), Error> {
+    let row = |event| row_key(&received.group, received.generation, RecordKey::GracePeriod(event));
+    let all = KeyRange { from: row((0, 0)), to: row((u16::MAX, u32::MAX)) };
+    let mut rows = Vec::new();
+    received.group.disk.scan(Space::State, &all, &mut |key, record| {
+        rows.push((key.to_vec(), GracePeriodRecord::decode(record)));
+        ControlFlow::Continue(())
+    })?;
+    for (key, period) in rows {
+        let mut period = period?;
+        period.deadline_ms =
+            period.deadline_ms.max(now_ms.saturating_add(CANCELLATION_GRACE_MS_MAX));
+        batch.put(Space::State, &key, &GracePeriodRecord::encode(period));
+    }
+    Ok(())
 }
 
 /// Registers the consumer that tells API servers to compare the payments since `moment_ms` with the provider's.

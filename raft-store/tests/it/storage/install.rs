@@ -281,7 +281,7 @@ fn a_saved_state_begins_another_group() {
         let places = (1..=5)
             .map(|id| (id, ReplicaLocation { node: id, ..ReplicaLocation::default() }))
             .collect();
-        let (vote, snapshot) = receiver.finish_as_bootstrap(places, 77).unwrap();
+        let (vote, snapshot) = receiver.finish_as_bootstrap(places, 77, 99).unwrap();
         let last = snapshot.meta.last_log_id.unwrap();
         assert_eq!((last.index, last.leader_id), (moment.index, vote.leader_id));
         new.machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();
