@@ -89,7 +89,7 @@ impl<S: Send + Sync> FromRequest<S> for GraceSeconds {
 }
 
 /// Returns true if the body has the field, or is no JSON object and seems to have it. Refuses a
-/// field with a similar name.
+/// field with a similar name, and one inside another field.
 fn asks_for_grace(body: &[u8]) -> Result<bool, Problem> {
     let Ok(fields) = serde_json::from_slice::<Map<String, Value>>(body) else {
         // Windows shells write UTF-16, which has a zero byte beside each letter.
@@ -99,7 +99,21 @@ fn asks_for_grace(body: &[u8]) -> Result<bool, Problem> {
     if fields.keys().any(|name| name != FIELD && is_similar(name)) {
         return Err(malformed(format!("a field is not known: did you mean {FIELD}?")));
     }
+    if fields.values().any(has_nested_field) {
+        return Err(malformed(format!("{FIELD} belongs at the top level of the body")));
+    }
     Ok(fields.contains_key(FIELD))
+}
+
+/// The JSON parser limits the depth, and so this recursion.
+fn has_nested_field(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => {
+            fields.iter().any(|(name, value)| mentions_grace(name) || has_nested_field(value))
+        }
+        Value::Array(items) => items.iter().any(has_nested_field),
+        _ => false,
+    }
 }
 
 fn mentions_grace(text: &str) -> bool {
