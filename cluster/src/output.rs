@@ -51,7 +51,7 @@ impl Output {
     }
 
     pub fn error(self, error: &anyhow::Error) {
-        self.note(&format!("rowctl: {error:#}"));
+        self.note(&format!("rowctl: {}", causes(error)));
     }
 
     /// Progress bar on standard error for people; invisible to programs. The caller sets its length.
@@ -70,6 +70,14 @@ impl Output {
     }
 }
 
+/// Formats an error with its causes. Some errors repeat the text of their source, which is then shown once.
+pub fn causes(error: &anyhow::Error) -> String {
+    let text = format!("{error:#}");
+    let mut parts: Vec<&str> = text.split(": ").collect();
+    parts.dedup();
+    parts.join(": ")
+}
+
 fn bar(template: &str) -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
@@ -86,4 +94,15 @@ pub fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Stri
     table.set_header(head.iter().copied());
     table.add_rows(rows);
     table.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_cause_is_shown_once() {
+        let error = anyhow::anyhow!("refused").context("connect: refused").context("reach h:1");
+        assert_eq!(causes(&error), "reach h:1: connect: refused");
+    }
 }

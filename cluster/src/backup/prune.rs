@@ -2,6 +2,8 @@
 //!
 //! Invariants:
 //! - The newest backup stays, and so does every entry after a backup that stays.
+//! - While a cluster's newest backup is a survivor's and stays, so does its newest ordinary one: the survivor may have
+//!   been behind, and the log archive continues ordinary backups only.
 //! - Only files that a manifest or the name of a segment describes are deleted, backups that broke off, and the
 //!   archives of clusters that have ended.
 //! - Backups go before their entries, so a run that is interrupted leaves no backup without its log.
@@ -32,7 +34,8 @@ pub struct Policy {
 #[derive(Debug)]
 pub struct Plan<'a> {
     catalog: &'a Catalog,
-    backups: &'a [Backup],
+    kept: Vec<&'a Backup>,
+    backups: Vec<&'a Backup>,
     unfinished: Vec<&'a String>,
     /// Each with true if nothing of the archive remains.
     segments: Vec<(&'a Archive, Vec<&'a Segment>, bool)>,
@@ -53,7 +56,15 @@ impl<'a> Plan<'a> {
         let is_recent = |time| age_max.is_some_and(|age_max| age(time) <= age_max);
         let recent = catalog.backups.iter().filter(|it| is_recent(it.manifest.began)).count();
         let count = recent.max(policy.keep_last.unwrap_or(1) as usize);
-        let (backups, kept) = catalog.backups.split_at(catalog.backups.len().saturating_sub(count));
+        let (old, young) = catalog.backups.split_at(catalog.backups.len().saturating_sub(count));
+        let (mut kept, backups): (Vec<&Backup>, Vec<&Backup>) = old.iter().partition(|backup| {
+            let cluster = &backup.manifest.cluster;
+            let newest = young.iter().rfind(|it| it.manifest.cluster == *cluster);
+            let base = catalog.bases(cluster).next_back();
+            newest.is_some_and(|it| !it.manifest.is_committed())
+                && base.is_some_and(|it| it.name == backup.name)
+        });
+        kept.extend(young);
 
         // A cluster without a backup may be making its first, which then is newer than all that are kept.
         let is_over = |until_ms| {
@@ -76,7 +87,8 @@ impl<'a> Plan<'a> {
         let broke_off =
             |name: &&String| catalog::time_of(name).is_some_and(|it| age(it) > UNFINISHED_AGE);
         let unfinished = catalog.unfinished.iter().filter(broke_off).collect();
-        Self { catalog, backups, unfinished, segments: segments.collect() }
+        let segments = segments.collect();
+        Self { catalog, kept, backups, unfinished, segments }
     }
 
     pub fn summary(&self) -> Summary {
@@ -84,10 +96,7 @@ impl<'a> Plan<'a> {
         let deleted = self.backups.iter().map(|it| &it.name).chain(self.unfinished.iter().copied());
         let sizes = self.backups.iter().map(|backup| backup.manifest.bytes());
         Summary {
-            kept: self.catalog.backups[self.backups.len()..]
-                .iter()
-                .map(|it| it.name.clone())
-                .collect(),
+            kept: self.kept.iter().map(|it| it.name.clone()).collect(),
             deleted: deleted.cloned().collect(),
             segments_deleted: segments().count(),
             bytes_deleted: sizes.chain(segments().map(|segment| segment.bytes)).sum(),
@@ -95,7 +104,7 @@ impl<'a> Plan<'a> {
     }
 
     pub async fn carry_out(&self) -> anyhow::Result<()> {
-        for Backup { files, manifest, .. } in self.backups {
+        for Backup { files, manifest, .. } in &self.backups {
             // The manifest goes late: it tells the next run which files are left.
             files.delete(manifest.shards.iter().map(|shard| shard.file.clone())).await?;
             files.delete([MANIFEST.to_owned()]).await?;

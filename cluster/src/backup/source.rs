@@ -158,6 +158,7 @@ fn latest<'a>(
             restorable(catalog)
         );
     }
+    check_survivor(catalog, newest)?;
     let (reach, archive) = (catalog.reach(newest), catalog.archives.get(cluster));
     let doubts = reach.gaps().map(ToString::to_string).chain(catalog.unreadable.iter().cloned());
     let doubts: Vec<_> = doubts.chain(archive.and_then(|it| it.problem.clone())).collect();
@@ -170,6 +171,33 @@ fn latest<'a>(
     );
     ensure!(at.is_none() || archive.is_some(), restorable(catalog));
     Ok(Choice { at: reach.window().map(|window| window.until), reach })
+}
+
+/// Refuses a survivor's backup if an ordinary one, with the log archive, has later entries: the survivor was behind.
+fn check_survivor(catalog: &Catalog, newest: &Backup) -> anyhow::Result<()> {
+    let base = catalog.bases(&newest.manifest.cluster).next_back();
+    let Some(base) = base.filter(|_| !newest.manifest.is_committed()) else { return Ok(()) };
+    let reach = catalog.reach(base);
+    let mut behind = Vec::new();
+    for shard in &newest.manifest.shards {
+        let archived = reach.chains.get(shard.shard as usize).map(|chain| chain.last);
+        if archived.max(base.index_of(shard.shard)) > Some(shard.index) {
+            behind.push(format!("shard {}", shard.shard));
+        }
+    }
+    let other = match reach.window() {
+        Some(window) => format!("the end of the log archive with --at {}", shown(window.until)),
+        None => format!("the earlier backup by its own path, {}", base.files),
+    };
+    ensure!(
+        behind.is_empty(),
+        "the newest backup is a survivor's, and lacks writes to {} that {} has, so their seats could be sold twice. \
+         Choose {other}, or the survivor's backup by its own path, {}",
+        behind.join(", "),
+        catalog.location,
+        newest.files
+    );
+    Ok(())
 }
 
 /// Says which times can be restored.

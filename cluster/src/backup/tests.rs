@@ -40,6 +40,15 @@ impl Place {
         dir
     }
 
+    fn survivor(&self, cluster: &str, day: u64, index: u64) -> PathBuf {
+        let dir = self.backup(cluster, day, index);
+        let survivor = Some(survivor::Report { warning: String::new(), shards: Vec::new() });
+        let (text, sums) = Manifest { survivor, ..Manifest::read(&dir).unwrap() }.texts().unwrap();
+        fs::write(dir.join(MANIFEST), text).unwrap();
+        fs::write(dir.join(SUMS), sums).unwrap();
+        dir
+    }
+
     fn archive(&self, cluster: &str) -> Location {
         self.location().folder(FOLDER).unwrap().folder(cluster).unwrap()
     }
@@ -239,4 +248,40 @@ async fn retention_keeps_the_newest_backup_and_the_log_of_all_kept_ones() {
     assert_eq!(place.prune(99, Some(0), None).await, [vec![30], vec![11, 21]]);
     fs::remove_dir_all(unreadable).unwrap();
     assert_eq!(place.prune(99, Some(0), None).await, [vec![30], vec![21]]);
+}
+
+#[tokio::test]
+async fn survivor_that_was_behind_is_not_chosen_by_default() {
+    let place = Place::new();
+    place.backup("aa", 10, 5);
+    place.survivor("aa", 11, 4);
+    let refused = place.choose(None, "").await.unwrap_err();
+    assert!(refused.contains("the earlier backup by its own path"), "{refused}");
+
+    place.segment("aa", 6, 9, 12).await;
+    let behind = place.survivor("aa", 13, 8);
+    let refused = place.choose(None, "").await.unwrap_err();
+    let name = behind.file_name().unwrap().to_str().unwrap();
+    for part in ["shard 0", "--at 1970-01-13T00:00:00.000Z", name] {
+        assert!(refused.contains(part), "{refused}");
+    }
+    assert_eq!(place.choose(Some(12), "").await, Ok((10, 12, vec![6])));
+
+    place.survivor("aa", 14, 9);
+    assert_eq!(place.choose(None, "").await, Ok((14, 14, vec![])));
+}
+
+#[tokio::test]
+async fn retention_keeps_an_ordinary_backup_and_its_log_beside_a_survivors() {
+    let place = Place::new();
+    place.backup("aa", 5, 2);
+    place.segment("aa", 3, 5, 9).await;
+    place.backup("aa", 10, 5);
+    place.segment("aa", 6, 7, 11).await;
+    place.segment("aa", 8, 9, 12).await;
+    place.survivor("aa", 13, 7);
+    assert_eq!(place.prune(20, None, Some(1)).await, [vec![10, 13], vec![6, 8]]);
+    place.backup("bb", 14, 9);
+    assert_eq!(place.prune(20, None, Some(2)).await, [vec![10, 13, 14], vec![6, 8]]);
+    assert_eq!(place.prune(20, None, Some(1)).await, [vec![14], vec![]]);
 }

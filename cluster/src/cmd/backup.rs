@@ -138,6 +138,10 @@ async fn restore(
     context: &Context,
 ) -> anyhow::Result<bool> {
     let endpoints = context.endpoints()?;
+    context.output.note(
+        "WARNING: the old cluster and the new one can sell the same seats. Before the new one serves, stop the old \
+         API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes.",
+    );
     let plain = source::prepare(location, source, context.output).await?;
     let restored = begin(&endpoints, plain.dir(), context.output).await?;
     context.output.show(&restored, text_of_restored)?;

@@ -212,7 +212,7 @@ pub async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
 async fn explain(error: anyhow::Error, context: &Context) -> anyhow::Error {
     let lost = majority::find(&context.endpoints().unwrap_or_default()).await;
     match majority::advice(&lost) {
-        Some(advice) => anyhow::anyhow!("{error:#}\nrowctl: {advice}"),
+        Some(advice) => anyhow::anyhow!("{}\nrowctl: {advice}", crate::output::causes(&error)),
         None => error,
     }
 }

@@ -6,7 +6,7 @@ use rowlock_proto::v1;
 use serde::Serialize;
 
 use super::Context;
-use crate::output::table;
+use crate::output::{causes, table};
 use crate::{admin, integrity, majority};
 
 /// Timeout for the replicas of a shard to reach one revision.
@@ -124,7 +124,7 @@ fn replica(shard: u32, place: &Place) -> String {
 }
 
 fn unreachable(shard: u32, place: &Place, error: &anyhow::Error) -> String {
-    format!("{}: {error:#}", replica(shard, place))
+    format!("{}: {}", replica(shard, place), causes(error))
 }
 
 fn is_not_listening(error: &anyhow::Error) -> bool {

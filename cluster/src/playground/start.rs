@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 
 use super::state::{self, ApiProcess, NodeProcess, Plan, Running};
 use super::{Directory, certs, ports, process, secrets, stop};
-use crate::backup::{Manifest, restore};
+use crate::backup::{Manifest, differences, restore};
 use crate::output::Output;
 use crate::workload::path::http_client;
 use crate::{Usage, admin};
@@ -157,7 +157,8 @@ async fn start_all(
         listening(&addr, || target.is_running(), &log, LISTEN_WAIT).await?;
     }
     if let Some(dir) = &request.restore {
-        restore::begin(&plan.endpoints(), dir, Output::Table).await?;
+        let restored = restore::begin(&plan.endpoints(), dir, Output::Table).await?;
+        Output::Table.note(&differences::text(restored.moment, &restored.differences));
         plan.restoring = false;
         state::write_plan(directory, plan)?;
     }

@@ -44,7 +44,11 @@ impl Checks<'_> {
         self.findings.push(
             finding
                 .step(start, &self.start(1))
-                .step("If a node stops again, its log says why", &self.log(1)),
+                .step("If a node stops again, its log says why", &self.log(1))
+                .step(
+                    "If most disks are gone for good, follow \"A lost majority\" in DISASTERS.md. It saves what a stopped node has",
+                    "rowctl backup create --from-survivor --node-data NODE-DIR rescue",
+                ),
         );
     }
 

@@ -151,6 +151,7 @@ fn silent_cluster_is_one_finding_with_each_reason() {
         }
     };
     check(silent(Silence::Refused), &["no-answer"], "h:1: nothing listens");
+    check(silent(Silence::Refused), &["no-answer"], "backup create --from-survivor --node-data");
     check(silent(Silence::Other("reset".to_owned())), &["no-answer"], "--tls-cert");
 }
 
