@@ -216,8 +216,12 @@ async fn p4_idempotency_key_is_bound_to_one_body_on_every_route() {
         let (path, who) = (ask.path_in(&world), ask.audience.sample_caller());
         let first = post(&world.server, &path, who, "k", Some(body.clone())).await;
         assert!(ask.ends.contains(&first.status.as_u16()), "{}: {}", ask.path, first.text);
-        // Bodies are compared by their bytes.
-        let (other, token) = (format!("{body} "), world.server.token_of(who));
+        // Bodies are compared by their bytes. A cancellation ignores all of its body but the grace period.
+        let other = match ask.path {
+            "/events/{eventId}/cancel" => json!({"graceSeconds": 61}).to_string(),
+            _ => format!("{body} "),
+        };
+        let token = world.server.token_of(who);
         let reused =
             world.server.call_with_text(Method::POST, &path, &token, "k", Some(other)).await;
         assert_eq!(
