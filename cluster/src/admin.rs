@@ -97,7 +97,8 @@ pub fn status_error(status: Status) -> anyhow::Error {
 /// Explains a failure of a connection's first call. A node refuses a certificate only after the client's side of the
 /// handshake is over, and the connection may close before the reason is read.
 fn first_call_error(status: Status) -> anyhow::Error {
-    let is_closed = status.code() != Code::Cancelled && status.source().is_some();
+    let mut causes = std::iter::successors(status.source(), |&error| error.source());
+    let is_closed = status.source().is_some() && !causes.any(|it| it.is::<tonic::TimeoutExpired>());
     let error = status_error(status);
     if !is_closed || TLS.get().is_none() {
         return error;

@@ -145,7 +145,9 @@ async fn operators_are_logged_until_their_certificate_is_revoked() {
     let who = ["--tls-ca", &old_ca, "--tls-cert", &stolen_cert, "--tls-key", &stolen_key];
     let refused = rowctl(&[&["status", "--endpoints", &place.grpc], &who[..]].concat());
     let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(said.contains("refuses this certificate") && !said.contains("tonic::"), "{said}");
+    // The connection may also close before the first call is sent.
+    let is_explained = said.contains("refuses this certificate") || said.contains("rowctl: reach ");
+    assert!(is_explained && !said.contains("tonic::"), "{said}");
 }
 
 #[test]

@@ -160,7 +160,9 @@ async fn top_and_log_levels_work_and_a_bundle_has_nothing_that_was_planted() {
     let load = loop {
         shop.post("/bookings", &organiser, wanted.clone(), 409).await;
         let load: Value = serde_json::from_str(&frames.next().unwrap().unwrap()).unwrap();
-        if load["events"][0]["id"] == *event && load["shards"][0]["queue_wait_ms"].is_number() {
+        // Each mean is null in an interval without a sample.
+        let means = [&load["shards"][0]["queue_wait_ms"], &load["nodes"][0]["sync_ms"]];
+        if load["events"][0]["id"] == *event && means.iter().all(|mean| mean.is_number()) {
             break load;
         }
         assert!(began.elapsed() < PATIENCE, "{load}");
