@@ -44,7 +44,7 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
     for (provider, is_up) in app.provider.health() {
         app.metrics.set_provider_up(provider, is_up);
     }
-    app.metrics.set_build(crate::BUILD);
+    app.metrics.set_build(crate::version::BUILD);
     app.metrics.set_certificate_expiry(app.inventory.certificate_expiry());
     app.metrics.set_open_streams(app.broadcasters.open_streams());
     let own = app.metrics.render(&app.index.hot_events(), &app.index.lag());

@@ -25,8 +25,7 @@ mod health;
 mod providers;
 mod router;
 pub mod run;
+mod version;
 
 pub use router::{monitoring_router, router};
-
-/// The version and commit of this program.
-pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();
+pub use version::BUILD;

@@ -5,26 +5,22 @@ use api_app::app::App;
 use api_app::http::body::{BODY_BYTES_MAX, resembles};
 use api_app::http::{Caller, IdempotencyKey, Json, Path, read_body};
 use api_base::problem::Problem;
-use api_base::time;
 use axum::body::Body;
 use axum::extract::{FromRequest, Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use rowlock_client::life::{CANCELLATION_GRACE_MS_MAX, PendingCancellation};
-use rowlock_client::types::EventId;
-use rowlock_proto::version::ClusterVersion;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::events::{EventView, event_response};
+use crate::grace_period::GRACE_SECONDS_MAX;
 
 endpoints![cancel, uncancel];
 
 const FIELD: &str = "graceSeconds";
-const GRACE_SECONDS_MAX: u64 = CANCELLATION_GRACE_MS_MAX / 1_000;
 
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -33,32 +29,6 @@ pub(crate) struct NewCancellation {
     /// cancelled at once.
     #[schema(maximum = 86400)]
     grace_seconds: Option<u64>,
-}
-
-#[derive(Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct PendingCancellationView {
-    requested_at: String,
-    /// When the event is cancelled, unless the cancellation is taken back before.
-    cancels_at: String,
-    /// Seconds until `cancelsAt`.
-    time_remaining: u64,
-}
-
-impl PendingCancellationView {
-    pub(crate) fn of(pending: PendingCancellation, now_ms: u64) -> Self {
-        Self {
-            requested_at: time::rfc3339(pending.requested_ms),
-            cancels_at: time::rfc3339(pending.deadline_ms),
-            time_remaining: pending.deadline_ms.saturating_sub(now_ms) / 1_000,
-        }
-    }
-}
-
-/// Returns the longest grace period that the event's shard accepts.
-pub(crate) async fn grace_seconds_max(app: &App, event: EventId) -> Result<u64, Problem> {
-    let version = app.inventory.cluster_version(app.inventory.shard_of(event.slot())).await?;
-    Ok(if version >= ClusterVersion::V2 { GRACE_SECONDS_MAX } else { 0 })
 }
 
 /// The grace period that a request asks for; 0 if it asks for none.

@@ -33,9 +33,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::cancellations::{PendingCancellationView, grace_seconds_max};
 use crate::endpoint::endpoints;
 use crate::fields::{self, parse_time};
+use crate::grace_period::{PendingCancellationView, grace_seconds_max};
 use crate::seat_maps::seat_map_url;
 use crate::values;
 

@@ -25,6 +25,7 @@ mod events;
 mod exchanges;
 mod fields;
 mod fuzz;
+mod grace_period;
 mod holds;
 mod import_csv;
 mod imports;

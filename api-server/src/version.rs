@@ -1,0 +1,3 @@
+//! The version and commit of this program.
+
+pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();
