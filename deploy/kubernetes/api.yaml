@@ -3,7 +3,9 @@
 #
 # Make the keys and certificates once (docs/INSTALL.md), and give them to the servers:
 #   kubectl create secret generic rowlock-api --from-file=token.key --from-file=ticket.key --from-file=webhook.key \
-#     --from-file=stripe.key --from-file=ca.crt --from-file=api.crt --from-file=api.key
+#     --from-file=stripe.key --from-file=stripe-webhook.secret --from-file=smtp.password \
+#     --from-file=ca.crt --from-file=api.crt --from-file=api.key
+# Then set the image, the addresses, the publishable key and the sender below.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -22,6 +24,8 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "9100"
     spec:
+      # The variables for the service would begin with ROWLOCK_API_, like the server's settings.
+      enableServiceLinks: false
       # Stop delay, running requests, and a margin.
       terminationGracePeriodSeconds: 75
       # So that the server, which is not root, can read its keys.
@@ -45,6 +49,13 @@ spec:
             - {name: ROWLOCK_API_TRUSTED_PROXIES, value: "10.0.0.0/8"}
             - {name: ROWLOCK_API_PAYMENT, value: stripe}
             - {name: ROWLOCK_API_STRIPE_KEY_FILE, value: /keys/stripe.key}
+            # Without it the checkout has no card form.
+            - {name: ROWLOCK_API_STRIPE_PUBLISHABLE_KEY, value: pk_live_REPLACE}
+            - {name: ROWLOCK_API_STRIPE_WEBHOOK_SECRET_FILE, value: /keys/stripe-webhook.secret}
+            # Guests get their tickets by email.
+            - {name: ROWLOCK_API_SMTP_URL, value: "smtps://tickets@mail.example"}
+            - {name: ROWLOCK_API_SMTP_PASSWORD_FILE, value: /keys/smtp.password}
+            - {name: ROWLOCK_API_MAIL_FROM, value: "Tickets <tickets@tickets.example>"}
             - {name: ROWLOCK_API_TOKEN_KEY, value: /keys/token.key}
             - {name: ROWLOCK_API_TICKET_KEY, value: /keys/ticket.key}
             - {name: ROWLOCK_API_WEBHOOK_KEY, value: /keys/webhook.key}
@@ -62,11 +73,14 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
+            timeoutSeconds: 3
             failureThreshold: 6
           # It has read all events, and the cluster answers.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 10
+            # The server waits up to two seconds for the cluster.
+            timeoutSeconds: 3
             failureThreshold: 1
           resources:
             requests: {cpu: "1", memory: 1Gi}

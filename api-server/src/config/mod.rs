@@ -254,11 +254,27 @@ fn parse_country_prefix(text: &str) -> Result<String, String> {
 }
 
 /// Returns the environment variables that have this server's prefix but are not settings, most likely typos.
-fn unknown_env_names(names: impl Iterator<Item = String>) -> Vec<String> {
+fn unknown_env_names(variables: impl Iterator<Item = (String, String)>) -> Vec<String> {
     let command = <Config as clap::CommandFactory>::command();
     let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_env).collect();
-    let ours = names.filter(|name| name.starts_with("ROWLOCK_API_"));
-    ours.filter(|name| !known.iter().any(|known| *known == name.as_str())).collect()
+    variables
+        .filter(|(name, value)| name.starts_with("ROWLOCK_API_") && !is_service_link(name, value))
+        .map(|(name, _)| name)
+        .filter(|name| !known.iter().any(|known| *known == name.as_str()))
+        .collect()
+}
+
+/// Kubernetes gives each pod variables for all services of its namespace. Those of a service named `rowlock-api` or
+/// `rowlock-api-…` have this server's prefix.
+fn is_service_link(name: &str, value: &str) -> bool {
+    let is_protocol = |word: &str| ["TCP", "UDP", "SCTP"].contains(&&*word.to_ascii_uppercase());
+    let words: Vec<&str> = name.split('_').collect();
+    (0..words.len()).any(|from| match words[from..] {
+        ["SERVICE", "HOST"] | ["SERVICE", "PORT", ..] => true,
+        ["PORT"] => value.split_once("://").is_some_and(|(scheme, _)| is_protocol(scheme)),
+        ["PORT", port, protocol, ..] => port.parse::<u16>().is_ok() && is_protocol(protocol),
+        _ => false,
+    })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -281,8 +297,9 @@ impl Config {
     /// Reads the configuration from the arguments, the environment and the configuration file. On an error, prints it
     /// and exits the process.
     pub fn read() -> Self {
-        let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-        if let Some(name) = unknown_env_names(names).first() {
+        let text = |it: std::ffi::OsString| it.to_string_lossy().into_owned();
+        let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
+        if let Some(name) = unknown_env_names(variables).first() {
             let what = format!("the environment sets {name}, which is no setting of this server\n");
             <Self as clap::CommandFactory>::command()
                 .error(clap::error::ErrorKind::UnknownArgument, what)
@@ -311,8 +328,22 @@ mod tests {
     #[test]
     fn misspelt_environment_variable_is_reported() {
         let names = ["PATH", "ROWLOCK_API_RATE_LIMIT", "ROWLOCK_API_RATE_LIMT", "ROWLOCK_LOG"];
-        let unknown = unknown_env_names(names.into_iter().map(str::to_owned));
+        let unknown =
+            unknown_env_names(names.into_iter().map(|it| (it.to_owned(), "1".to_owned())));
         assert_eq!(unknown, ["ROWLOCK_API_RATE_LIMT"]);
+    }
+
+    #[test]
+    fn service_links_of_kubernetes_are_not_taken_for_misspelt_settings() {
+        let variables = [
+            ("ROWLOCK_API_SERVICE_PORT_HTTP", "80"),
+            ("ROWLOCK_API_METRICS_SERVICE_HOST", "10.96.0.8"),
+            ("ROWLOCK_API_METRICS_PORT", "tcp://10.96.0.8:9100"),
+            ("ROWLOCK_API_PORT_443_UDP_ADDR", "10.96.0.7"),
+            ("ROWLOCK_API_PORT", "8080"),
+        ];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        assert_eq!(unknown_env_names(variables.into_iter()), ["ROWLOCK_API_PORT"]);
     }
 
     #[test]

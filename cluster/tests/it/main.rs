@@ -13,6 +13,7 @@ mod damaged_replica;
 mod diagnosis;
 mod full_disk;
 mod imports;
+mod kubernetes;
 mod lost_majority;
 mod members;
 mod money;
