@@ -49,8 +49,9 @@ pub const STRIPE_URL: &str = "https://api.stripe.com";
 const SCRIPT_URL: &str = "https://js.stripe.com/basil/stripe.js";
 /// Content security policy for that script: its sources, its frames, and the addresses that it calls.
 const SCRIPT_POLICY: &str = "script-src 'self' https://js.stripe.com https://*.js.stripe.com; \
-     frame-src https://js.stripe.com https://*.js.stripe.com https://hooks.stripe.com; \
-     connect-src 'self' https://api.stripe.com";
+     frame-src https://js.stripe.com https://*.js.stripe.com https://hooks.stripe.com \
+     https://link.com https://*.link.com; \
+     connect-src 'self' https://api.stripe.com https://link.com https://*.link.com";
 /// Timeout of a call. It is shorter than the saga's timeout for a provider, which is shorter than a route's.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// The first pause after Stripe has refused a call with 429. Each further pause is twice as long.

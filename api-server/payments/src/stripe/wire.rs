@@ -234,7 +234,8 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
     }
 }
 
-/// A payment with its charge, for the signs of fraud in it. Accounts without Radar have no score.
+/// A payment with its charge, for the signs of fraud in it. Only accounts with Radar for Fraud Teams get a score;
+/// others get a level.
 #[derive(Debug, Deserialize)]
 pub(super) struct Paid {
     #[serde(default)]
@@ -244,7 +245,13 @@ pub(super) struct Paid {
 impl Paid {
     pub(super) fn fraud_signals(&self) -> FraudSignals {
         let charge = &self.latest_charge;
-        let risk = charge["outcome"]["risk_score"].as_u64();
+        // The scores at which Radar's levels begin by default.
+        let of_level = match charge["outcome"]["risk_level"].as_str() {
+            Some("elevated") => Some(65),
+            Some("highest") => Some(75),
+            _ => None,
+        };
+        let risk = charge["outcome"]["risk_score"].as_u64().or(of_level);
         let card = charge["payment_method_details"]["card"]["fingerprint"].as_str();
         FraudSignals {
             risk: risk.and_then(|risk| u32::try_from(risk).ok()),
@@ -264,6 +271,20 @@ mod tests {
         body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
         let read: PaymentIntent = serde_json::from_value(body).unwrap();
         read.into_intent().map(|intent| intent.state)
+    }
+
+    #[test]
+    fn charge_without_a_risk_score_is_scored_by_its_risk_level() {
+        for (outcome, risk) in [
+            (json!({"risk_level": "elevated"}), Some(65)),
+            (json!({"risk_level": "highest"}), Some(75)),
+            (json!({"risk_level": "highest", "risk_score": 91}), Some(91)),
+            (json!({"risk_level": "normal"}), None),
+            (json!({"risk_level": "not_assessed"}), None),
+        ] {
+            let paid = Paid { latest_charge: json!({"outcome": outcome}) };
+            assert_eq!(paid.fraud_signals().risk, risk, "{outcome}");
+        }
     }
 
     #[test]
