@@ -123,7 +123,8 @@ impl Location {
         let uri: hyper::Uri = endpoint.parse().context("read AWS_ENDPOINT_URL")?;
         let server = uri.authority().context("AWS_ENDPOINT_URL names no server")?;
         let is_plain = uri.scheme_str() == Some("http");
-        let endpoint = format!("{}://{server}", if is_plain { "http" } else { "https" });
+        let scheme = if is_plain { "http" } else { "https" };
+        let endpoint = format!("{scheme}://{server}{}", uri.path());
         reqwest::Url::parse(&endpoint).context("read AWS_ENDPOINT_URL")?;
         let options = ClientOptions::new()
             .with_allow_http(is_plain)
@@ -134,13 +135,22 @@ impl Location {
             .with_bucket_name(bucket)
             .with_region(region)
             .with_endpoint(endpoint)
-            .with_access_key_id(needed("AWS_ACCESS_KEY_ID")?)
-            .with_secret_access_key(needed("AWS_SECRET_ACCESS_KEY")?)
             .with_disable_bulk_delete(
                 named("AWS_DISABLE_BULK_DELETE").is_some_and(|it| it == "true"),
             )
             .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
             .with_client_options(options);
+        if named("AWS_ACCESS_KEY_ID").is_none_or(|it| it.is_empty()) && has_role(&named) {
+            for name in ROLE_VARIABLES.into_iter().flatten() {
+                if let Some(value) = named(name) {
+                    builder = builder.with_config(name.to_lowercase().parse()?, value);
+                }
+            }
+        } else {
+            builder = builder
+                .with_access_key_id(needed("AWS_ACCESS_KEY_ID")?)
+                .with_secret_access_key(needed("AWS_SECRET_ACCESS_KEY")?);
+        }
         if let Some(token) = named("AWS_SESSION_TOKEN") {
             builder = builder.with_token(header_safe("AWS_SESSION_TOKEN", token)?);
         }
@@ -269,6 +279,20 @@ pub fn described(error: impl std::error::Error + 'static) -> anyhow::Error {
     }
 }
 
+/// The variables by which a platform gives a program a role: EKS by web identity, EKS Pod Identity, and ECS.
+const ROLE_VARIABLES: [&[&str]; 3] = [
+    &["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN"],
+    &["AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"],
+    &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"],
+];
+
+/// The role of an EC2 instance has no variables. It must be asked for: elsewhere, a forgotten key would end in a long
+/// wait for the metadata service instead of a clear error.
+fn has_role(named: &impl Fn(&str) -> Option<String>) -> bool {
+    ROLE_VARIABLES.iter().any(|names| names.iter().all(|name| named(name).is_some()))
+        || named("AWS_EC2_METADATA_DISABLED").is_some_and(|it| it == "false")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -295,6 +319,20 @@ mod tests {
         assert!(refused("s3:///p", &[]).contains("names no bucket"));
         assert!(refused("s3://a b", &[]).contains("names no bucket"));
         assert!(refused("gs://b", &[]).contains("write s3://bucket"));
+    }
+
+    #[test]
+    fn bucket_with_all_variables_of_a_role_needs_no_keys() {
+        let none = [("AWS_ACCESS_KEY_ID", None), ("AWS_SECRET_ACCESS_KEY", None)];
+        let role = [
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", Some("http://127.0.0.1:1")),
+            ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", Some("token")),
+        ];
+        open("s3://b", &[&none[..], &role].concat()).unwrap();
+        open("s3://b", &[&none[..], &role[..1]].concat()).unwrap_err();
+        for name in ROLE_VARIABLES.into_iter().flatten() {
+            name.to_lowercase().parse::<object_store::aws::AmazonS3ConfigKey>().unwrap();
+        }
     }
 
     #[test]

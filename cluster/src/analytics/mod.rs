@@ -146,10 +146,7 @@ async fn write(client: &Client, plan: &Plan, stale: &Stale) -> anyhow::Result<us
         files += 1;
     }
     if let Some(visits) = &plan.visits {
-        for file in visits::write(client, &plan.dir, visits).await? {
-            copy(plan, &file).await?;
-            files += 1;
-        }
+        files += visits::write(client, plan, visits).await?;
     }
     Ok(files)
 }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use rowlock_client::{Client, Error};
 use serde::Deserialize;
 
-use super::{Row, file, table};
+use super::{Plan, Row, copy, file, table};
 
 /// Increase of a count, as an API server writes it.
 #[derive(Debug, Deserialize)]
@@ -22,18 +23,17 @@ struct Line {
     count: i64,
 }
 
-/// Writes a file for each day that has newer counts.
-pub(super) async fn write(
-    client: &Client,
-    dir: &Path,
-    visits: &Path,
-) -> anyhow::Result<Vec<PathBuf>> {
-    let mut files = Vec::new();
+/// Writes and copies a file for each day that has newer counts. Returns their number.
+///
+/// A file's modification time says up to when its counts have reached the bucket, so that the next export repeats a
+/// copy that failed or was interrupted.
+pub(super) async fn write(client: &Client, plan: &Plan, visits: &Path) -> anyhow::Result<usize> {
+    let mut files = 0;
     let read = || format!("read {}", visits.display());
     for entry in fs::read_dir(visits).with_context(read)? {
         let entry = entry?;
         let (day, to) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
-        let to_file = file(dir, &day, "visits");
+        let to_file = file(&plan.dir, &day, "visits");
         let written = fs::metadata(&to_file).and_then(|it| it.modified()).ok();
         let sources: Vec<_> = fs::read_dir(&to).with_context(read)?.collect::<Result<_, _>>()?;
         let mut is_new = false;
@@ -45,6 +45,8 @@ pub(super) async fn write(
         if !is_new {
             continue;
         }
+        // File systems take times from a coarser clock.
+        let began = SystemTime::now() - Duration::from_secs(1);
         let mut counts: BTreeMap<(u64, String, String, String), i64> = BTreeMap::new();
         for source in sources {
             let text = fs::read_to_string(source.path()).with_context(read)?;
@@ -58,7 +60,11 @@ pub(super) async fn write(
         }
         let rows = rows(client, counts).await?;
         table::write(&to_file, rows.into_iter().map(Ok))?;
-        files.push(to_file);
+        let set_time = |time| fs::File::open(&to_file)?.set_modified(time);
+        set_time(UNIX_EPOCH)?;
+        copy(plan, &to_file).await?;
+        set_time(began)?;
+        files += 1;
     }
     Ok(files)
 }

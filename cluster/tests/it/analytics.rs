@@ -2,12 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::mpsc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::playground::json as rowctl_json;
+use crate::playground::{Running, free_ports, json as rowctl_json};
+use crate::require_servers;
 use crate::shop::{Shop, text};
 
 fn ask(query: &str) -> Vec<Value> {
@@ -135,4 +140,47 @@ pub(crate) async fn agrees(shop: &Shop, organiser: &str, data: &Path) {
     rowctl_json(&export, data);
     files(&dir.join("steps"), &mut after);
     assert!(before == after && before.len() > 1, "{:?}", after.keys());
+}
+
+#[tokio::test]
+async fn visits_file_whose_copy_failed_is_copied_by_the_next_export() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let _running = Running(data);
+    let port = free_ports().to_string();
+    rowctl_json(
+        &["playground", "--nodes", "1", "--apis", "0", "--grpc-port", &port, "--detach"],
+        data,
+    );
+    let (to, visits) = (data.join("analytics"), data.join("counted"));
+    fs::create_dir_all(visits.join("2026-12-01")).unwrap();
+    let mut counts = fs::File::create(visits.join("2026-12-01/api.jsonl")).unwrap();
+    writeln!(counts, r#"{{"hour_ms": 1796083200000, "what": "searched", "count": 3}}"#).unwrap();
+    counts.set_modified(UNIX_EPOCH + Duration::from_secs(1)).unwrap();
+
+    // A store below a path, which refuses the first request and accepts the second.
+    let store = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}/storage/v1/s3", store.local_addr().unwrap());
+    let (requested, requests) = mpsc::channel();
+    std::thread::spawn(move || {
+        for status in ["403 Forbidden", "200 OK"] {
+            let mut socket = store.accept().unwrap().0;
+            let mut lines = BufReader::new(socket.try_clone().unwrap()).split(b'\n');
+            requested.send(String::from_utf8(lines.next().unwrap().unwrap()).unwrap()).unwrap();
+            let head = "ETag: \"1\"\r\nContent-Length: 0\r\nConnection: close";
+            write!(socket, "HTTP/1.1 {status}\r\n{head}\r\n\r\n").unwrap();
+            lines.take_while(Result::is_ok).count();
+        }
+    });
+    let export = || {
+        let mut rowctl = Command::new(env!("CARGO_BIN_EXE_rowctl"));
+        rowctl.args(["feed", "export", "--once", "--copy-to", "s3://sales"]).arg(&to);
+        rowctl.arg("--visits").arg(&visits).arg("--data").arg(data).env_clear();
+        rowctl.envs([("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
+        rowctl.env("AWS_ENDPOINT_URL", &endpoint).output().unwrap().status.success()
+    };
+    assert_eq!([export(), export(), export()], [false, true, true]);
+    let put = "PUT /storage/v1/s3/sales/steps/day%3D2026-12-01/visits.parquet HTTP/1.1\r";
+    assert_eq!(requests.try_iter().collect::<Vec<_>>(), [put, put]);
 }
