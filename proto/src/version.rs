@@ -12,7 +12,7 @@ pub struct ClusterVersion(u32);
 impl ClusterVersion {
     /// The commands, records and rules of the release `ea85dc10`.
     pub const V1: Self = Self(1);
-    /// Those of Rowlock 0.1.0.
+    /// The commands, records and rules of Rowlock 0.1.0.
     pub const V2: Self = Self(2);
     /// The newest version that this build supports.
     pub const NEWEST: Self = Self::V2;

@@ -41,7 +41,7 @@ pub(crate) struct BestAvailable {
     ticket_types: Option<Vec<String>>,
 }
 
-/// How close together the seats must be. `preferred` tries side by side, then one row, then groups that are as large as
+/// The required closeness of the seats. `preferred` tries side by side, then one row, then groups that are as large as
 /// possible. `same-row` requires one row. `adjacent` requires seats side by side.
 #[derive(Clone, Copy, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]

@@ -64,7 +64,7 @@ pub struct NewWaitlistEntry {
     accessible: bool,
 }
 
-/// How close together the places must be. `preferred` means as close as possible. `adjacent` requires seats side by
+/// The required closeness of the places. `preferred` means as close as possible. `adjacent` requires seats side by
 /// side, or places in one standing area.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]

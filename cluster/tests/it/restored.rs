@@ -1,4 +1,4 @@
-//! What customers and auditors find in a playground that was restored from a backup.
+//! A restored playground, as customers and auditors find it.
 
 use std::path::Path;
 

@@ -17,7 +17,7 @@ const SCREENS: &str = "screen|the screen|movie screen|cinema screen|leinwand|éc
     filmduk|lærred|lerret|valkokangas|ekran|plátno|vászon|экран|екран|οθόνη|perde|מסך|شاشة|银幕|銀幕|\
     スクリーン|스크린|layar";
 
-/// What the audience faces, in order of precedence. A stage outranks a court, because an arena concert has its stage on
+/// Things that an audience faces, in order of precedence. A stage outranks a court, because an arena concert has its stage on
 /// the court.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sight {
