@@ -78,6 +78,7 @@
 pub mod accounts;
 pub mod audit;
 pub mod blocked;
+pub mod budgets;
 mod calls;
 mod capacities;
 mod change_detail;

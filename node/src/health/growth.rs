@@ -125,6 +125,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
             | Organisation::SetLegal { .. }
             | Organisation::SetLanguage { .. }
             | Organisation::NumberPaper { .. }
+            | Organisation::SpendBudget { .. }
             | Organisation::OpenTill { .. }
             | Organisation::OpenShift { .. }
             | Organisation::CloseShift { .. },

@@ -255,6 +255,7 @@ commands! {
         203 "report-webhook" 10 => ReportWebhook { organisation, webhook as Raw, report },
         232 "set-legal-details" 11 => SetLegal { organisation, legal },
         231 "number-paper" 12 => NumberPaper { organisation, booking, paper, year },
+        340 "spend-budget" 44 => SpendBudget { organisation, charges } since V2,
         233 "open-till" 13 => OpenTill { organisation, clerk, currency },
         234 "open-shift" 14 => OpenShift { organisation, opening },
         235 "close-shift" 15 => CloseShift { organisation, shift, after, counted },

@@ -15,6 +15,7 @@
 
 pub mod accounts;
 mod booking;
+pub mod budgets;
 mod change;
 mod command;
 mod command_code;

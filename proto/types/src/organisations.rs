@@ -4,6 +4,7 @@ use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, UserId};
 
 use crate::accounts::{ApiKey, SecretHash};
+use crate::budgets::{self, Charge};
 use crate::command::{NAME_BYTES_MAX, TEXT_BYTES_MAX, invalid, required, text};
 use crate::reply::Refusal;
 use crate::shifts::{Opening, Till, check_currency};
@@ -90,6 +91,8 @@ pub enum OrganisationCommand {
         paper: u32,
         year: u16,
     },
+    /// Adds to daily counters of a seller, all or none. Only the cluster itself may send this command.
+    SpendBudget { organisation: OrganisationId, charges: Vec<Charge> },
     /// Opens a till, which adds up what a clerk takes at the desk from now on. Only the cluster itself may send this
     /// command and the next two.
     OpenTill { organisation: OrganisationId, clerk: UserId, currency: [u8; 3] },
@@ -174,6 +177,7 @@ impl OrganisationCommand {
             Self::ReportWebhook { report, .. } => report.check(),
             Self::SetLegal { legal, .. } => legal.check(),
             Self::SetLanguage { language, .. } => text("language", language, LANGUAGE_BYTES_MAX),
+            Self::SpendBudget { charges, .. } => budgets::check(charges),
             Self::OpenTill { currency, .. } => check_currency(currency),
             Self::OpenShift { opening, .. } => check_currency(&opening.currency),
             Self::Withdraw { .. }

@@ -42,6 +42,7 @@
 //! 36 id:16                              the key of the request that made a venue, an event or a ticket's transfer
 //! 38 slot:u16 no:u32                    a pending cancellation; absent: none
 //! 40 slot:u16 no:u32 block:u32          0: risk thresholds; n: risk notes on the nth 64 bookings
+//! 56 day:u64 organisation:16 u64        a counter of a seller's daily budgets
 //! ```
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
@@ -102,6 +103,8 @@ pub enum RecordKey {
     RequestKey(u128),
     GracePeriod(EventNo),
     Risk(EventNo, u32),
+    /// Day since 1970, seller, and the id of the counter.
+    Budget(u64, OrganisationId, u64),
 }
 
 /// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
@@ -138,6 +141,7 @@ impl RecordKey {
             | Self::Memberships(_)
             | Self::ReceiptNumber(..)
             | Self::Till(..)
+            | Self::Budget(..)
             | Self::Shift(..)
             | Self::RequestKey(_)
             | Self::UserList(..) => None,
@@ -203,6 +207,12 @@ impl RecordKey {
                 out.extend_from_slice(&seller.to_bytes());
                 out.extend_from_slice(&booking.to_bytes());
                 out.extend_from_slice(&place.to_be_bytes());
+            }
+            Self::Budget(day, seller, counter) => {
+                out.push(56);
+                out.extend_from_slice(&day.to_be_bytes());
+                out.extend_from_slice(&seller.to_bytes());
+                out.extend_from_slice(&counter.to_be_bytes());
             }
             Self::Till(seller, clerk, currency) => {
                 out.push(32);
@@ -361,6 +371,12 @@ impl RecordKey {
                 let (clerk, currency) = rest.split_first_chunk::<16>()?;
                 let seller = OrganisationId::from_bytes(*seller);
                 Self::Till(seller, UserId::from_bytes(*clerk), currency.try_into().ok()?)
+            }
+            56 => {
+                let (day, rest) = rest.split_first_chunk::<8>()?;
+                let (seller, counter) = rest.split_first_chunk::<16>()?;
+                let counter = u64::from_be_bytes(counter.try_into().ok()?);
+                Self::Budget(u64::from_be_bytes(*day), OrganisationId::from_bytes(*seller), counter)
             }
             33 => {
                 let (seller, key) = rest.split_first_chunk::<16>()?;

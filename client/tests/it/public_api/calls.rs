@@ -81,6 +81,9 @@ functions! { Client:
     ) -> Result<audit::EventAsOf, audit::AsOfError>;
     async audit_head(it: &Client, event: EventId) -> Answer<(audit::AuditHead, u32)>;
     async restores(it: &Client, event: EventId) -> Answer<restores::Restores>;
+    async spend_budget(
+        it: &Client, seller: OrganisationId, charges: &[rowlock_client::budgets::Charge],
+    ) -> Answer<()>;
     async receipt_numbers(
         it: &Client, seller: OrganisationId, booking: BookingId,
     ) -> Answer<Vec<restores::ReceiptNumber>>;

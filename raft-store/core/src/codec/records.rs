@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{OrganisationId, RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;
+use rowlock_types::budgets::Counter;
 use rowlock_types::risk::{RiskLimits, RiskNote};
 use rowlock_types::shifts::Till;
 use rowlock_types::{Buyer, User};
@@ -57,6 +58,8 @@ records! {
     /// Idempotency key of the request that created a venue or an event, or last transferred a ticket.
     RequestKeyRecord: RequestKey => RequestKey, 24;
     TillRecord: &Till => Till, 32;
+    /// A counter of a seller's daily budgets.
+    BudgetRecord: &Counter => Counter, 64;
     /// The cluster's membership record.
     ClusterRow: &ClusterRecord => ClusterRecord, 1_024;
 }

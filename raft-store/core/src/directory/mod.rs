@@ -14,6 +14,7 @@ use rowlock_types::User;
 
 use self::accounts::Account;
 use self::organisations::Organisation;
+use self::organisations::budgets::Budgets;
 use self::organisations::receipt_numbers::Series;
 use self::organisations::shifts::{Shifts, Tills};
 use self::user_lists::UserList;
@@ -31,6 +32,7 @@ pub(crate) struct Directory {
     pub memberships: BTreeMap<UserId, BTreeMap<OrganisationId, u64>>,
     /// Receipt numbers, by seller. Receipts without an organisation are stored under ID 0.
     pub series: BTreeMap<OrganisationId, Series>,
+    pub budgets: Budgets,
     pub tills: Tills,
     pub shifts: BTreeMap<OrganisationId, Shifts>,
 }

@@ -10,6 +10,7 @@
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::money::Paper;
 use rowlock_types::{Answer, Reply, invalid};
 
@@ -18,6 +19,8 @@ use crate::request::{check_seller, refuse};
 
 /// Most receipts of one booking. The limit is higher than the number of payments and refunds that a booking can have.
 const DOCUMENTS_MAX: usize = 512;
+/// Documents from this position on are no receipts: each records that a message of the organiser was sent.
+const FIRST_MESSAGE: u32 = 1 << 31;
 
 impl Context<'_> {
     pub(crate) fn store_document(
@@ -35,11 +38,23 @@ impl Context<'_> {
         if known.iter().any(|known| known.place == document.place) {
             return Ok(Reply::Done);
         }
-        if known.len() >= DOCUMENTS_MAX {
+        // Since version 2 messages have a limit of their own, so that they can't use up the room for receipts. At that
+        // limit the oldest is forgotten.
+        let are_apart = self.outbox.version >= ClusterVersion::V2;
+        let is_message = |it: &Paper| are_apart && it.place >= FIRST_MESSAGE;
+        let same_kind = known.iter().filter(|it| is_message(it) == is_message(document));
+        let is_full = same_kind.count() >= DOCUMENTS_MAX;
+        if is_full && !is_message(document) {
             return Err(invalid(format!("a booking has no more than {DOCUMENTS_MAX} papers")));
         }
+        let forgotten = known.iter().position(is_message).filter(|_| is_full);
         let seq = booking.seq();
-        self.change_money(seq, |money| money.documents.push(document.clone()));
+        self.change_money(seq, |money| {
+            if let Some(oldest) = forgotten {
+                money.documents.remove(oldest);
+            }
+            money.documents.push(document.clone());
+        });
         Ok(Reply::Done)
     }
 }

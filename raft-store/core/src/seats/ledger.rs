@@ -42,7 +42,7 @@ pub struct Money {
     pub added: Vec<(Place, u64)>,
     /// Completed exchanges, at most `EXCHANGES_MAX`.
     pub exchanges: Vec<Exchanged>,
-    /// Issued receipts and credit notes, at most `DOCUMENTS_MAX`, each with a distinct position.
+    /// Issued receipts and records of sent messages, at most `DOCUMENTS_MAX` of each. Their positions are distinct.
     pub documents: Vec<Paper>,
 }
 

@@ -7,6 +7,7 @@
 //! - `mass_expiry`: thousands of holds that expire in the same second
 //! - `documents`: seat maps, venues and users
 //! - `receipts`: receipts and their sequential numbers
+//! - `budgets`: daily counters of sellers
 //! - `risk`: fraud review of orders
 //! - `shifts`: tills and shifts at the desk
 //! - `waiting_room`: admission, and the draw recomputed from the feed alone
@@ -16,6 +17,7 @@
 //! - `goldens`: the stored bytes of commands, changes and records, which never change
 
 mod best_available;
+mod budgets;
 mod documents;
 mod fixture;
 mod goldens;

@@ -64,6 +64,22 @@ fn receipt_stored_twice_keeps_its_first_content() {
 }
 
 #[test]
+fn messages_leave_room_for_receipts_after_the_upgrade() {
+    let mut world = World::on_sale(GALA, 6, |_| ());
+    let (booking, message) = (sell(&mut world, GALA, 1), 1 << 31);
+    (0..512).for_each(|number| world.done(store_receipt(booking, message + number, "sent")));
+    let full = world.answer(SYSTEM, 1, store_receipt(booking, 0, "receipt"));
+    assert_eq!(full.unwrap_err().code, ErrorCode::Invalid);
+    world.done(CommandKind::RaiseVersion { version: 2 });
+    world.done(store_receipt(booking, 0, "receipt"));
+    world.done(store_receipt(booking, message + 512, "sent"));
+    let stored = world.reloaded().receipts(booking).unwrap();
+    let places: Vec<u32> = stored.iter().map(|paper| paper.place).collect();
+    assert_eq!((places.len(), places[0]), (513, message + 1));
+    assert_eq!(places[511..], [0, message + 512]);
+}
+
+#[test]
 fn receipt_numbers_have_no_gaps_when_requests_are_repeated() {
     let mut world = World::on_sale(GALA, 6, |_| ());
     let (one, two) = (sell(&mut world, GALA, 0), sell(&mut world, GALA, 1));

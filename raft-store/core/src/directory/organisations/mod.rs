@@ -23,6 +23,7 @@
 //!   organisation without members has no valid API key and no webhook.
 //! - A deleted user has no entries in the index of memberships.
 
+pub(crate) mod budgets;
 pub mod receipt_numbers;
 pub mod shifts;
 pub mod webhooks;
@@ -138,6 +139,7 @@ impl Organisation {
             | OrganisationCommand::SetLegal { .. }
             | OrganisationCommand::SetLanguage { .. }
             | OrganisationCommand::NumberPaper { .. }
+            | OrganisationCommand::SpendBudget { .. }
             | OrganisationCommand::OpenTill { .. }
             | OrganisationCommand::OpenShift { .. }
             | OrganisationCommand::CloseShift { .. }
@@ -272,6 +274,9 @@ impl Directory {
             }
             OrganisationCommand::ReportWebhook { organisation, webhook, report } => {
                 return self.report_webhook(outbox, principal, *organisation, *webhook, report);
+            }
+            OrganisationCommand::SpendBudget { organisation, charges } => {
+                return self.spend_budget(outbox, principal, *organisation, charges);
             }
             OrganisationCommand::NumberPaper { organisation, booking, paper, year } => {
                 return self.number_receipt(

@@ -19,11 +19,11 @@ use self::waitlist::waitlist_keys;
 use super::State;
 use crate::codec::{
     AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
-    BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, ClusterRow, ConsumersRecord, Error,
-    EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord, MembershipsRecord,
-    OrganisationRecord, ReceiptNumberRecord, RequestKeyRecord, RequestsRecord, RetentionRecord,
-    RiskLimitsRecord, ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord,
-    UserRecord, UserRowRecord, VenueRecord, VersionRecord,
+    BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, BudgetRecord, ClusterRow,
+    ConsumersRecord, Error, EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord,
+    MembershipsRecord, OrganisationRecord, ReceiptNumberRecord, RequestKeyRecord, RequestsRecord,
+    RetentionRecord, RiskLimitsRecord, ShardRecord, ShiftRecord, TermsRecord, TillRecord,
+    UserListRecord, UserRecord, UserRowRecord, VenueRecord, VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -98,6 +98,9 @@ impl State {
             RecordKey::RequestKey(subject) => RequestKeyRecord::encode(self.request_key(subject)?),
             RecordKey::Till(seller, clerk, currency) => {
                 TillRecord::encode(self.directory.tills.get(&(seller, clerk, currency))?)
+            }
+            RecordKey::Budget(day, seller, counter) => {
+                BudgetRecord::encode(self.directory.budgets.get(&(day, seller, counter))?)
             }
             RecordKey::Shift(seller, key) => {
                 ShiftRecord::encode(self.directory.shifts.get(&seller)?.get(&key)?)
@@ -262,6 +265,9 @@ impl State {
             }
             RecordKey::Till(seller, clerk, currency) => {
                 self.directory.tills.insert((seller, clerk, currency), TillRecord::decode(bytes)?);
+            }
+            RecordKey::Budget(day, seller, counter) => {
+                self.directory.budgets.insert((day, seller, counter), BudgetRecord::decode(bytes)?);
             }
             RecordKey::Shift(seller, key) => {
                 let shift = ShiftRecord::decode(bytes)?;
@@ -456,6 +462,8 @@ impl State {
                 .keys()
                 .map(|&(seller, clerk, it)| RecordKey::Till(seller, clerk, it)),
         );
+        let counters = self.directory.budgets.keys();
+        keys.extend(counters.map(|&(day, seller, it)| RecordKey::Budget(day, seller, it)));
         for (&seller, shifts) in &self.directory.shifts {
             keys.extend(shifts.keys().map(|&key| RecordKey::Shift(seller, key)));
         }

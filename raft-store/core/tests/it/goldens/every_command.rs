@@ -3,6 +3,7 @@
 use rowlock_proto::OrganisationId;
 use rowlock_types::Tender;
 use rowlock_types::accounts::{ApiKey, Proof, Purpose};
+use rowlock_types::budgets::Charge;
 use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::money::{
     ChargebackOrder, DirectSale, ExchangeOrder, LostRefund, Paper, ReturnOrder,
@@ -454,6 +455,7 @@ fn organisation(f: Fill) -> Named<OrganisationCommand> {
         cash_refunds: f.at(24),
         other_refunds: f.at(25),
     };
+    let charge = Charge { counter: f.at(2), item: f.at(3), amount: f.at(4), limit: f.at(5) };
     let opening = Opening { clerk: f.at(10), currency: f.at(11), float: f.at(12), before: till };
     variants! { OrganisationCommand:
         Create { organisation: f.at(1), owner: f.at(2), name: f.at(3) },
@@ -476,6 +478,7 @@ fn organisation(f: Fill) -> Named<OrganisationCommand> {
         SetLegal { organisation: f.at(1), legal: Box::new(legal) },
         SetLanguage { organisation: f.at(1), language: f.at(2) },
         NumberPaper { organisation: f.at(1), booking: f.at(2), paper: f.at(3), year: f.at(4) },
+        SpendBudget { organisation: f.at(1), charges: vec![charge] },
         OpenTill { organisation: f.at(1), clerk: f.at(2), currency: f.at(3) },
         OpenShift { organisation: f.at(1), opening: Box::new(opening) },
         CloseShift {
