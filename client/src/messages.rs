@@ -113,7 +113,10 @@ pub fn of_sale(change: &Change) -> Option<Message> {
         }
         ChangeKind::TicketUnredeemed { booking, place } => {
             let ticket = booking.ticket(item(*place)).to_string();
-            let data = json!({"bookingId": booking.to_string(), "ticketId": ticket});
+            let mut data = json!({"bookingId": booking.to_string(), "ticketId": ticket});
+            if change.command == "check-out-ticket" {
+                data["left"] = json!(true);
+            }
             ("ticket.unredeemed", About::Booking(*booking), data)
         }
         // The reason is left out: it may name people.

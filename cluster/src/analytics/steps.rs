@@ -20,6 +20,8 @@ use super::journal::Step;
 /// Command that removes places from a cart and leaves the rest.
 const RELEASE_PLACES: &str = "release-places";
 const CONFIRM_DIRECT: &str = "confirm-direct";
+/// Command that ends an admission which was no mistake.
+const CHECK_OUT: &str = "check-out-ticket";
 
 /// The price categories of a hall.
 #[derive(Debug, Default)]
@@ -214,6 +216,10 @@ impl Reader {
             }
             ChangeKind::TicketRedeemed { booking, .. } => {
                 let row = self.booking("let in", *booking, bookings).await?;
+                vec![Row { count: 1, places: 1, ..row }]
+            }
+            ChangeKind::TicketUnredeemed { booking, .. } if command == CHECK_OUT => {
+                let row = self.booking("let out", *booking, bookings).await?;
                 vec![Row { count: 1, places: 1, ..row }]
             }
             ChangeKind::TicketUnredeemed { booking, .. } => {

@@ -11,6 +11,7 @@ use rowlock_proto::{
     VenueId,
 };
 use rowlock_raft_store::audit;
+use rowlock_types::doors::{Attendance, TicketVisit};
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
 use rowlock_types::shifts::Till;
@@ -82,6 +83,11 @@ pub(crate) enum Query {
         opened_ms: (u64, u64),
     },
     Doors(EventId),
+    Attendance {
+        event: EventId,
+        now_ms: u64,
+    },
+    Visits(EventId, Vec<BookingId>),
     Revenue(EventId),
     Consumers,
     /// Answered from disk: see `reads.rs`.
@@ -182,6 +188,8 @@ pub(crate) enum Found {
     },
     User(UserId, Box<User>),
     Doors(DoorCounts),
+    Attendance(Attendance),
+    Visits(Vec<TicketVisit>),
     Revenue(Box<Revenue>),
     Consumers(Vec<ConsumerView>),
     /// Head of the audit chain, and the number of the event in its slot.
@@ -228,6 +236,8 @@ impl Query {
             | Self::Refunds { event, .. }
             | Self::Risk { event, .. }
             | Self::Doors(event)
+            | Self::Attendance { event, .. }
+            | Self::Visits(event, _)
             | Self::Waitlist(event)
             | Self::Terms { event, .. }
             | Self::Waiter { event, .. }
@@ -372,6 +382,13 @@ impl Query {
             Self::Risk { event, after_seq, limit } => {
                 let view = state.risk_of(event, after_seq, limit);
                 Ok(Found::Risk(Box::new(view.ok_or(ErrorCode::EventNotFound)?)))
+            }
+            Self::Attendance { event, now_ms } => {
+                let counts = state.attendance(event, now_ms);
+                Ok(Found::Attendance(counts.ok_or(ErrorCode::EventNotFound)?))
+            }
+            Self::Visits(id, bookings) => {
+                Ok(Found::Visits(state.visits(id, &bookings).ok_or(ErrorCode::EventNotFound)?))
             }
             Self::Doors(id) => Ok(Found::Doors(state.doors(id).ok_or(ErrorCode::EventNotFound)?)),
             Self::Terms { event, after_code, limit } => {

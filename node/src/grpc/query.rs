@@ -65,6 +65,15 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
             limit: limit(wire.limit),
         },
         Kind::GetDoors(wire) => Query::Doors(field("event", wire.event)?),
+        Kind::GetAttendance(wire) => {
+            Query::Attendance { event: field("event", wire.event)?, now_ms: wire.now_ms }
+        }
+        Kind::ListVisits(wire) => {
+            if wire.bookings.len() > PAGE_MAX as usize {
+                return Err(malformed("too many bookings"));
+            }
+            Query::Visits(field("event", wire.event)?, field("bookings", wire.bookings)?)
+        }
         Kind::GetEventMoney(wire) => Query::Revenue(field("event", wire.event)?),
         Kind::GetAuditHead(wire) => Query::AuditHead(field("event", wire.event)?),
         Kind::ListConsumers(_) => Query::Consumers,

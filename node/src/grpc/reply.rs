@@ -91,6 +91,8 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::Account(it) => Kind::Account(it.into_wire()),
         Found::Booking(it) => Kind::Booking(it.into_wire()),
         Found::Doors(it) => Kind::Doors(it.into_wire()),
+        Found::Attendance(it) => Kind::Attendance(it.into_wire()),
+        Found::Visits(it) => Kind::Visits(v1::TicketVisits { visits: it.into_wire() }),
         Found::Event(it) => Kind::Event(it.into_wire()),
         Found::Terms(it) => Kind::EventTerms(it.into_wire()),
         Found::OldListings(it) => Kind::OldListings(it.into_wire()),

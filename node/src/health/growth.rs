@@ -59,7 +59,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         | Kind::TransferTicket { .. }
         | Kind::RedeemTicket { .. }
         | Kind::UnredeemTicket { .. }
-        | Kind::Door(Door::Void { .. } | Door::Merge { .. })
+        | Kind::Door(Door::Void { .. } | Door::CheckOut { .. } | Door::Merge { .. })
         // Organisers' changes to events that exist.
         | Kind::UpdateEvent { .. }
         | Kind::PublishEvent { .. }

@@ -230,7 +230,7 @@ pub enum CommandKind {
         RevokeCancellation
     ))]
     Life(LifeCommand),
-    #[wire(cases(VoidTicket, MergeScans))]
+    #[wire(cases(VoidTicket, CheckOutTicket, MergeScans))]
     Door(DoorCommand),
     /// Sales without a payment provider, and other commands about money.
     Money(MoneyCommand),
@@ -381,9 +381,9 @@ impl CommandKind {
             | Self::RedeemTicket { booking, .. }
             | Self::UnredeemTicket { booking, .. }
             | Self::SetBuyer { booking, .. } => Some(Subject::Booking(booking.locator())),
-            Self::Door(DoorCommand::Void { booking, .. }) => {
-                Some(Subject::Booking(booking.locator()))
-            }
+            Self::Door(
+                DoorCommand::Void { booking, .. } | DoorCommand::CheckOut { booking, .. },
+            ) => Some(Subject::Booking(booking.locator())),
             Self::Door(DoorCommand::Merge { event, .. }) => Some(Subject::Event(*event)),
             Self::Money(money) => Some(Subject::Booking(money.booking().locator())),
             // An event with scheduled work is already in memory, or needs nothing from disk for that work.

@@ -182,6 +182,7 @@ commands! {
     group 28 => Door(DoorCommand) {
         140 "void-ticket" 0 => Void { booking, place, reason },
         141 "merge-scans" 1 => Merge { event, scans },
+        320 "check-out-ticket" 36 => CheckOut { booking, place, seen_ms } since V2,
     }
 
     group 29 => Money(MoneyCommand) {

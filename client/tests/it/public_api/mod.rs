@@ -14,6 +14,7 @@
 #[macro_use]
 mod macros;
 
+mod attendance;
 mod calls;
 mod cancellations;
 mod complete;

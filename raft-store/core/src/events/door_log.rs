@@ -1,12 +1,12 @@
 //! Door records of an event.
 //!
-//! Invariants: a ticket has a note only if it was voided, scanned offline or had a redemption undone. The counts per
-//! door are derived from the tickets, are never 0, and are not stored.
+//! Invariants: a ticket has a note only if it was voided, scanned offline or had an admission ended. The counts per
+//! door are those of the redeemed tickets. They are derived, are never 0, and are not stored.
 
 use std::collections::BTreeMap;
 
 use rowlock_proto::ids::RequestKey;
-use rowlock_types::doors::Void;
+use rowlock_types::doors::{Visit, Void};
 
 use crate::record_key::BOOKINGS_PER_BLOCK;
 use crate::seats::bookings::Bookings;
@@ -24,8 +24,10 @@ pub struct Note {
     pub merged: Option<Merged>,
     /// Keys of the scans that were reported as conflicts.
     pub conflicts: Vec<RequestKey>,
-    /// Redemptions that were undone as mistakes.
+    /// Redemptions that were undone or have ended.
     pub undone: Vec<Undone>,
+    /// The last admission that ended without being undone. Once set, it is never cleared. Since cluster version 2.
+    pub visit: Option<Visit>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
@@ -81,6 +83,16 @@ impl DoorLog {
 
     pub fn void(&self, seq: u32, place: u32) -> Option<&Void> {
         self.note(seq, place)?.void.as_ref()
+    }
+
+    pub fn visit(&self, seq: u32, place: u32) -> Option<&Visit> {
+        self.note(seq, place)?.visit.as_ref()
+    }
+
+    /// Returns the last finished visit of each ticket of a booking.
+    pub fn visits_of(&self, seq: u32) -> impl Iterator<Item = (u32, &Visit)> {
+        let notes = self.notes.range((seq, 0)..=(seq, u32::MAX));
+        notes.filter_map(|(&(_, place), note)| Some((place, note.visit.as_ref()?)))
     }
 
     /// Redemptions of a ticket that were undone.

@@ -451,9 +451,7 @@ pub(super) fn check_tickets(
     let seq = booking.id.locator().seq();
     let tickets = booking.extras.as_ref().map(|extras| &extras.tickets);
     let ticket = |place: &u32| tickets.and_then(|tickets| tickets.get(place));
-    if let Some(&place) =
-        given.iter().find(|&it| ticket(it).is_some_and(|it| it.redeemed.is_some()))
-    {
+    if let Some(&place) = given.iter().find(|&&place| event.is_used(booking, place)) {
         return Err(refusal_for_place(ErrorCode::TicketRedeemed, place));
     }
     if let Some(&place) = given.iter().find(|&&it| event.doors.void(seq, it).is_some()) {

@@ -137,12 +137,7 @@ impl Context<'_> {
         }
         let RefundedPlaces { numbers: wanted, is_all, price, taxes } =
             self.event.places_to_refund(booking, &order.places, &order.seats)?;
-        let tickets = booking.extras.as_ref().map(|extras| &extras.tickets);
-        let used = |place: &&u32| {
-            let ticket = tickets.and_then(|tickets| tickets.get(place));
-            ticket.is_some_and(|ticket| ticket.redeemed.is_some())
-        };
-        if let Some(&place) = wanted.iter().find(used) {
+        if let Some(&place) = wanted.iter().find(|&&place| self.event.is_used(booking, place)) {
             let limit = place.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::TicketRedeemed) });
         }

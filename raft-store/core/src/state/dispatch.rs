@@ -70,6 +70,9 @@ impl State {
             CommandKind::Door(DoorCommand::Void { booking, place, reason }) => {
                 self.booking_context(*booking)?.void_ticket(key, *booking, *place, reason)
             }
+            CommandKind::Door(DoorCommand::CheckOut { booking, place, seen_ms }) => {
+                self.booking_context(*booking)?.check_out(key, *booking, *place, *seen_ms)
+            }
             CommandKind::Door(DoorCommand::Merge { event, scans }) => {
                 self.event_context(*event)?.merge_scans(scans)
             }

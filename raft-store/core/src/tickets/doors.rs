@@ -8,8 +8,8 @@
 //! - A redemption was undone: resending its scan, online or offline, does not restore it. Resending the undo request
 //!   does not undo a later redemption.
 //! - The door's clock is ahead: the time on the ticket is capped at the replicated clock.
-//! - Friday's offline scan of a multi-day pass arrives after Saturday's online scan: it is accepted, and changes
-//!   nothing.
+//! - Friday's offline scan of a multi-day pass arrives after Saturday's online scan: it is accepted as a visit, and
+//!   Saturday's admission stays.
 //! - The scan is of another event, or of a place that was refunded: each scan gets its own outcome, so the rest of the
 //!   batch is not affected.
 //!
@@ -18,7 +18,7 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey};
-use rowlock_types::doors::{Scan, Void};
+use rowlock_types::doors::{Scan, Visit, Void};
 use rowlock_types::{Answer, ChangeKind, DoorChange, EventState, Redeemed, Reply, ScanOutcome};
 
 use crate::events::context::Context;
@@ -40,7 +40,7 @@ impl Context<'_> {
         }
         let over = self.check_ticket_unused(id, place)?;
         if let Some(entry) = over {
-            self.end_admission((id, place), &entry, key);
+            self.end_visit((id, place), &entry, 0, key);
         }
         let void = Void { key, at_ms: self.outbox.clock.now_ms, reason: reason.to_owned() };
         self.change_door_note(seq, place, |note| note.void = Some(void));
@@ -104,10 +104,12 @@ impl Context<'_> {
         }
         if let Some(later) = entry.as_ref().filter(|it| it.is_after(today)) {
             self.note_undone(seq, place, Undone { scan: key, by: later.key });
+            let visit = Visit { door: scan.door.clone(), entered_ms: at_ms, left_ms: 0 };
+            self.note_visit(seq, place, visit);
             return ScanOutcome::Taken;
         }
         if let Some(entry) = entry.filter(|it| it.is_before(today)) {
-            self.end_admission((id, place), &entry, key);
+            self.end_visit((id, place), &entry, 0, key);
         }
         let redeemed = Redeemed { door: scan.door.clone(), at_ms, key };
         self.change_extras(seq, |extras| {
@@ -138,7 +140,12 @@ impl Context<'_> {
         self.outbox.note(ChangeKind::Door(change));
     }
 
-    fn change_door_note(&mut self, seq: u32, place: u32, change: impl FnOnce(&mut Note)) {
+    pub(super) fn change_door_note(
+        &mut self,
+        seq: u32,
+        place: u32,
+        change: impl FnOnce(&mut Note),
+    ) {
         change(self.event.doors.note_mut(seq, place));
         let no = self.event.no();
         self.outbox.touch(RecordKey::Doors(no, DoorLog::block(seq)));

@@ -2,3 +2,4 @@
 
 pub mod doors;
 pub(crate) mod ticket;
+mod visits;

@@ -68,6 +68,15 @@ impl Context<'_> {
         self.check_unused(id, place, &ticket)
     }
 
+    /// Refuses a ticket that is not valid. Returns its admission, unless that has ended.
+    pub(super) fn current_admission(
+        &self,
+        id: BookingId,
+        place: u32,
+    ) -> Result<Option<Redeemed>, Refusal> {
+        Ok(self.valid_ticket(id, place)?.ticket.redeemed)
+    }
+
     /// Refuses a redeemed ticket, unless it was redeemed on an earlier day and has another valid day. In that case,
     /// returns the earlier admission.
     fn check_unused(
@@ -109,6 +118,12 @@ impl Context<'_> {
             return refuse(ErrorCode::TicketReplaced);
         }
         self.check_unused(id, place, &ticket)?;
+        if let Some(visit) = self.event.doors.visit(seq, place) {
+            // A visitor who has left can't give the rest of the day to somebody else.
+            let (door, at_ms) = (visit.door.clone(), visit.entered_ms);
+            let redeemed = Some(Redeemed { door, at_ms, key: RequestKey(0) });
+            self.check_unused(id, place, &Ticket { redeemed, ..Ticket::default() })?;
+        }
         let version = version.saturating_add(1);
         self.change_extras(seq, |extras| {
             let ticket = extras.tickets.entry(place).or_default();
@@ -141,7 +156,7 @@ impl Context<'_> {
         }
         require(ticket.version == version, ErrorCode::TicketReplaced)?;
         if let Some(entry) = over {
-            self.end_admission((id, place), &entry, key);
+            self.end_visit((id, place), &entry, 0, key);
         }
         let redeemed = Redeemed { door: door.to_owned(), at_ms, key };
         self.change_extras(seq, |extras| {
@@ -166,12 +181,17 @@ impl Context<'_> {
     }
 
     /// Returns the ticket's valid day that contains `at_ms`, or `None` if its type is not limited to particular days.
-    fn day_of_ticket(&self, id: BookingId, place: u32, at_ms: u64) -> Result<Option<Day>, Refusal> {
+    pub(super) fn day_of_ticket(
+        &self,
+        id: BookingId,
+        place: u32,
+        at_ms: u64,
+    ) -> Result<Option<Day>, Refusal> {
         self.event.valid_day(self.event.find_booking(id)?.type_of(place), at_ms)
     }
 
-    /// Ends an admission: it was a mistake, the visitor left, or it was on an earlier day. `by` is the key of the
-    /// request that ends it.
+    /// Ends an admission without a trace, as for a mistake; `end_visit` keeps one. `by` is the key of the request that
+    /// ends it.
     pub(crate) fn end_admission(
         &mut self,
         (id, place): (BookingId, u32),

@@ -230,25 +230,30 @@ impl BlockOfMoney {
     }
 }
 
-/// Door notes of one block of bookings, by booking and place. Version 2 appends the scans that were undone.
+/// Door notes of one block of bookings, by booking and place. Version 2 appends the scans that were undone,
+/// and version 3 the visits.
 #[derive(Debug)]
 pub struct BlockOfNotes;
 
 impl BlockOfNotes {
     pub fn encode<'a>(notes: impl Iterator<Item = (&'a (u32, u32), &'a Note)>) -> Vec<u8> {
-        let (mut all, mut undone) = (Vec::new(), Vec::new());
+        let (mut all, mut undone, mut visits) = (Vec::new(), Vec::new(), Vec::new());
         for (ticket, note) in notes {
             all.push((ticket, V1(note)));
             undone.extend(note.undone.iter().map(|scan| (ticket, scan)));
+            visits.extend(note.visit.iter().map(|visit| (ticket, visit)));
         }
-        Writer::new(all, 256).list(&undone).finish()
+        Writer::new(all, 256).list(&undone).list(&visits).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<Noted>, Error> {
-        let (all, lists) = Reader::new(bytes, 2)?;
+        let (all, mut lists) = Reader::new(bytes, 3)?;
         let mut all: Vec<Noted> = unwrap_v1(all);
-        for (ticket, scan) in lists.last_list()? {
+        for (ticket, scan) in lists.list()? {
             find(&mut all, ticket)?.undone.push(scan);
+        }
+        for (ticket, visit) in lists.last_list()? {
+            find(&mut all, ticket)?.visit = Some(visit);
         }
         Ok(all)
     }
@@ -457,6 +462,7 @@ impl UserRowRecord {
 #[cfg(test)]
 mod tests {
     use rowlock_proto::ids::RequestKey;
+    use rowlock_types::doors::Visit;
 
     use super::*;
     use crate::events::door_log::Undone;
@@ -503,6 +509,19 @@ mod tests {
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, EXTENDED);
         assert_eq!(BlockOfExtras::decode(&bytes).unwrap(), [(1, extras)]);
+    }
+
+    /// Golden bytes for a ticket that came in at door "n" at time 5, and left at time 9.
+    const VISITED: &str = concat!("03", "01", "0102000000", "00", "01", "0102", "016e0509");
+
+    #[test]
+    fn visits_are_appended_after_undone_scans() {
+        let visit = Some(Visit { door: "n".to_owned(), entered_ms: 5, left_ms: 9 });
+        let noted = ((1, 2), Note { visit, ..Note::default() });
+        let bytes = BlockOfNotes::encode(std::iter::once((&noted.0, &noted.1)));
+        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!(hex, VISITED);
+        assert_eq!(BlockOfNotes::decode(&bytes).unwrap(), [noted]);
     }
 
     /// Golden bytes for a ticket that was admitted by scan 0xa1, which request 0xb2 undid.

@@ -74,7 +74,7 @@ layouts! {
     Money {
         receipts, direct, charged, desk_refunds, chargebacks, absorbed, added, exchanges
     } without { return_fees, documents };
-    Note { void, merged, conflicts } without { undone };
+    Note { void, merged, conflicts } without { undone, visit };
     Account {
         passwords, verified_ms, sessions as Numbered, links, deleted, api_keys as Numbered
     } without { texts, ended };

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, EventId, UserId};
+use rowlock_types::doors::{Attendance, TicketVisit};
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
 use rowlock_types::{BookingView, DoorCounts};
@@ -121,7 +122,24 @@ impl State {
         Some(view)
     }
 
-    /// Returns how many tickets were admitted, in all and at each door.
+    /// Returns how many tickets came and how many are inside, in all and at each door. The reader names the time, since
+    /// the clock of an idle shard stands still.
+    pub fn attendance(&self, id: EventId, now_ms: u64) -> Option<Attendance> {
+        Some(self.events.get(&id)?.attendance(now_ms.max(self.clock_ms())))
+    }
+
+    /// Returns the last finished visit of each ticket of these bookings. Bookings of other events have none.
+    pub fn visits(&self, id: EventId, bookings: &[BookingId]) -> Option<Vec<TicketVisit>> {
+        let event = self.events.get(&id)?;
+        let found = bookings.iter().filter_map(|&id| event.find_booking(id).ok());
+        let visits = found.flat_map(|booking| {
+            let visits = event.doors.visits_of(booking.seq());
+            visits.map(|(place, visit)| TicketVisit::new(booking.id, place, visit.clone()))
+        });
+        Some(visits.collect())
+    }
+
+    /// Returns how many tickets are redeemed, in all and at each door.
     pub fn doors(&self, id: EventId) -> Option<DoorCounts> {
         let event = self.events.get(&id)?;
         let listed = event.doors.counts().take(DOORS_LISTED_MAX);

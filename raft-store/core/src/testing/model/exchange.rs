@@ -93,7 +93,7 @@ impl Booking {
             return refused(ErrorCode::Invalid, 0);
         }
         let ticket = |number: &u32| self.tickets.get(number).cloned().unwrap_or_default();
-        if let Some(&scanned) = removed.iter().find(|number| ticket(number).2.is_some()) {
+        if let Some(&scanned) = removed.iter().find(|&&number| self.is_used(number)) {
             return refused(ErrorCode::TicketRedeemed, scanned.into());
         }
         if let Some(&void) = removed.iter().find(|number| self.check_ins.voids.contains_key(number))

@@ -64,9 +64,7 @@ impl Model {
         if let Some(&invalid) = wanted.iter().find(|place| !all.contains(place)) {
             return Response::Refused(ErrorCode::PlaceUnknown, Vec::new(), invalid.into());
         }
-        let scanned =
-            |place: &&u32| booking.tickets.get(place).is_some_and(|ticket| ticket.2.is_some());
-        if let Some(&invalid) = wanted.iter().find(scanned) {
+        if let Some(&invalid) = wanted.iter().find(|&&place| booking.is_used(place)) {
             return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), invalid.into());
         }
         let removed = current.iter().filter(|(place, ..)| wanted.contains(place));

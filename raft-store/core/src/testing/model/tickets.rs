@@ -15,9 +15,15 @@ pub struct CheckIns {
     pub merged: BTreeMap<u32, u64>,
     /// Keys of each undone scan and of the request that undid it.
     pub undone: BTreeMap<u32, Vec<(u64, u64)>>,
+    /// Door and time of every admission that ended without being undone, in the order in which they became known.
+    pub visits: BTreeMap<u32, Vec<(String, u64)>>,
 }
 
 impl CheckIns {
+    fn last_visit(&self, place: u32) -> Option<&(String, u64)> {
+        self.visits.get(&place)?.iter().max_by_key(|(_, at_ms)| *at_ms)
+    }
+
     pub(super) fn was_undone(&self, place: u32, scan: u64) -> bool {
         self.undone.get(&place).is_some_and(|all| all.iter().any(|(of, _)| *of == scan))
     }
@@ -33,6 +39,7 @@ pub type OfflineScan = (u64, u32, u32, u32, String, u64);
 #[derive(Clone, Debug)]
 pub enum DoorRequest {
     Void { event_no: usize, number: u32, key: u64, place: u32 },
+    CheckOut { event_no: usize, number: u32, key: u64, place: u32, seen_ms: u64 },
     Merge { event_no: usize, scans: Vec<OfflineScan> },
 }
 
@@ -46,8 +53,38 @@ pub enum ScanOutcome {
     Unknown,
 }
 
+impl Booking {
+    /// Returns true if somebody came in with the ticket, even if they have left since.
+    pub(super) fn is_used(&self, place: u32) -> bool {
+        self.tickets.get(&place).is_some_and(|ticket| ticket.2.is_some())
+            || self.check_ins.visits.contains_key(&place)
+    }
+}
+
 impl Event {
-    /// Returns the number of people inside, by door.
+    /// Returns the numbers of people who came and who are inside, by door.
+    pub fn attendance_by_door(&self, now_ms: u64) -> BTreeMap<String, (u32, u32)> {
+        let mut counts: BTreeMap<String, (u32, u32)> = BTreeMap::new();
+        for booking in &self.bookings {
+            for (&place, (_, _, scan)) in &booking.tickets {
+                let (door, is_inside) = match (scan, booking.check_ins.last_visit(place)) {
+                    (Some((door, at_ms, _)), _) => {
+                        let ticket_type = &booking.terms.ticket_types[place as usize];
+                        let today = self.validity_day(ticket_type, now_ms);
+                        (door, today.is_ok_and(|day| day.is_none_or(|(from, _)| *at_ms >= from)))
+                    }
+                    (None, Some((door, _))) => (door, false),
+                    (None, None) => continue,
+                };
+                let (came, inside) = counts.entry(door.clone()).or_default();
+                *came += 1;
+                *inside += u32::from(is_inside);
+            }
+        }
+        counts
+    }
+
+    /// Returns the number of redeemed tickets, by door.
     pub fn check_ins_by_door(&self) -> BTreeMap<String, u32> {
         let mut counts = BTreeMap::new();
         let tickets = self.bookings.iter().flat_map(|booking: &Booking| booking.tickets.values());
@@ -125,10 +162,12 @@ impl Model {
         if ticket.1 != version {
             return refuse(ErrorCode::TicketReplaced);
         }
-        if let Some((_, at_ms, _)) = ticket.2
-            && !self.scan_is_from_earlier_day((event_no, number, place), at_ms)
-        {
-            return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        let visited_ms = booking.check_ins.last_visit(place).map(|(_, at_ms)| *at_ms);
+        for at_ms in ticket.2.iter().map(|scan| scan.1).chain(visited_ms) {
+            if !self.scan_is_from_earlier_day((event_no, number, place), at_ms) {
+                return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
+            }
         }
         self.store_ticket(event_no, number, place, (Some(to), version + 1, ticket.2))
     }
@@ -159,7 +198,7 @@ impl Model {
                 return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
             }
             Some(_) | None if known != version => return refuse(ErrorCode::TicketReplaced),
-            Some((_, _, before)) => self.supersede_scan((event_no, number, place), before, key),
+            Some(before) => self.supersede_scan((event_no, number, place), before, key),
             None => {}
         }
         let scan = Some((door.to_owned(), self.clock_ms, key));
@@ -208,10 +247,16 @@ impl Model {
         }
     }
 
-    /// Marks a scan as superseded by the request `by`, which belongs to another day.
-    fn supersede_scan(&mut self, (event_no, number, place): (usize, u32, u32), scan: u64, by: u64) {
+    /// Turns a scan into a visit, which the request `by` has ended: a check-out, or a request of another day.
+    pub(super) fn supersede_scan(
+        &mut self,
+        (event_no, number, place): (usize, u32, u32),
+        (door, at_ms, scan): (String, u64, u64),
+        by: u64,
+    ) {
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
         booking.check_ins.undone.entry(place).or_default().push((scan, by));
+        booking.check_ins.visits.entry(place).or_default().push((door, at_ms));
     }
 
     pub(super) fn apply_door(&mut self, request: &DoorRequest) -> Response {
@@ -219,10 +264,32 @@ impl Model {
             DoorRequest::Void { event_no, number, key, place } => {
                 self.void_ticket(*event_no, *number, *key, *place)
             }
+            DoorRequest::CheckOut { event_no, number, key, place, seen_ms } => {
+                self.check_out((*event_no, *number, *place), *key, *seen_ms)
+            }
             DoorRequest::Merge { event_no, scans } => {
                 Response::Scans(scans.iter().map(|scan| self.merge_scan(*event_no, scan)).collect())
             }
         }
+    }
+
+    fn check_out(&mut self, id: (usize, u32, u32), key: u64, seen_ms: u64) -> Response {
+        let (event_no, number, place) = id;
+        let booking = self.find_booking(event_no, number, 0);
+        if booking.is_some_and(|booking| booking.check_ins.was_undone_by(place, key)) {
+            return Response::Booking(self.snapshot(event_no, number));
+        }
+        let (holder, version, scan) = match self.ticket(event_no, number, place) {
+            Err(code) => return refuse(code),
+            Ok((_, (_, _, None))) => return refuse(ErrorCode::TicketNotRedeemed),
+            Ok((_, (holder, version, Some(scan)))) => (holder, version, scan),
+        };
+        let left_ms = if seen_ms == 0 { self.clock_ms } else { seen_ms.min(self.clock_ms) };
+        if matches!(self.ticket_validity_day(id, left_ms), Ok(Some((_, to))) if scan.1 >= to) {
+            return refuse(ErrorCode::TicketNotRedeemed);
+        }
+        self.supersede_scan(id, scan, key);
+        self.store_ticket(event_no, number, place, (holder, version, None))
     }
 
     fn void_ticket(&mut self, event_no: usize, number: u32, key: u64, place: u32) -> Response {
@@ -236,12 +303,12 @@ impl Model {
             Err(code) => return refuse(code),
             Ok((_, ticket)) => ticket,
         };
-        if let Some((_, at_ms, scan)) = redeemed {
+        if let Some((door, at_ms, scan)) = redeemed {
             let id = (event_no, number, place);
             if !self.scan_is_from_earlier_day(id, at_ms) {
                 return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
             }
-            self.supersede_scan(id, scan, key);
+            self.supersede_scan(id, (door, at_ms, scan), key);
             self.store_ticket(event_no, number, place, (holder, version, None));
         }
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
@@ -282,10 +349,10 @@ impl Model {
             Some(_) | None if known_version != version => return ScanOutcome::Replaced,
             // The ticket was used again on a later day, and that scan is known already.
             Some((_, at_ms, by)) if at_ms > seen_ms => {
-                self.supersede_scan(id, key, by);
+                self.supersede_scan(id, (door.clone(), seen_ms.min(now), key), by);
                 return ScanOutcome::Accepted;
             }
-            Some((_, _, before)) => self.supersede_scan(id, before, key),
+            Some(before) => self.supersede_scan(id, before, key),
             None => {}
         }
         let redeemed = Some((door.clone(), seen_ms.min(now), key));

@@ -253,6 +253,7 @@ fn door(f: Fill) -> Named<DoorCommand> {
     variants! { DoorCommand:
         Void { booking: f.at(1), place: f.at(2), reason: f.at(3) },
         Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
+        CheckOut { booking: f.at(1), place: f.at(2), seen_ms: f.at(3) },
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rowlock_proto::ids::RequestKey;
 use rowlock_proto::shard::hash64;
-use rowlock_types::doors::Scan;
+use rowlock_types::doors::{Attendance, Scan};
 use rowlock_types::{DoorChange, ScanOutcome};
 
 use super::{Script, name, seconds, small, time};
@@ -22,6 +22,11 @@ impl Script {
             seen_ms: seconds(seen),
         }
     }
+}
+
+pub(super) fn attendance(all: &Attendance) -> String {
+    let doors = all.doors.iter().map(|it| format!("; {} {}/{}", it.door, it.inside, it.admitted));
+    format!("{} came, {} inside{}", all.admitted, all.inside, doors.collect::<String>())
 }
 
 pub(super) fn outcome(outcome: &ScanOutcome) -> String {

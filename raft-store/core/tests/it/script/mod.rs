@@ -431,6 +431,9 @@ impl Script {
                 self.apply(SYSTEM, None, CommandKind::Door(DoorCommand::Merge { event, scans }));
             }
             ["takings"] => self.show_revenue(),
+            ["attendance"] => {
+                self.print(doors::attendance(&self.world.state.attendance(event, 0).unwrap()));
+            }
             ["doors"] => {
                 let counts = self.world.state.doors(event).unwrap();
                 let doors = counts.doors.iter().map(|(door, count)| format!(", {door} {count}"));
@@ -537,6 +540,10 @@ fn booking_command(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind
         ) => money::command(verb, booking, rest),
         ("applies", rest) => terms::apply_promotion(booking, rest),
         ("names" | "forgets", rest) => buyers::command(booking, rest),
+        ("checks-out", [place, seen @ ..]) => {
+            let (place, seen_ms) = (small(place), seen.first().map_or(0, |seen| seconds(seen)));
+            CommandKind::Door(DoorCommand::CheckOut { booking, place, seen_ms })
+        }
         ("unscans", [place]) => CommandKind::UnredeemTicket { booking, place: small(place) },
         ("pays", [amount]) => CommandKind::BeginPayment { booking, amount: number(amount) },
         ("attaches", [at, intent]) => {

@@ -15,6 +15,14 @@ pub(super) enum DoorOp {
         key: u64,
         place: u32,
     },
+    /// A check-out, made offline if it has a lag.
+    CheckOut {
+        event_no: usize,
+        pick: u8,
+        key: u64,
+        place: u32,
+        behind_ms: Option<u64>,
+    },
     /// Offline scans. Each has a key, a booking pick, a place, a version offset, a door, and its clock's lag.
     Merge {
         event_no: usize,
@@ -27,6 +35,10 @@ pub(super) fn door_op() -> impl Strategy<Value = DoorOp> {
     prop_oneof![
         1 => (0_usize..2, any::<u8>(), 0_u64..3, 0_u32..3)
             .prop_map(|(event_no, pick, key, place)| DoorOp::Void { event_no, pick, key, place }),
+        2 => (0_usize..2, any::<u8>(), 0_u64..4, 0_u32..2, prop::option::of(0_u64..9_000))
+            .prop_map(|(event_no, pick, key, place, behind_ms)| {
+                DoorOp::CheckOut { event_no, pick, key, place, behind_ms }
+            }),
         2 => (0_usize..2, prop::collection::vec(scan, 1..5))
             .prop_map(|(event_no, scans)| DoorOp::Merge { event_no, scans }),
     ]
@@ -46,6 +58,11 @@ pub(super) fn resolve(model: &Model, op: DoorOp) -> DoorRequest {
             key,
             place,
         },
+        DoorOp::CheckOut { event_no, pick, key, place, behind_ms } => {
+            let number = pick_booking(&model.events[event_no], pick);
+            let seen_ms = behind_ms.map_or(0, |ms| (model.clock_ms + 2_000).saturating_sub(ms));
+            DoorRequest::CheckOut { event_no, number, key, place, seen_ms }
+        }
         DoorOp::Merge { event_no, scans } => {
             let event = &model.events[event_no];
             let scan = |(key, pick, place, off_by, south, behind_ms)| {
@@ -69,6 +86,10 @@ pub(super) fn command(harness: &Harness, request: DoorRequest) -> (u64, CommandK
         DoorRequest::Void { event_no, number, key, place } => {
             let (booking, reason) = (harness.booking_id(event_no, number), "lost".to_owned());
             (key, CommandKind::Door(DoorCommand::Void { booking, place, reason }))
+        }
+        DoorRequest::CheckOut { event_no, number, key, place, seen_ms } => {
+            let booking = harness.booking_id(event_no, number);
+            (key, CommandKind::Door(DoorCommand::CheckOut { booking, place, seen_ms }))
         }
         DoorRequest::Merge { event_no, scans } => {
             let scan = |(key, number, place, version, door, seen_ms): OfflineScan| Scan {
@@ -102,6 +123,9 @@ pub(super) fn compare(state: &State, event_no: usize, event: &Event) {
     let check_ins = event.check_ins_by_door();
     assert_eq!(counts.total, check_ins.values().sum::<u32>());
     assert_eq!(counts.doors, check_ins.into_iter().collect::<Vec<_>>());
+    let doors = state.attendance(event_id(event_no), 0).unwrap().doors.into_iter();
+    let doors: Vec<_> = doors.map(|it| (it.door, (it.admitted, it.inside))).collect();
+    assert_eq!(doors, event.attendance_by_door(state.clock_ms()).into_iter().collect::<Vec<_>>());
 }
 
 /// Histories of a few bookings that are paid, transferred and scanned.

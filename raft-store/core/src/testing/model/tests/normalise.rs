@@ -54,6 +54,7 @@ pub(super) fn normalise(booking: &Booking) -> Booking {
         BookingTerms { channel, refund_policy, displayed, tax_lines, ..BookingTerms::default() };
     normal.check_ins.merged.clear();
     normal.check_ins.undone.clear();
+    normal.check_ins.visits.clear();
     normal.check_ins.voids.values_mut().for_each(|key| *key = 0);
     for ticket in normal.tickets.values_mut() {
         if let Some((_, _, key)) = &mut ticket.2 {
