@@ -79,6 +79,7 @@ pub mod accounts;
 pub mod audit;
 pub mod blocked;
 pub mod budgets;
+pub mod buyers;
 mod calls;
 mod capacities;
 mod change_detail;

@@ -184,6 +184,7 @@ pub struct Booking {
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
 #[wire(message = Booking,
     except(booking, event, user, state, seats, prices, total, currency, created_ms, expires_ms),
+    except(desk),
     except(payment_deadline_ms, attempt, intent, confirmed_ms, decline_reason))]
 pub struct BookingExtras {
     /// Places in areas without seats.

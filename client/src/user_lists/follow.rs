@@ -18,11 +18,12 @@ use rowlock_proto::{BookingId, EventId, ShardId, UserId};
 use tokio::time::Instant;
 
 use super::{LISTINGS_MAX, Listing, listings, touched};
+use crate::buyers::Order;
 use crate::client::Client;
 use crate::consume::{Consumer, Handle};
 use crate::error::Error;
 use crate::organisations::OrganisationChange;
-use crate::types::{Answered, Booking, Change, ChangeKind};
+use crate::types::{Answered, Change, ChangeKind};
 
 /// Name of the consumer, in every shard.
 pub const CONSUMER: &str = "user-lists";
@@ -93,7 +94,7 @@ impl UserLists {
         bookings: &BTreeMap<BookingId, BTreeSet<UserId>>,
     ) -> Result<(), Error> {
         for ids in by_event(bookings.keys().copied()) {
-            let found = self.client.bookings_by_id(&ids).await?;
+            let found = self.client.orders_by_id(&ids).await?;
             self.tell(source, found, bookings).await?;
         }
         Ok(())
@@ -102,7 +103,7 @@ impl UserLists {
     async fn tell(
         &self,
         source: ShardId,
-        found: Answered<Vec<Booking>>,
+        found: Answered<Vec<Order>>,
         others: &BTreeMap<BookingId, BTreeSet<UserId>>,
     ) -> Result<(), Error> {
         let revision = found.at.revision;
@@ -116,6 +117,11 @@ impl UserLists {
             {
                 let bought = told.iter().find(|listing| listing.buyer).cloned();
                 told.extend(bought.map(|bought| Listing { user: guest, ..bought }));
+            }
+            // A desk sale is not the clerk's purchase. The row is hidden rather than left out, so that it replaces the
+            // one that an earlier release wrote.
+            for clerk in told.iter_mut().filter(|it| booking.desk && it.user == booking.user) {
+                (clerk.buyer, clerk.total, clerk.tickets) = (false, 0, Vec::new());
             }
             for listing in told {
                 by_shard
@@ -153,7 +159,7 @@ impl UserLists {
         let mut after = 0;
         loop {
             let began = Instant::now();
-            let page = self.client.bookings(event, after, PAGE_ITEMS).await?;
+            let page = self.client.orders(event, after, PAGE_ITEMS).await?;
             let Some(last) = page.value.items.last() else { return Ok(()) };
             after = last.id.locator().seq();
             let more = page.value.more;
@@ -178,8 +184,28 @@ impl UserLists {
             };
             let (revision, member) = (change.revision, role.is_some());
             self.client.note_membership(user, organisation, revision, member).await?;
+            if !member {
+                self.list_all_again(user).await?;
+            }
         }
         Ok(())
+    }
+
+    /// Reads all of a user's bookings again. That hides the rows that earlier releases wrote for a clerk's sales.
+    async fn list_all_again(&self, user: UserId) -> Result<(), Error> {
+        let mut after = None;
+        loop {
+            let rows = self.client.kept_rows(user, after).await?;
+            for ids in by_event(rows.items.iter().map(|row| row.booking)) {
+                let Some(first) = ids.first() else { continue };
+                let found = self.client.orders_by_id(&ids).await?;
+                self.tell(self.client.shard_of(first.slot()), found, &BTreeMap::new()).await?;
+            }
+            after = rows.items.last().map(Listing::age);
+            if !rows.more || after.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     /// Sends the memberships of all organisations of the shard. Users who left while no process followed the feed keep

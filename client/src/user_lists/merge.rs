@@ -11,7 +11,7 @@ use crate::types::BookingState;
 use crate::wire::FromWire;
 
 /// Largest number of fresh bookings that are listed: more than people have, and their ids fit into one query.
-const FRESH_MAX: usize = 500;
+pub(super) const FRESH_MAX: usize = 500;
 /// Of those that ended unpaid only the newest are listed.
 const ENDED_MAX: usize = 20;
 

@@ -24,6 +24,7 @@ use rowlock_proto::{BookingId, EventId, ShardId, UserId, v1};
 
 pub use self::follow::{CONSUMER, UserLists};
 pub use self::listing::{listings, touched};
+use crate::buyers::Order;
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
@@ -90,6 +91,10 @@ impl Listing {
 /// Key of a row: the user whose list it is in, and the booking.
 pub type ListingKey = (UserId, BookingId);
 
+fn bookings_of(orders: Vec<Order>) -> Vec<Booking> {
+    orders.into_iter().map(|order| order.booking).collect()
+}
+
 impl Client {
     /// Returns a user's list, the newest first: items older than `after`, without the first `skip`. Their bookings are
     /// as they are now; a ticket that was passed on shows a moment later.
@@ -101,30 +106,47 @@ impl Client {
         limit: u32,
     ) -> Result<Answered<UserList>, Error> {
         let limit = if limit == 0 { PAGE_MAX } else { limit };
-        let (fresh, silent) = self.fresh_listings(user).await;
+        let (fresh, desk_sales, silent) = self.fresh_listings(user).await;
         let part = merge::Part::of(&fresh, after, skip, limit);
+        // Earlier releases wrote rows for a clerk's sales.
+        let desk_sales = desk_sales.into_iter().take(merge::FRESH_MAX - fresh.len());
+        let known = fresh.iter().map(|listing| listing.booking).chain(desk_sales);
         let kept = v1::GetUserList {
             user: user.into_wire(),
             after: after.into_wire(),
             skip: part.skip,
             limit: part.limit,
             paid_only: true,
-            known: fresh.iter().map(|listing| listing.booking.into_wire()).collect(),
+            known: known.map(IntoWire::into_wire).collect(),
         };
         let found = self.read(user.slot(), Query::GetUserList(kept), case!(Found::UserList));
         Ok(found.await?.map(|kept| UserList { silent, ..part.merge(fresh, kept) }))
     }
 
-    /// Returns the user's bookings in events that are in memory, the newest first, and the shards that did not answer.
-    async fn fresh_listings(&self, user: UserId) -> (Vec<Listing>, Vec<ShardId>) {
+    /// Returns a page of the rows in the user's own shard.
+    async fn kept_rows(
+        &self,
+        user: UserId,
+        after: Option<ListingAge>,
+    ) -> Result<merge::Kept, Error> {
+        let (after, limit) = (after.into_wire(), PAGE_MAX);
+        let ask = v1::GetUserList { user: user.into_wire(), after, limit, ..Default::default() };
+        Ok(self.read(user.slot(), Query::GetUserList(ask), case!(Found::UserList)).await?.value)
+    }
+
+    /// Returns the user's bookings in events that are in memory, the newest first; apart from them, those that the user
+    /// sold at the desk; and the shards that did not answer.
+    async fn fresh_listings(&self, user: UserId) -> (Vec<Listing>, Vec<BookingId>, Vec<ShardId>) {
         let client = self.with_call_timeout(ANSWER_WAIT);
-        let ask = async |shard| (shard, client.user_bookings(shard, user).await);
+        let ask = async |shard| (shard, client.user_orders(shard, user).await);
         let asked = (0..self.shard_count()).map(ShardId).map(ask);
-        let (mut fresh, mut silent) = (Vec::new(), Vec::new());
+        let (mut fresh, mut desk_sales, mut silent) = (Vec::new(), Vec::new(), Vec::new());
         for (shard, found) in join_all(asked).await {
             match found {
                 Ok(found) => {
-                    let all = found.value.iter();
+                    let (sold, own): (Vec<_>, Vec<_>) = found.value.iter().partition(|it| it.desk);
+                    desk_sales.extend(sold.into_iter().map(|order| order.id));
+                    let all = own.into_iter();
                     let all = all.flat_map(|it| listings(it, found.at.revision, &BTreeSet::new()));
                     fresh.extend(all.filter(|listing| listing.user == user));
                 }
@@ -134,7 +156,7 @@ impl Client {
                 }
             }
         }
-        (merge::newest(fresh), silent)
+        (merge::newest(fresh), desk_sales, silent)
     }
 
     /// Returns `user`'s bookings in events of `shard` that are in memory. An event with a place that is held or in
@@ -144,6 +166,14 @@ impl Client {
         shard: ShardId,
         user: UserId,
     ) -> Result<Answered<Vec<Booking>>, Error> {
+        Ok(self.user_orders(shard, user).await?.map(bookings_of))
+    }
+
+    async fn user_orders(
+        &self,
+        shard: ShardId,
+        user: UserId,
+    ) -> Result<Answered<Vec<Order>>, Error> {
         let user = user.into_wire();
         let kind = Query::ListUserBookings(v1::ListUserBookings { user, limit: 0 });
         self.read(self.slot_of(shard)?, kind, case!(Found::Bookings(list) => list.bookings)).await
@@ -151,6 +181,10 @@ impl Client {
 
     /// Returns bookings of one event by id, at most [`LISTINGS_MAX`]. Bookings that don't exist are left out.
     pub async fn bookings_by_id(&self, ids: &[BookingId]) -> Result<Answered<Vec<Booking>>, Error> {
+        Ok(self.orders_by_id(ids).await?.map(bookings_of))
+    }
+
+    async fn orders_by_id(&self, ids: &[BookingId]) -> Result<Answered<Vec<Order>>, Error> {
         let first = ids.first().ok_or_else(|| Error::unavailable("no bookings were named"))?;
         let asked = ids.iter().map(|id| id.into_wire()).collect();
         let kind = Query::GetBookings(v1::GetBookings { bookings: asked });

@@ -18,8 +18,8 @@ use rowlock_types::shifts::Till;
 use rowlock_types::waiting_room::{QueuePlace, QueueView};
 use rowlock_types::waitlist::{WaiterView, WaitlistView};
 use rowlock_types::{
-    AccountView, BookingView, ConsumerView, DoorCounts, EventView, OrganisationView, ShardStats,
-    Subject, TermsView, User, UserListView, Venue,
+    AccountView, BookingView, BuyerRules, ConsumerView, DoorCounts, EventView, OrganisationView,
+    ShardStats, Subject, TermsView, User, UserListView, Venue,
 };
 
 /// A query of one shard's state.
@@ -105,6 +105,7 @@ pub(crate) enum Query {
         limit: usize,
         owed_only: bool,
     },
+    BuyerRules(EventId),
     Risk {
         event: EventId,
         after_seq: u32,
@@ -216,6 +217,7 @@ pub(crate) enum Found {
     },
     Memberships(Vec<OrganisationId>),
     Receipts(Vec<Paper>),
+    BuyerRules(BuyerRules),
     Risk(Box<RiskView>),
     /// Each number with the position of its receipt in the booking.
     ReceiptNumbers(Vec<(u32, RunningNumber)>),
@@ -234,6 +236,7 @@ impl Query {
             | Self::Blocked(event)
             | Self::Bookings { event, .. }
             | Self::Refunds { event, .. }
+            | Self::BuyerRules(event)
             | Self::Risk { event, .. }
             | Self::Doors(event)
             | Self::Attendance { event, .. }
@@ -378,6 +381,9 @@ impl Query {
             Self::Refunds { event, after_seq, limit, owed_only } => {
                 let (lines, next_seq) = state.refunds_of(event, after_seq, limit, owed_only)?;
                 Ok(Found::Refunds { lines, next_seq })
+            }
+            Self::BuyerRules(event) => {
+                Ok(Found::BuyerRules(state.buyer_rules(event).ok_or(ErrorCode::EventNotFound)?))
             }
             Self::Risk { event, after_seq, limit } => {
                 let view = state.risk_of(event, after_seq, limit);

@@ -103,6 +103,7 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
         }
         Kind::GetMemberships(wire) => Query::Memberships(field("user", wire.user)?),
         Kind::GetPapers(wire) => Query::Receipts(field("booking", wire.booking)?),
+        Kind::GetBuyerRules(wire) => Query::BuyerRules(field("event", wire.event)?),
         Kind::GetRisk(wire) => Query::Risk {
             event: field("event", wire.event)?,
             after_seq: wire.after_seq,

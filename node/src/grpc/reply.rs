@@ -99,6 +99,7 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::Organisation(it) => Kind::Organisation(it.into_wire()),
         Found::Queue(it) => Kind::Queue(it.into_wire()),
         Found::QueuePlace(it) => Kind::QueuePlace(it.into_wire()),
+        Found::BuyerRules(it) => Kind::BuyerRules(it.into_wire()),
         Found::Risk(it) => Kind::Risk(it.into_wire()),
         Found::Stats(it) => Kind::Stats(it.into_wire()),
         Found::ClusterVersion(number) => Kind::ClusterVersion(number),

@@ -44,6 +44,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         | Kind::ReleasePlaces { .. }
         | Kind::ExtendHold { .. }
         | Kind::SetBuyer { .. }
+        | Kind::NoteAccountAddress { .. }
         | Kind::Terms(Terms::ApplyPromotion { .. })
         | Kind::Waitlist(Waitlist::Accept { .. } | Waitlist::Leave { .. } | Waitlist::Set { .. })
         // Refunds.
@@ -63,6 +64,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         // Organisers' changes to events that exist.
         | Kind::UpdateEvent { .. }
         | Kind::PublishEvent { .. }
+        | Kind::SetBuyerRules { .. }
         | Kind::CancelEvent { .. }
         | Kind::BlockSeats { .. }
         | Kind::UnblockSeats { .. }

@@ -90,6 +90,16 @@ impl Buyer {
     }
 }
 
+/// Restrictions on the online buyers of an event. API servers enforce them, since only they know the caller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = BuyerRules, or_default)]
+pub struct BuyerRules {
+    /// Guests can't buy.
+    pub accounts_only: bool,
+    /// Only users with a confirmed email address can buy.
+    pub verified_only: bool,
+}
+
 impl Redeemed {
     /// Returns true if the ticket was admitted before `today`.
     pub fn is_before(&self, today: Option<Day>) -> bool {

@@ -12,7 +12,7 @@ use rowlock_proto::seat_map;
 use rowlock_proto::version::ClusterVersion;
 
 use crate::accounts::AccountCommand;
-use crate::booking::Buyer;
+use crate::booking::{Buyer, BuyerRules};
 use crate::consumers::ConsumerCommand;
 use crate::documents::{EventPatch, EventSpec, User, UserPatch, Venue};
 use crate::doors::DoorCommand;
@@ -216,6 +216,15 @@ pub enum CommandKind {
         booking: BookingId,
         buyer: Option<Box<Buyer>>,
     },
+    SetBuyerRules {
+        event: EventId,
+        rules: BuyerRules,
+    },
+    /// Counts a user's hold together with the purchases of guests who gave the user's email address.
+    NoteAccountAddress {
+        booking: BookingId,
+        email: String,
+    },
     /// The waiting room of an event.
     Queue(QueueCommand),
     /// Lifecycle of events: pausing, ending and scheduled work.
@@ -380,7 +389,9 @@ impl CommandKind {
             | Self::TransferTicket { booking, .. }
             | Self::RedeemTicket { booking, .. }
             | Self::UnredeemTicket { booking, .. }
+            | Self::NoteAccountAddress { booking, .. }
             | Self::SetBuyer { booking, .. } => Some(Subject::Booking(booking.locator())),
+            Self::SetBuyerRules { event, .. } => Some(Subject::Event(*event)),
             Self::Door(
                 DoorCommand::Void { booking, .. } | DoorCommand::CheckOut { booking, .. },
             ) => Some(Subject::Booking(booking.locator())),
@@ -525,6 +536,8 @@ impl CommandKind {
             }
             Self::Risk(risk) => risk.check(),
             Self::SetBuyer { buyer, .. } => buyer.as_ref().map_or(Ok(()), |buyer| buyer.check()),
+            Self::SetBuyerRules { .. } => Ok(()),
+            Self::NoteAccountAddress { email, .. } => required("email", email),
             Self::Queue(queue) => queue.check(),
             Self::Door(command) => command.check(),
             Self::Money(money) => money.check(),

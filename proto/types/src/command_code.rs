@@ -153,6 +153,8 @@ commands! {
     26 "unredeem-ticket" 25 => UnredeemTicket { booking, place },
     27 "block-places" 38 => BlockPlaces { event, area, count, reason },
     28 "set-buyer" 45 => SetBuyer { booking, buyer },
+    301 "set-buyer-rules" 56 => SetBuyerRules { event, rules } since V2,
+    302 "note-account-address" 57 => NoteAccountAddress { booking, email } since V2,
     236 "set-cluster-record" 46 => SetClusterRecord { epoch, record },
     270 "raise-version" 48 => RaiseVersion { version } since V2,
 

@@ -183,6 +183,8 @@ pub struct BookingView {
     pub charged: u64,
     /// Contact details of the buyer, if the booking belongs to another user, as in a desk sale.
     pub buyer: Option<Box<Buyer>>,
+    /// True if the booking was held at the desk. It then belongs to the organiser, and `user` is only the clerk.
+    pub desk: bool,
     /// Signs of fraud, if there are any.
     pub risk: Option<Box<RiskNote>>,
 }

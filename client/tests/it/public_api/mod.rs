@@ -15,6 +15,7 @@
 mod macros;
 
 mod attendance;
+mod buyers;
 mod calls;
 mod cancellations;
 mod complete;

@@ -8,12 +8,13 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::budgets::Counter;
 use rowlock_types::risk::{RiskLimits, RiskNote};
 use rowlock_types::shifts::Till;
-use rowlock_types::{Buyer, User};
+use rowlock_types::{Buyer, BuyerRules, User};
 
 use super::{Error, decode, encode, encode_onto};
 use crate::cluster::ClusterRecord;
 use crate::directory::organisations::receipt_numbers::RunningNumber;
 use crate::directory::user_lists::Age;
+use crate::events::buyers::AddressNote;
 use crate::events::event::Remembered;
 use crate::events::grace_period::GracePeriod;
 use crate::events::requests::Requests;
@@ -48,6 +49,10 @@ records! {
     BlockOfEntries: &[UserId] => Vec<UserId>, 4_104;
     /// Waitlist entries with consecutive numbers.
     BlockOfWaiters: &[Waiter] => Vec<Waiter>, 6_152;
+    /// Restrictions on the buyers of an event.
+    BuyerRulesRecord: BuyerRules => BuyerRules, 4;
+    /// Address notes of one block of bookings, by booking number.
+    BlockOfAddressNotes: &[(u32, AddressNote)] => Vec<(u32, AddressNote)>, 256;
     /// Fraud thresholds of an event.
     RiskLimitsRecord: RiskLimits => RiskLimits, 12;
     /// A pending cancellation.

@@ -141,7 +141,7 @@ impl Event {
             seats: Seats::new(Arc::clone(&layout)),
             loading: None,
             layout,
-            buyers: Buyers::new(),
+            buyers: Buyers::default(),
             risk: Risk::default(),
             refusals: VecDeque::new(),
             refusals_from: 0,

@@ -44,7 +44,7 @@ const ENTRY_BYTES: usize = 48;
 /// Memory for a waitlist entry, which is in two indexes.
 const WAITER_BYTES: usize = size_of::<Waiter>() + 2 * ENTRY_BYTES;
 /// Memory for a buyer, with a name and an address.
-const BUYER_BYTES: usize = size_of::<Buyer>() + 2 * ENTRY_BYTES;
+const BUYER_BYTES: usize = size_of::<Buyer>() + 3 * ENTRY_BYTES;
 /// Memory for a risk note on an order, with the names of some rules.
 const NOTE_BYTES: usize = size_of::<RiskNote>() + 3 * ENTRY_BYTES;
 /// Memory for a user in a waiting room, who is in one index.
@@ -91,7 +91,7 @@ impl Event {
             + owned * (size_of::<u32>() + size_of::<u64>())
             + self.refusals.len() * (size_of::<Remembered>() + ENTRY_BYTES)
             + self.requests.len() * size_of::<Answered>()
-            + self.buyers.len() * BUYER_BYTES
+            + self.buyers.count() * BUYER_BYTES
             + self.risk.notes.len() * NOTE_BYTES
             + (self.blocked().seats.len() + self.blocked().places.len()) * ENTRY_BYTES
             + self.waitlist.as_ref().map_or(0, |list| list.entries.len() * WAITER_BYTES)

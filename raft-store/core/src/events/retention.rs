@@ -31,7 +31,7 @@ use rowlock_types::{Answer, COLLECT_MAX, EventState, Reply};
 
 use super::context::Context;
 use super::event::{Event, KeyOwner, REFUSALS_PER_BLOCK};
-use super::{buyers, risk};
+use super::risk;
 use crate::record_key::RecordKey;
 use crate::seats::booking::Booking;
 
@@ -217,9 +217,8 @@ impl Context<'_> {
             if is_old && self.event.is_collectable(seq) {
                 self.event.collect_booking(seq);
                 let no = self.event.no();
-                if self.event.buyers.remove(&seq).is_some() {
-                    self.outbox.touch(RecordKey::Buyers(no, buyers::block(seq)));
-                }
+                self.put_buyer(seq, None);
+                self.put_address_note(seq, None);
                 if self.event.risk.notes.remove(&seq).is_some() {
                     self.outbox.touch(RecordKey::Risk(no, risk::block(seq)));
                 }
@@ -244,6 +243,9 @@ impl Context<'_> {
     fn archive(&mut self) {
         let clock_ms = self.outbox.clock.now_ms;
         self.event.retention.archived_ms = clock_ms;
+        for seq in Vec::from_iter(self.event.buyers.noted()) {
+            self.put_address_note(seq, None);
+        }
         let state = match self.event.state {
             EventState::Published | EventState::Paused | EventState::Ended => EventState::Ended,
             EventState::Draft | EventState::Cancelled => self.event.state,

@@ -37,7 +37,7 @@ impl Event {
         }
         view.charged = booking.charged_by_provider(view.total);
         let seq = booking.id.locator().seq();
-        view.buyer = self.buyers.get(&seq).cloned().map(Box::new);
+        view.buyer = self.buyers.get(seq).cloned().map(Box::new);
         view.risk = self.risk.notes.get(&seq).cloned().map(Box::new);
         let terms = self.terms.as_ref();
         let promotion = terms.and_then(|terms| terms.promotion(booking.terms.promotion));
@@ -127,6 +127,7 @@ pub(crate) fn view_as_granted(event: &Event, booking: &Booking) -> BookingView {
         refund_policy: event.refund_policy_of(booking),
         charged: 0,
         buyer: None,
+        desk: booking.terms.desk,
         risk: None,
     };
     let granted = || (0..).zip(booking.granted_places());

@@ -5,10 +5,11 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::money::{DirectSale, Receipt};
-use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, Tender};
+use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, SYSTEM, Tender};
 
 use crate::events::context::Context;
 use crate::request::{check_seller, refuse};
+use crate::sales::buyers::Step;
 use crate::seats::booking::Booking;
 
 impl Context<'_> {
@@ -42,6 +43,10 @@ impl Context<'_> {
         let limit = if given_away { 0 } else { self.event.total_of(booking) };
         if sale.amount != limit {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
+        }
+        // A seller may sell beyond the limits per user, as at the desk.
+        if principal != SYSTEM {
+            self.check_address_limits(booking, Step::Pay)?;
         }
         let seq = booking.seq();
         self.record_direct_sale(seq, receipt_for_sale(sale, key, self.outbox.clock.now_ms));

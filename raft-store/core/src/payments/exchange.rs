@@ -31,6 +31,7 @@ use super::NewRefund;
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::request::{check_seller, fingerprint, refuse, reject};
+use crate::sales::buyers::Step;
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
 use crate::sales::terms::validate::ExistingBooking;
 use crate::seats::booking::{Booking, Place, Places};
@@ -124,6 +125,8 @@ impl Context<'_> {
         }
         order.check()?;
         let swap = self.check_swap(principal, booking, order)?;
+        let places = swap.stays.places.saturating_add(order.take.count());
+        self.check_address_limits(booking, Step::Exchange(places))?;
         self.serve_waitlist_first()?;
         let going = self.event.begin_exchange(swap.seq, &swap.given);
         let found = self

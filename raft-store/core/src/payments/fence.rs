@@ -28,6 +28,7 @@ use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
 use crate::request::{refuse, require};
+use crate::sales::buyers::Step;
 use crate::seats::booking::{Booking, Payment, Places, Request};
 
 /// How long a booking may stay in payment after its hold has expired, before the reconciler queries the provider.
@@ -99,6 +100,7 @@ impl Context<'_> {
             let refusal = Refusal { limit: total, ..Refusal::of(ErrorCode::AmountMismatch) };
             return Err(refusal);
         }
+        self.check_address_limits(booking, Step::Pay)?;
         let attempt = booking.attempt().saturating_add(1);
         let last = booking.payment.as_deref();
         let last = last.map(|last| Request { attempt: last.attempt, key: last.begun_key });

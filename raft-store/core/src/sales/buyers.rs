@@ -2,19 +2,57 @@
 //! without an account.
 //!
 //! This is personal data, so it is stored separately: it appears in neither the change feed nor the audit chains, and
-//! it can be deleted at any time. No decision here depends on it; it is read for emails and receipts.
+//! it can be deleted at any time.
 //!
-//! Invariant: every buyer record belongs to a booking that has not been garbage-collected.
+//! Each guest hold has a user of its own, so from version 2 on the limits per user are also checked by email address.
+//! The code handles these failures:
+//! - Two holds with one address are paid at once, through two servers: the check is part of `BeginPayment`, and counts
+//!   bookings that are in payment. The second is refused before any charge.
+//! - A stranger holds places under somebody's address: unpaid holds use up neither that buyer's places nor codes.
+//! - A guest deletes the address, to buy again: its hash stays as a note until the event is archived.
+//! - Tickets went to a wrong address: they get new codes when it is corrected, also if it was deleted in between.
+//!
+//! Invariant: every buyer and every note belongs to a booking that has not been garbage-collected.
 
+use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
-use rowlock_types::{Answer, Buyer, SYSTEM};
+use rowlock_proto::version::ClusterVersion;
+use rowlock_types::{Answer, Buyer, BuyerRules, ChangeKind, Refusal, Reply, SYSTEM};
 
-use crate::events::buyers;
+use crate::events::buyers::{AddressKey, AddressNote, RULES_BLOCK};
 use crate::events::context::Context;
 use crate::events::event::Event;
+use crate::events::terms::limits::{check_held, check_lapsed, is_over_limit, refusal_with_limit};
 use crate::record_key::RecordKey;
 use crate::request::refuse;
+use crate::seats::booking::Booking;
+
+/// The step of a booking that is checked against the limits of its address.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Step {
+    /// A hold gets its address.
+    Identify,
+    /// A hold gets the promotion with this number.
+    Promotion(u16),
+    /// A hold is paid, or confirmed for free.
+    Pay,
+    /// An exchange leaves the booking with this number of places.
+    Exchange(u32),
+}
+
+/// Counts of the other bookings with an address.
+#[derive(Debug, Default)]
+struct Others {
+    /// Places that are paid for or in payment.
+    bought: u32,
+    /// Places that are held or in payment.
+    held: u32,
+    /// Bookings that ended unpaid.
+    lapsed: u32,
+    /// Bookings with the promotion that are paid for or in payment.
+    uses: u32,
+}
 
 impl Context<'_> {
     /// Sets the buyer's contact details on a booking, or deletes them if `buyer` is `None`. The buyer is emailed a link
@@ -28,24 +66,179 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let (seq, desk) = (booking.seq(), booking.terms.desk);
-        let known = self.event.buyers.contains_key(&seq);
-        if principal == SYSTEM && !desk && !known {
+        if principal == SYSTEM && !desk && self.event.buyers.get(seq).is_none() {
             return refuse(ErrorCode::NotAllowed);
         }
-        if self.event.buyers.get(&seq) != buyer {
-            match buyer {
-                Some(buyer) => drop(self.event.buyers.insert(seq, buyer.clone())),
-                None => drop(self.event.buyers.remove(&seq)),
-            }
-            self.outbox.touch(RecordKey::Buyers(self.event.no(), buyers::block(seq)));
+        if self.outbox.version >= ClusterVersion::V2 {
+            self.change_address(id, buyer.map_or("", |buyer| &buyer.email))?;
         }
+        self.put_buyer(seq, buyer);
         self.booking_answer(id)
+    }
+
+    /// Checks a new address against the limits, notes a deleted one, and replaces the codes that the old one had.
+    fn change_address(&mut self, id: BookingId, email: &str) -> Result<(), Refusal> {
+        let booking = self.event.find_booking(id)?;
+        let (seq, state) = (booking.seq(), booking.state());
+        let old_email = self.event.buyers.get(seq).map_or("", |buyer| &buyer.email);
+        if old_email == email {
+            return Ok(());
+        }
+        let old = self.event.buyers.address_of(seq).filter(|old| !old.of_account);
+        let Some(key) = AddressKey::of(email) else {
+            self.put_address_note(seq, old.filter(|_| !self.event.retention.is_archived()));
+            return Ok(());
+        };
+        let is_replaced = !old_email.is_empty() || old.is_some_and(|old| old.key != key);
+        let address = AddressNote { key, of_account: false };
+        if !state.was_sold() {
+            self.check_address(booking, address, Step::Identify)?;
+        }
+        if matches!(state, BookingState::Paying | BookingState::Capturing) {
+            self.check_address(booking, address, Step::Pay)?;
+        }
+        self.put_address_note(seq, None);
+        if is_replaced {
+            self.renew_codes(id)?;
+        }
+        Ok(())
+    }
+
+    /// Gives new codes to the buyer's unused tickets. The feed shows each as a transfer to the same holder.
+    fn renew_codes(&mut self, id: BookingId) -> Result<(), Refusal> {
+        let booking = self.event.find_booking(id)?;
+        let (seq, to) = (booking.seq(), booking.user);
+        let renew = |place: u32| {
+            let ticket = booking.extras.as_ref().and_then(|extras| extras.tickets.get(&place));
+            let is_own = ticket.and_then(|ticket| ticket.holder).is_none_or(|holder| holder == to);
+            let version = ticket.map_or(0, |ticket| ticket.version).saturating_add(1);
+            (is_own && self.check_ticket_unused(id, place).is_ok()).then_some((place, version))
+        };
+        let renewed: Vec<(u32, u32)> = (0..booking.place_count()).filter_map(renew).collect();
+        for (place, version) in renewed {
+            self.change_extras(seq, |extras| {
+                let ticket = extras.tickets.entry(place).or_default();
+                (ticket.holder, ticket.version) = (Some(to), version);
+            });
+            self.outbox.note(ChangeKind::TicketTransferred { booking: id, place, to, version });
+        }
+        Ok(())
+    }
+
+    pub(crate) fn note_account_address(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        email: &str,
+    ) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
+        self.check_live_hold(booking)?;
+        let seq = booking.seq();
+        if !booking.terms.desk && self.event.buyers.address_of(seq).is_none() {
+            let note = AddressKey::of(email).map(|key| AddressNote { key, of_account: true });
+            self.put_address_note(seq, note);
+        }
+        Ok(Reply::Done)
+    }
+
+    pub(crate) fn set_buyer_rules(&mut self, rules: BuyerRules) -> Answer {
+        if self.event.buyers.rules != rules {
+            self.event.buyers.rules = rules;
+            self.outbox.touch(RecordKey::AddressNotes(self.event.no(), RULES_BLOCK));
+            self.event_changed();
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Refuses a step that would put the booking's email address over a limit per user.
+    pub(crate) fn check_address_limits(
+        &self,
+        booking: &Booking,
+        step: Step,
+    ) -> Result<(), Refusal> {
+        match self.event.buyers.address_of(booking.seq()) {
+            Some(address) if self.outbox.version >= ClusterVersion::V2 => {
+                self.check_address(booking, address, step)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn check_address(
+        &self,
+        booking: &Booking,
+        address: AddressNote,
+        step: Step,
+    ) -> Result<(), Refusal> {
+        let terms = self.event.terms.as_deref();
+        let own = booking.places().count();
+        // These are the places, the promotion and the limits on unpaid holds that the step is checked for.
+        let (places, promotion, limits) = match step {
+            Step::Identify => (own, 0, terms.map(|terms| terms.limits)),
+            Step::Promotion(no) => (0, no, None),
+            Step::Pay => (own, booking.terms.promotion, None),
+            Step::Exchange(places) if places <= own => return Ok(()),
+            Step::Exchange(places) => {
+                let is_hold = booking.state() == BookingState::Held;
+                (places, 0, terms.map(|terms| terms.limits).filter(|_| is_hold))
+            }
+        };
+        let limits = limits.unwrap_or_default();
+        let places_max = if places == 0 { 0 } else { self.event.spec.max_seats_per_user };
+        let uses_max = terms.and_then(|terms| terms.promotion(promotion));
+        let uses_max = uses_max.map_or(0, |promotion| promotion.uses_per_user_max);
+        let all = [places_max, uses_max, limits.held_places_max, limits.lapsed_holds_max];
+        if booking.terms.desk || all == [0; 4] {
+            return Ok(());
+        }
+        let others = self.count_others(booking, address, promotion);
+        if is_over_limit(places_max, others.bought.saturating_add(places)) {
+            return Err(refusal_with_limit(ErrorCode::LimitExceeded, places_max.into()));
+        }
+        if is_over_limit(uses_max, others.uses.saturating_add(1)) {
+            return Err(refusal_with_limit(ErrorCode::PromotionUsedUp, uses_max.into()));
+        }
+        check_held(limits, others.held.saturating_add(places))?;
+        check_lapsed(limits, others.lapsed)
+    }
+
+    fn count_others(&self, booking: &Booking, address: AddressNote, promotion: u16) -> Others {
+        let buyers = &self.event.buyers;
+        let mut others = Others::default();
+        for seq in buyers.with_address(address.key).filter(|&seq| seq != booking.seq()) {
+            let Some(other) = self.event.booking(seq) else { continue };
+            // Two accounts have separate limits, even if their addresses reach one mailbox.
+            let is_account = buyers.note(seq).is_some_and(|note| note.of_account);
+            if address.of_account && is_account && other.user != booking.user {
+                continue;
+            }
+            let places = other.places().count();
+            let (is_bought, is_held, is_lapsed) = match other.state() {
+                BookingState::Held if !other.is_due(self.outbox.clock) => (false, true, false),
+                BookingState::Held | BookingState::Released | BookingState::Expired => {
+                    (false, false, true)
+                }
+                BookingState::Paying | BookingState::Capturing => (true, true, false),
+                BookingState::Confirmed => (true, false, false),
+                BookingState::RefundDue | BookingState::Refunded => continue,
+            };
+            if is_bought {
+                others.bought = others.bought.saturating_add(places);
+                others.uses += u32::from(other.terms.promotion == promotion);
+            }
+            // A clerk's holds are not the buyer's doing.
+            if !other.terms.desk {
+                others.held = others.held.saturating_add(if is_held { places } else { 0 });
+                others.lapsed += u32::from(is_lapsed);
+            }
+        }
+        others
     }
 }
 
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
-    let odd = event.buyers.keys().find(|seq| event.booking(**seq).is_none());
-    if let Some(seq) = odd {
+    let mut all = event.buyers.named().chain(event.buyers.noted());
+    if let Some(seq) = all.find(|seq| event.booking(*seq).is_none()) {
         found.push(format!("{}: booking {seq} has a buyer, and is not there", event.id));
     }
 }

@@ -79,6 +79,12 @@ impl State {
             CommandKind::SetBuyer { booking, buyer } => {
                 self.booking_context(*booking)?.set_buyer(principal, *booking, buyer.as_deref())
             }
+            CommandKind::SetBuyerRules { event, rules } => {
+                self.event_context(*event)?.apply_once(command, |it| it.set_buyer_rules(*rules))
+            }
+            CommandKind::NoteAccountAddress { booking, email } => {
+                self.booking_context(*booking)?.note_account_address(principal, *booking, email)
+            }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
             CommandKind::UpdateEvent { event, patch } => {
                 self.event_context(*event)?.apply_once(command, |it| it.update_event(patch))

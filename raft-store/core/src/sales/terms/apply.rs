@@ -13,6 +13,7 @@ use crate::events::terms::Terms;
 use crate::events::terms::refund_policy::PolicySet;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
+use crate::sales::buyers::Step;
 use crate::seats::booking::Booking;
 
 impl Context<'_> {
@@ -323,6 +324,7 @@ impl Context<'_> {
                     self.event
                         .check_new_promotion(terms, no, booking, clock_ms)
                         .map_err(|refusal| self.overloaded_if_holds_due(refusal))?;
+                    self.check_address_limits(booking, Step::Promotion(no))?;
                 }
                 no
             }

@@ -7,7 +7,7 @@ use rowlock_proto::ids::{BookingId, BookingLocator, EventId, UserId};
 use rowlock_types::doors::{Attendance, TicketVisit};
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
-use rowlock_types::{BookingView, DoorCounts};
+use rowlock_types::{BookingView, BuyerRules, DoorCounts};
 
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
@@ -106,6 +106,12 @@ impl State {
     /// Returns an event's revenue totals.
     pub fn revenue(&self, id: EventId) -> Option<Revenue> {
         self.events.get(&id).map(|event| event.revenue)
+    }
+
+    pub fn buyer_rules(&self, id: EventId) -> Option<BuyerRules> {
+        let event = self.events.get(&id)?;
+        event.assert_whole();
+        Some(event.buyers.rules)
     }
 
     /// Returns an event's risk limits, and a page of risk notes on bookings with numbers above `after_seq`.

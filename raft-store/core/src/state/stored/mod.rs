@@ -10,20 +10,21 @@ pub(crate) mod waitlist;
 use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
-use rowlock_types::BookingTerms;
 use rowlock_types::risk::RiskLimits;
 use rowlock_types::waiting_room::Phase;
+use rowlock_types::{BookingTerms, BuyerRules};
 use sha2::{Digest as _, Sha256};
 
 use self::waitlist::waitlist_keys;
 use super::State;
 use crate::codec::{
-    AccountRecord, BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals,
-    BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord, BudgetRecord, ClusterRow,
-    ConsumersRecord, Error, EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord,
-    MembershipsRecord, OrganisationRecord, ReceiptNumberRecord, RequestKeyRecord, RequestsRecord,
-    RetentionRecord, RiskLimitsRecord, ShardRecord, ShiftRecord, TermsRecord, TillRecord,
-    UserListRecord, UserRecord, UserRowRecord, VenueRecord, VersionRecord,
+    AccountRecord, BlockOfAddressNotes, BlockOfBookings, BlockOfBuyers, BlockOfExtras,
+    BlockOfNotes, BlockOfRefusals, BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord,
+    BudgetRecord, BuyerRulesRecord, ClusterRow, ConsumersRecord, Error, EventRecord,
+    GracePeriodRecord, LifecycleRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
+    ReceiptNumberRecord, RequestKeyRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord,
+    ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord,
+    VenueRecord, VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -176,9 +177,17 @@ impl State {
             }
             RecordKey::Buyers(no, block) => {
                 let event = self.whole_event_at(no)?;
-                let mut buyers = buyers::of_block(&event.buyers, block).peekable();
+                let mut buyers = event.buyers.of_block(block).peekable();
                 buyers.peek()?;
                 BlockOfBuyers::encode(buyers)
+            }
+            RecordKey::AddressNotes(no, buyers::RULES_BLOCK) => {
+                let rules = self.whole_event_at(no)?.buyers.rules;
+                (rules != BuyerRules::default()).then(|| BuyerRulesRecord::encode(rules))?
+            }
+            RecordKey::AddressNotes(no, block) => {
+                let notes = self.whole_event_at(no)?.buyers.notes_of_block(block);
+                (!notes.is_empty()).then(|| BlockOfAddressNotes::encode(&notes))?
             }
             RecordKey::Risk(no, LIMITS_BLOCK) => {
                 let limits = self.whole_event_at(no)?.risk.limits;
@@ -349,7 +358,19 @@ impl State {
             }
             RecordKey::Money(no, block) => self.load_money(no, block, bytes)?,
             RecordKey::Buyers(no, _) => {
-                self.event_being_loaded(no)?.buyers.extend(BlockOfBuyers::decode(bytes)?);
+                let event = self.event_being_loaded(no)?;
+                for (seq, buyer) in BlockOfBuyers::decode(bytes)? {
+                    event.buyers.put(seq, Some(&buyer));
+                }
+            }
+            RecordKey::AddressNotes(no, buyers::RULES_BLOCK) => {
+                self.event_being_loaded(no)?.buyers.rules = BuyerRulesRecord::decode(bytes)?;
+            }
+            RecordKey::AddressNotes(no, _) => {
+                let event = self.event_being_loaded(no)?;
+                for (seq, note) in BlockOfAddressNotes::decode(bytes)? {
+                    event.buyers.put_note(seq, Some(note));
+                }
             }
             RecordKey::Risk(no, LIMITS_BLOCK) => {
                 self.event_being_loaded(no)?.risk.limits = RiskLimitsRecord::decode(bytes)?;
@@ -490,8 +511,10 @@ impl State {
             keys.extend((0..bookings).map(|block| RecordKey::BookingTerms(no, block)));
             let noted = event.doors.notes().map(|(&(seq, _), _)| DoorLog::block(seq));
             keys.extend(noted.map(|block| RecordKey::Doors(no, block)));
-            let named = event.buyers.keys().map(|&seq| buyers::block(seq));
+            let named = event.buyers.named().map(buyers::block);
             keys.extend(named.map(|block| RecordKey::Buyers(no, block)));
+            let noted = event.buyers.noted().map(buyers::note_block).chain([buyers::RULES_BLOCK]);
+            keys.extend(noted.map(|block| RecordKey::AddressNotes(no, block)));
             keys.insert(RecordKey::Risk(no, LIMITS_BLOCK));
             let noted = event.risk.notes.keys().map(|&seq| risk::block(seq));
             keys.extend(noted.map(|block| RecordKey::Risk(no, block)));

@@ -16,9 +16,10 @@ use rowlock_types::terms::{
 };
 use rowlock_types::webhooks::{Delivery, Endpoint, Progress, Report};
 use rowlock_types::{
-    AccountCommand, Buyer, Cart, Command, CommandKind, ConsumerCommand, EventPatch, EventPlace,
-    EventSpec, LifeCommand, Listing, MoneyCommand, OrganisationCommand, QueueCommand, RefundOrder,
-    TermsCommand, Together, User, UserListCommand, UserPatch, Venue, WaitlistCommand, Wanted,
+    AccountCommand, Buyer, BuyerRules, Cart, Command, CommandKind, ConsumerCommand, EventPatch,
+    EventPlace, EventSpec, LifeCommand, Listing, MoneyCommand, OrganisationCommand, QueueCommand,
+    RefundOrder, TermsCommand, Together, User, UserListCommand, UserPatch, Venue, WaitlistCommand,
+    Wanted,
 };
 
 use super::samples::{
@@ -56,6 +57,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         password_hash: f.at(13),
     };
     let buyer = Buyer { name: f.at(10), email: f.at(11), phone: f.at(12), address: f.at(13) };
+    let rules = BuyerRules { accounts_only: f.at(10), verified_only: f.at(11) };
     let refund = |seats| RefundOrder { places: f.at(10), seats, reason: f.at(11), block: f.at(12) };
     variants! { CommandKind:
         PutSeatMapPart { map: f.at(1), part: f.at(2), parts: f.at(3), data: f.at(4) },
@@ -86,6 +88,8 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         RedeemTicket { booking: f.at(1), place: f.at(2), version: f.at(3), door: f.at(4) },
         UnredeemTicket { booking: f.at(1), place: f.at(2) },
         SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer)) },
+        SetBuyerRules { event: f.at(1), rules },
+        NoteAccountAddress { booking: f.at(1), email: f.at(2) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
         RaiseVersion { version: f.at(1) },
         Queue(command) for command in waiting_room(f),

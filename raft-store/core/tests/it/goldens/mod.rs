@@ -298,7 +298,7 @@ pub(crate) struct Golden {
     pub(crate) kinds: &'static [u8],
 }
 
-const GOLDENS: [Golden; 25] = [
+const GOLDENS: [Golden; 26] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -453,6 +453,13 @@ const GOLDENS: [Golden; 25] = [
         changes: desk::changes,
         world: desk::world,
         kinds: &[0, 1, 4, 5, 6, 13],
+    },
+    Golden {
+        file: "v2-buyer-rules.txt",
+        commands: buyers::rule_commands,
+        changes: buyers::changes,
+        world: buyers::world_with_notes,
+        kinds: &[0, 1, 4, 5, 6, 35, 43],
     },
     Golden {
         file: "v1-buyers.txt",
