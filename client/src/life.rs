@@ -6,7 +6,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{EventId, RequestKey, UserId, v1};
 pub use rowlock_types::EventLife;
-pub use rowlock_types::lifecycle::{CANCELLATION_GRACE_MS_MAX, PendingCancellation};
+pub use rowlock_types::lifecycle::{CANCELLATION_GRACE_MS_MAX, DayMove, PendingCancellation};
 pub use rowlock_types::money::RefundLine;
 
 use crate::calls::done;
@@ -24,6 +24,19 @@ impl Booking {
     pub fn owes_late(&self) -> bool {
         self.state == BookingState::RefundDue && self.extras.refunds.is_empty()
     }
+}
+
+/// An event, with the data that [`Event`] has no fields for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct EventDetails {
+    pub event: Event,
+    /// The cancellation, if it is in its grace period.
+    pub cancellation: Option<PendingCancellation>,
+    /// Time at which the desk stops selling; 0 if that is when the event is over.
+    pub desk_ends_ms: u64,
+    /// True if the sale has ended, and [`Client::set_sale_end`] can reopen it.
+    pub can_reopen: bool,
 }
 
 /// A page of refunds.
@@ -78,7 +91,8 @@ impl Client {
         self.write(event.slot(), principal, key, kind, done).await
     }
 
-    /// Sets the time at which the sale ends by itself; 0: at no set time.
+    /// Sets the time at which the sale ends by itself; 0: at no set time. From cluster version 2 on, the desk goes on
+    /// selling after it, and a later time reopens a sale that the clock has ended.
     pub async fn set_sale_end(
         &self,
         event: EventId,
@@ -88,6 +102,34 @@ impl Client {
     ) -> Result<Answered<()>, Error> {
         let end = v1::SetSaleEnd { event: event.into_wire(), ends_ms };
         self.write(event.slot(), principal, key, Kind::SetSaleEnd(end), done).await
+    }
+
+    /// Sets the time at which the desk stops selling; 0: when the event is over. Needs cluster version 2.
+    pub async fn set_desk_sale_end(
+        &self,
+        event: EventId,
+        ends_ms: u64,
+        principal: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<()>, Error> {
+        let end = v1::SetDeskSaleEnd { event: event.into_wire(), ends_ms };
+        self.write(event.slot(), principal, key, Kind::SetDeskSaleEnd(end), done).await
+    }
+
+    /// Moves the event's date, and gives each day of its capacities a new period. [`Self::update_event`] moves the days
+    /// by multiples of 24 hours instead, which is an hour off across a change of daylight saving time. Refused with
+    /// `event-state-conflict` if the event no longer has the date `from_ms`, or has other days. Needs cluster version 2.
+    pub async fn reschedule_event(
+        &self,
+        event: EventId,
+        (from_ms, to_ms): (u64, u64),
+        days: Vec<DayMove>,
+        principal: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<()>, Error> {
+        let days = days.into_wire();
+        let moved = v1::RescheduleEvent { event: event.into_wire(), from_ms, to_ms, days };
+        self.write(event.slot(), principal, key, Kind::RescheduleEvent(moved), done).await
     }
 
     /// Sets how long before the beginning doors open, and how long the event lasts; 0: not set. Both move with
@@ -133,11 +175,18 @@ impl Client {
         &self,
         event: EventId,
     ) -> Result<Answered<(Event, Option<PendingCancellation>)>, Error> {
+        let Answered { value, at } = self.event_details(event).await?;
+        Ok(Answered { value: (value.event, value.cancellation), at })
+    }
+
+    /// Returns an event, together with its pending cancellation and the end of its desk sale.
+    pub async fn event_details(&self, event: EventId) -> Result<Answered<EventDetails>, Error> {
         let kind = Query::GetEvent(v1::GetEvent { event: event.into_wire() });
         self.read(event.slot(), kind, |found| match found {
             Found::Event(mut event) => {
                 let cancellation = event.cancellation.take().map(decode).transpose()?;
-                Ok((decode(event)?, cancellation))
+                let (desk_ends_ms, can_reopen) = (event.desk_ends_ms, event.can_reopen);
+                Ok(EventDetails { event: decode(event)?, cancellation, desk_ends_ms, can_reopen })
             }
             _ => Err(UNEXPECTED),
         })

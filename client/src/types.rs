@@ -98,7 +98,7 @@ pub struct EventSpec {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = Event, except(cancellation))]
+#[wire(message = Event, except(cancellation, desk_ends_ms, can_reopen))]
 pub struct Event {
     #[wire(name = event)]
     pub id: EventId,

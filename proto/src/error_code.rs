@@ -94,6 +94,8 @@ codes! {
     CancellationPending = 43, "cancellation-pending", 409, "The event is about to be cancelled";
     /// The event is cancelled, and that can no longer be taken back.
     CancellationFinal = 44, "cancellation-final", 409, "The cancellation can't be taken back";
+    /// All days of a ticket type are over. `detail` names the type.
+    TicketTypeExpired = 46, "ticket-type-expired", 409, "The days of this ticket type are over";
 
     // Holds: 60 to 89.
     /// At least one seat is held or sold. The answer names those.

@@ -76,6 +76,8 @@ pub(super) const fn grows(command: &Kind) -> bool {
             | Life::ScheduleCancellation { .. }
             | Life::RevokeCancellation { .. }
             | Life::SetEnd { .. }
+            | Life::SetDeskEnd { .. }
+            | Life::Reschedule { .. }
             | Life::SetTimes { .. },
         )
         | Kind::Terms(

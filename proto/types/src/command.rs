@@ -234,6 +234,8 @@ pub enum CommandKind {
         EndSales,
         SetSaleEnd,
         SetEventTimes,
+        RescheduleEvent,
+        SetDeskSaleEnd,
         TendEvents,
         ScheduleCancellation,
         RevokeCancellation
@@ -405,6 +407,8 @@ impl CommandKind {
                 | LifeCommand::End { event }
                 | LifeCommand::SetEnd { event, .. }
                 | LifeCommand::SetTimes { event, .. }
+                | LifeCommand::Reschedule { event, .. }
+                | LifeCommand::SetDeskEnd { event, .. }
                 | LifeCommand::ScheduleCancellation { event, .. }
                 | LifeCommand::RevokeCancellation { event }
                 | LifeCommand::Collect { event, .. },

@@ -179,6 +179,8 @@ commands! {
         207 "set-times" 6 => SetTimes { event, doors_before_ms, lasts_ms },
         280 "schedule-cancellation" 7 => ScheduleCancellation { event, grace_ms } since V2,
         281 "revoke-cancellation" 8 => RevokeCancellation { event } since V2,
+        290 "reschedule-event" 20 => Reschedule { event, from_ms, to_ms, days } since V2,
+        291 "set-desk-sale-end" 21 => SetDeskEnd { event, ends_ms } since V2,
     }
 
     group 28 => Door(DoorCommand) {

@@ -1,9 +1,11 @@
 //! The lifecycle of a published event: pausing, ending, cancelling with a grace period, and garbage collection.
 
+use bincode::{Decode, Encode};
 use rowlock_proto::ids::{EventId, UserId};
 
 use crate::command::{NAME_BYTES_MAX, invalid, text};
 use crate::reply::Refusal;
+use crate::terms::{CAPACITIES_MAX, Day};
 use crate::wire::{FromWire, IntoWire};
 
 /// Most steps of one `Tend`, so that it blocks the shard only briefly. A step ends one event's sale, or checks one
@@ -35,6 +37,14 @@ impl PendingCancellation {
     }
 }
 
+/// One day of an event, before and after the event is rescheduled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = DayMove)]
+pub struct DayMove {
+    pub before: Day,
+    pub after: Day,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(oneof = command::Kind, partial)]
 pub enum LifeCommand {
@@ -49,6 +59,12 @@ pub enum LifeCommand {
     /// Sets the time at which the sale ends. A time of 0 removes the scheduled end.
     #[wire(name = SetSaleEnd)]
     SetEnd { event: EventId, ends_ms: u64 },
+    /// Sets the time at which the desk stops selling. With a time of 0, it sells until the event is over.
+    #[wire(name = SetDeskSaleEnd)]
+    SetDeskEnd { event: EventId, ends_ms: u64 },
+    /// Moves the event's date. `days` has each day of its capacities, since the core knows no time zones.
+    #[wire(name = RescheduleEvent)]
+    Reschedule { event: EventId, from_ms: u64, to_ms: u64, days: Vec<DayMove> },
     /// Sets how long before the start the doors open, and how long the event lasts; 0 means not set. Both are relative
     /// to the event's date.
     #[wire(name = SetEventTimes)]
@@ -85,7 +101,17 @@ impl LifeCommand {
             {
                 Err(invalid("a grace period lasts from a millisecond to 24 hours"))
             }
+            Self::Reschedule { days, .. } if days.len() > CAPACITIES_MAX => {
+                Err(invalid(format!("an event has {CAPACITIES_MAX} days at most")))
+            }
+            Self::Reschedule { days, .. }
+                if days.iter().any(|it| it.after.until_ms <= it.after.from_ms) =>
+            {
+                Err(invalid("a day ends before it begins"))
+            }
             Self::SetTimes { .. }
+            | Self::Reschedule { .. }
+            | Self::SetDeskEnd { .. }
             | Self::ScheduleCancellation { .. }
             | Self::RevokeCancellation { .. }
             | Self::Resume { .. }

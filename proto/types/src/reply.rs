@@ -260,6 +260,10 @@ pub struct EventView {
     pub revision: u64,
     pub life: EventLife,
     pub cancellation: Option<crate::PendingCancellation>,
+    /// Time at which the desk stops selling; 0 if that is when the event is over.
+    pub desk_ends_ms: u64,
+    /// True if the sale has ended, and a later end would reopen it.
+    pub can_reopen: bool,
 }
 
 /// Life cycle data of an event besides its state.

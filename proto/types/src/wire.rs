@@ -126,6 +126,8 @@ impl IntoWire<v1::Event> for EventView {
             revision,
             life,
             cancellation,
+            desk_ends_ms,
+            can_reopen,
         } = self;
         let (kept, by_area) = kept.map(|it| (it.total, it.areas)).unzip();
         let by_area = by_area.into_iter().flatten().chain(std::iter::repeat(0));
@@ -143,6 +145,8 @@ impl IntoWire<v1::Event> for EventView {
             revision,
             life: life.into_wire(),
             cancellation: cancellation.map(IntoWire::into_wire),
+            desk_ends_ms,
+            can_reopen,
         }
     }
 }

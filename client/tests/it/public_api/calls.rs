@@ -198,6 +198,14 @@ functions! { Client:
     async set_sale_end(
         it: &Client, event: EventId, ends_ms: u64, principal: UserId, key: RequestKey,
     ) -> Answer<()>;
+    async set_desk_sale_end(
+        it: &Client, event: EventId, ends_ms: u64, principal: UserId, key: RequestKey,
+    ) -> Answer<()>;
+    async reschedule_event(
+        it: &Client, event: EventId, dates: (u64, u64), days: Vec<life::DayMove>, principal: UserId,
+        key: RequestKey,
+    ) -> Answer<()>;
+    async event_details(it: &Client, event: EventId) -> Answer<life::EventDetails>;
     async set_event_times(
         it: &Client, event: EventId, value: (u64, u64), principal: UserId, key: RequestKey,
     ) -> Answer<()>;

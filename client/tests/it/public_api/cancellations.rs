@@ -4,11 +4,18 @@ use super::*;
 
 implements! {
     life::PendingCancellation: [Data, Copy];
+    life::EventDetails: [Data];
+    life::DayMove: [Data, Copy];
     types::ChangeDetail: [Data];
 }
 
 public_fields! {
     life::PendingCancellation { requested_by: UserId, requested_ms: u64, deadline_ms: u64 }
+    life::EventDetails {
+        event: Event, cancellation: Option<life::PendingCancellation>, desk_ends_ms: u64,
+        can_reopen: bool
+    }
+    life::DayMove { before: terms::Day, after: terms::Day }
 }
 
 constants! {

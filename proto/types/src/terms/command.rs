@@ -21,7 +21,7 @@ const FEES_PER_VERSION_MAX: usize = 32;
 /// Most ticket types on sale at one time.
 const TYPES_ON_SALE_MAX: usize = 32;
 const TAXES_MAX: usize = 16;
-const CAPACITIES_MAX: usize = 32;
+pub(crate) const CAPACITIES_MAX: usize = 32;
 /// Longest name of a ticket type, in bytes. The name is printed on tickets.
 pub const TYPE_BYTES_MAX: usize = 64;
 /// Most access codes in one command.

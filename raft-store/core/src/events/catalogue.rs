@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_types::{
-    Answer, ChangeKind, EXPIRE_MAX, EventPatch, EventState, Refusal, Reply, TermsChange,
-};
+use rowlock_proto::version::ClusterVersion;
+use rowlock_types::{Answer, ChangeKind, EXPIRE_MAX, EventPatch, EventState, Refusal, Reply};
 
 use super::context::Context;
+use super::reschedule::Move;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 
@@ -61,10 +61,12 @@ impl Context<'_> {
             if limit_changes {
                 self.event.refresh_blocked_users();
             }
-            // The date of a draft is not public, so moving it needs no notification.
-            if from_ms != to_ms && self.event.state != EventState::Draft {
-                let change = TermsChange::DateMoved { from_ms, to_ms };
-                self.outbox.note(ChangeKind::Terms { event: self.event.id, change });
+            if from_ms != to_ms {
+                let moved = Move { from_ms, to_ms };
+                if self.outbox.version >= ClusterVersion::V2 {
+                    self.follow_date_by_whole_days(moved);
+                }
+                self.note_new_date(moved);
             }
             self.event_changed();
         }

@@ -2,13 +2,15 @@
 //!
 //! ```text
 //! Draft --publish--> Published <--pause, resume--> Paused
-//!                        '--------end, or its time--------'--> Ended
+//!                        '--------end, or its time--------'--> Ended --a later end, if the clock ended it--> as before
 //! any of them --cancel, at once or after a grace period (`grace_period.rs`)--> Cancelled
 //! ```
 //!
 //! Owns the event's `Lifecycle` record. Invariants:
 //! - Once its end of sale has passed, an event counts as ended for every reader and command, even before `Tend` has
-//!   processed it. The end can't be moved after that.
+//!   processed it. Under cluster version 1 the end can't be moved after that.
+//! - From version 2 on, the clock ends only the online sale (`desk_sale.rs`), and a later end reopens it. An end by hand
+//!   is final.
 //! - In a cancelled event, every confirmed booking is either ahead of the refund scan or in the list of late sales, so
 //!   each gets its refund. Its tickets are void from the cancellation on.
 //! - `Indexes::lifecycle_due` lists every event that has scheduled work, with the time at which that work is due.
@@ -23,12 +25,27 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, EventState, Reply};
 
 use super::context::Context;
 use super::event::Event;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
+
+/// The cause of the stored state `Ended`.
+// The order of the variants and of their fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Default, bincode::Encode, bincode::Decode)]
+pub enum Ending {
+    /// The sale has not ended, or it ended under cluster version 1, which stored no cause.
+    #[default]
+    Unrecorded,
+    ByHand,
+    /// The end of sale passed, or the event was archived. A paused sale is paused again when it reopens.
+    ByClock {
+        pause_reason: Option<String>,
+    },
+}
 
 /// Lifecycle data of an event besides its state.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -37,6 +54,9 @@ pub struct Lifecycle {
     pub pause_reason: String,
     /// Time at which the sale ends; 0 if none is set.
     pub sale_ends_ms: u64,
+    /// Time at which the desk stops selling; 0 if that is when the event is over.
+    pub desk_ends_ms: u64,
+    pub ending: Ending,
     /// How long before the start the doors open, and how long the event lasts. Each is 0 if it is not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
@@ -68,6 +88,49 @@ impl Event {
     pub(crate) fn announced_state(&self) -> EventState {
         let is_stopped = self.state == EventState::Published && self.grace_period.is_some();
         if is_stopped { EventState::Paused } else { self.state }
+    }
+
+    /// Returns true if only the clock has ended the sale, and the event is not archived.
+    pub(crate) fn is_ended_by_clock(&self, clock_ms: u64) -> bool {
+        match self.state {
+            EventState::Published | EventState::Paused => self.has_end_passed(clock_ms),
+            EventState::Ended => {
+                matches!(self.lifecycle.ending, Ending::ByClock { .. })
+                    && !self.retention.is_archived()
+            }
+            EventState::Draft | EventState::Cancelled => false,
+        }
+    }
+
+    const fn has_end_passed(&self, clock_ms: u64) -> bool {
+        self.lifecycle.sale_ends_ms != 0 && self.lifecycle.sale_ends_ms <= clock_ms
+    }
+
+    /// Returns true if the sale has ended, and the organiser may set a later end.
+    ///
+    /// Version 1 did not record who ended a sale. If its end has passed, that was probably the clock, so the organiser
+    /// may reopen it. It may also have been ended by hand before, so nothing else reopens it, and its desk is closed.
+    pub(crate) fn can_reopen(&self, clock_ms: u64, version: ClusterVersion) -> bool {
+        let is_unrecorded = self.state == EventState::Ended
+            && self.lifecycle.ending == Ending::Unrecorded
+            && self.has_end_passed(clock_ms)
+            && !self.retention.is_archived();
+        version >= ClusterVersion::V2 && (is_unrecorded || self.is_ended_by_clock(clock_ms))
+    }
+
+    /// Returns an ended event to its earlier state, unless its end of sale has passed. The caller has checked that it
+    /// was not ended by hand, and records the change.
+    pub(super) fn reopen_if_end_is_ahead(&mut self, clock_ms: u64) {
+        if self.state != EventState::Ended || self.has_end_passed(clock_ms) {
+            return;
+        }
+        (self.state, self.lifecycle.pause_reason) = match std::mem::take(&mut self.lifecycle.ending)
+        {
+            Ending::ByClock { pause_reason: Some(reason) } => (EventState::Paused, reason),
+            Ending::ByClock { pause_reason: None } | Ending::Unrecorded | Ending::ByHand => {
+                (EventState::Published, String::new())
+            }
+        };
     }
 
     /// Returns true if the event is cancelled, its sale has ended, or its date has passed.
@@ -140,17 +203,55 @@ impl Context<'_> {
         match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Cancelled => refuse(ErrorCode::EventStateConflict),
             EventState::Published | EventState::Paused | EventState::Ended => {
-                self.enter_state(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
+                self.enter_ended(Ending::ByHand);
                 Ok(Reply::Done)
             }
         }
     }
 
+    /// Ends a published or paused sale because its time has come.
+    pub(crate) fn end_by_clock(&mut self) {
+        let is_paused = self.event.state == EventState::Paused;
+        let pause_reason = is_paused.then(|| self.event.lifecycle.pause_reason.clone());
+        self.enter_ended(Ending::ByClock { pause_reason });
+    }
+
+    fn enter_ended(&mut self, ending: Ending) {
+        let is_recorded = self.outbox.version >= ClusterVersion::V2;
+        self.enter_state(EventState::Ended, |lifecycle| {
+            lifecycle.pause_reason.clear();
+            if is_recorded {
+                lifecycle.ending = ending;
+            }
+        });
+    }
+
+    /// Returns true if the event is cancelled, or its sale has ended in a way that also closes the desk.
+    pub(crate) fn is_closed_for_good(&self) -> bool {
+        let clock_ms = self.outbox.clock.now_ms;
+        match self.event.state_at(clock_ms) {
+            EventState::Draft | EventState::Published | EventState::Paused => false,
+            EventState::Ended => {
+                self.outbox.version < ClusterVersion::V2 || !self.event.is_ended_by_clock(clock_ms)
+            }
+            EventState::Cancelled => true,
+        }
+    }
+
     pub(crate) fn set_end(&mut self, ends_ms: u64) -> Answer {
         let same = self.event.lifecycle.sale_ends_ms == ends_ms;
-        match self.event.state_at(self.outbox.clock.now_ms) {
+        let clock_ms = self.outbox.clock.now_ms;
+        match self.event.state_at(clock_ms) {
             // A retry succeeds, even if it arrives after the end time that the original request set.
             _ if same => Ok(Reply::Done),
+            EventState::Ended if self.event.can_reopen(clock_ms, self.outbox.version) => {
+                self.event.lifecycle.sale_ends_ms = ends_ms;
+                self.event.reopen_if_end_is_ahead(clock_ms);
+                self.outbox.touch(RecordKey::Lifecycle(self.event.no()));
+                self.event_changed();
+                self.schedule_lifecycle();
+                Ok(Reply::Done)
+            }
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             EventState::Draft | EventState::Published | EventState::Paused => {
                 self.enter_state(self.event.state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);

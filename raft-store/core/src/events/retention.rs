@@ -27,6 +27,7 @@
 use std::ops::Range;
 
 use rowlock_proto::BookingState;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, COLLECT_MAX, EventState, Reply};
 
 use super::context::Context;
@@ -98,7 +99,7 @@ impl Event {
     }
 
     /// Returns the time from which the event may be archived.
-    fn archivable_at(&self) -> u64 {
+    pub(super) fn archivable_at(&self) -> u64 {
         self.spec.date_ms.max(self.created_ms).saturating_add(ARCHIVE_AFTER_MS)
     }
 
@@ -232,7 +233,10 @@ impl Context<'_> {
         let over = !more
             && self.event.archivable_at() <= clock_ms
             && self.event.state != EventState::Draft;
-        if over && self.event.is_settled() {
+        // An event can last for months. Like an unsettled one, it is checked again a day later.
+        let after_end_ms = self.event.archivable_at().saturating_add(self.event.lifecycle.lasts_ms);
+        let is_recent = self.outbox.version >= ClusterVersion::V2 && clock_ms < after_end_ms;
+        if over && !is_recent && self.event.is_settled() {
             self.archive();
         }
         self.outbox.touch(RecordKey::Retention(self.event.no()));
@@ -246,13 +250,14 @@ impl Context<'_> {
         for seq in Vec::from_iter(self.event.buyers.noted()) {
             self.put_address_note(seq, None);
         }
-        let state = match self.event.state {
-            EventState::Published | EventState::Paused | EventState::Ended => EventState::Ended,
-            EventState::Draft | EventState::Cancelled => self.event.state,
-        };
         self.indexes.archived_here.insert(self.event.id);
         let before = self.outbox.revision;
-        self.enter_state(state, |lifecycle| lifecycle.pause_reason.clear());
+        match self.event.state {
+            EventState::Published | EventState::Paused => self.end_by_clock(),
+            state @ (EventState::Draft | EventState::Ended | EventState::Cancelled) => {
+                self.enter_state(state, |lifecycle| lifecycle.pause_reason.clear());
+            }
+        }
         if self.outbox.revision == before {
             self.event_changed();
         }

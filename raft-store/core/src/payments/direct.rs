@@ -5,7 +5,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::money::{DirectSale, Receipt};
-use rowlock_types::{Answer, ChangeKind, EventState, MoneyChange, Refusal, SYSTEM, Tender};
+use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal, SYSTEM, Tender};
 
 use crate::events::context::Context;
 use crate::request::{check_seller, refuse};
@@ -33,12 +33,8 @@ impl Context<'_> {
             check_seller(principal)?;
         }
         self.check_unsold(booking)?;
-        match self.event.state_at(self.outbox.clock.now_ms) {
-            EventState::Draft | EventState::Published | EventState::Paused => {
-                self.event.check_no_grace_period()?;
-            }
-            EventState::Cancelled | EventState::Ended => return refuse(ErrorCode::SaleClosed),
-        }
+        self.check_sale_continues(booking.terms.desk || check_seller(principal).is_ok())?;
+        self.event.check_no_grace_period()?;
         let given_away = sale.tender == Tender::Complimentary;
         let limit = if given_away { 0 } else { self.event.total_of(booking) };
         if sale.amount != limit {

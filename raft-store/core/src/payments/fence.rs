@@ -87,14 +87,8 @@ impl Context<'_> {
                 return refuse(ErrorCode::BookingStateConflict);
             }
         }
-        match self.event.state_at(self.outbox.clock.now_ms) {
-            EventState::Draft | EventState::Published | EventState::Paused => {
-                self.event.check_no_grace_period()?;
-            }
-            EventState::Cancelled | EventState::Ended => {
-                return refuse(ErrorCode::SaleClosed);
-            }
-        }
+        self.check_sale_continues(booking.terms.desk)?;
+        self.event.check_no_grace_period()?;
         let total = self.event.total_of(booking);
         if amount != total {
             let refusal = Refusal { limit: total, ..Refusal::of(ErrorCode::AmountMismatch) };

@@ -12,6 +12,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, Cart, ChangeKind, Command, EventState, Refusal, Together,
     check_cart,
@@ -98,7 +99,8 @@ impl Context<'_> {
 
     fn choose_free_places(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
-        let (user, under) = (buyer.user(), buyer.check_sale(self.event, clock_ms)?);
+        let under = buyer.check_sale(self.event, clock_ms, self.outbox.version)?;
+        let (user, cutoff_ms) = (buyer.user(), self.days_cutoff_ms());
         check_seats_free(self.event, &cart.seats)?;
         let areas = check_areas(self.event, &cart.areas)?;
         // An exchange that does not add places can't exceed the user's limit, so it skips that check.
@@ -122,10 +124,10 @@ impl Context<'_> {
             seats.extend(search_within_quotas(self.event, wanted, besides, under.channel)?);
         }
         let types = match stays {
-            None => self.event.check_new_types(&cart.types, &seats, &areas)?,
+            None => self.event.check_new_types(&cart.types, &seats, &areas, cutoff_ms)?,
             // Ticket types are checked later, together with those of the places that stay.
             Some(_) => {
-                let types = self.event.resolve_type_names(&cart.types, count)?;
+                let types = self.event.resolve_type_names(&cart.types, count, cutoff_ms)?;
                 self.event.check_capacities(&places_with_types(&seats, &areas, &types))?;
                 types
             }
@@ -163,12 +165,7 @@ impl Context<'_> {
         }
         let ttl_ms = self.event.spec.hold_ttl_ms;
         self.check_live_hold(booking)?;
-        if matches!(
-            self.event.state_at(self.outbox.clock.now_ms),
-            EventState::Ended | EventState::Cancelled
-        ) {
-            return refuse(ErrorCode::SaleClosed);
-        }
+        self.check_sale_continues(booking.terms.desk)?;
         let seq = booking.seq();
         if booking.extras.as_ref().is_some_and(|extras| extras.extended_from_ms != 0) {
             return refuse(ErrorCode::HoldAlreadyExtended);
@@ -276,9 +273,22 @@ impl Buyer<'_> {
         }
     }
 
-    fn check_sale(self, event: &Event, clock_ms: u64) -> Result<BookingTerms, Refusal> {
+    fn check_sale(
+        self,
+        event: &Event,
+        clock_ms: u64,
+        version: ClusterVersion,
+    ) -> Result<BookingTerms, Refusal> {
+        let desk_has_own_end = version >= ClusterVersion::V2;
         match self {
             Self::New { code, .. } => check_sale(event, clock_ms, code),
+            Self::AtDesk { code, .. } if desk_has_own_end => event.check_desk_sale(clock_ms, code),
+            Self::Owner { under, stays, .. } if desk_has_own_end && under.desk && !stays.sold => {
+                event.check_desk_state(clock_ms)?;
+                event
+                    .check_desk_period(clock_ms, event.terms_for_change(under, clock_ms).channel)?;
+                Ok(under)
+            }
             Self::AtDesk { code, .. } => {
                 check_state(event, clock_ms, true)?;
                 let under = BookingTerms { desk: true, ..event.terms_for(code)? };

@@ -39,7 +39,8 @@ impl Context<'_> {
         self.retire_due_over_limit(user, seat_count(seats))?;
         self.retire_for_buyer(user, seats)?;
         // P2: the hold gets all requested seats, or none.
-        match check_hold(self.event, self.outbox.clock.now_ms, user, seats) {
+        match check_hold(self.event, (self.outbox.clock.now_ms, self.days_cutoff_ms()), user, seats)
+        {
             Ok((under, types)) => {
                 self.grant_hold(command, fingerprint, (seats, &[], &types), under)
             }
@@ -204,7 +205,7 @@ pub(crate) fn seats_fingerprint(seats: &[u32]) -> u64 {
 /// Refuses unless `user` may have all of `seats` now. Returns the terms, and the ticket types.
 fn check_hold(
     event: &Event,
-    clock_ms: u64,
+    (clock_ms, cutoff_ms): (u64, u64),
     user: UserId,
     seats: &[u32],
 ) -> Result<(BookingTerms, Vec<u8>), Refusal> {
@@ -213,7 +214,7 @@ fn check_hold(
     let count = seat_count(seats);
     check_user_limit(event, user, count)?;
     event.check_terms(&HoldRequest { user, under, seats, areas: &[], count, stays: None })?;
-    Ok((under, event.check_new_types(&[], seats, &[])?))
+    Ok((under, event.check_new_types(&[], seats, &[], cutoff_ms)?))
 }
 
 /// Refuses unless all of `seats` exist and are free.

@@ -17,6 +17,7 @@ use rowlock_types::{
 use super::State;
 use crate::codec;
 use crate::events::context::Context;
+use crate::events::reschedule::Move;
 use crate::request::check_seller;
 
 impl State {
@@ -151,6 +152,13 @@ impl State {
             }
             LifeCommand::SetEnd { event, ends_ms } => {
                 self.event_context(*event)?.apply_once(command, |it| it.set_end(*ends_ms))
+            }
+            LifeCommand::SetDeskEnd { event, ends_ms } => {
+                self.event_context(*event)?.apply_once(command, |it| it.set_desk_end(*ends_ms))
+            }
+            LifeCommand::Reschedule { event, from_ms, to_ms, days } => {
+                let moved = Move { from_ms: *from_ms, to_ms: *to_ms };
+                self.event_context(*event)?.apply_once(command, |it| it.reschedule(moved, days))
             }
             LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => self
                 .event_context(*event)?

@@ -27,6 +27,7 @@ use crate::events::requests;
 use crate::events::terms::window::check_sale;
 use crate::payments;
 use crate::sales::terms::audit::audit_terms;
+use crate::sales::terms::ticket_type::days_cutoff_ms;
 use crate::sales::waiting_room::audit::audit_waiting_room;
 use crate::sales::waitlist::audit::audit_waitlist;
 use crate::sales::waitlist::wish::fits_by_full_scan;
@@ -224,7 +225,9 @@ impl State {
             if !settled || check_sale(event, now_ms, "").is_err() {
                 continue;
             }
-            for wish in list.heads.values().filter(|wish| fits_by_full_scan(wish, event)) {
+            let cutoff_ms = days_cutoff_ms(now_ms, self.outbox.version);
+            for wish in list.heads.values().filter(|wish| fits_by_full_scan(wish, event, cutoff_ms))
+            {
                 found
                     .push(format!("waitlist of {id}: {wish:?} waits although its places are free"));
             }

@@ -42,7 +42,7 @@ impl State {
             if context.event.state == EventState::Cancelled {
                 left -= context.refund_next_bookings(left);
             } else {
-                context.enter_state(EventState::Ended, |lifecycle| lifecycle.pause_reason.clear());
+                context.end_by_clock();
                 left -= 1;
             }
         }

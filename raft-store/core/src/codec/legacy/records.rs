@@ -19,7 +19,7 @@ use crate::directory::organisations::Organisation;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::Row;
 use crate::events::door_log::{Note, Noted};
-use crate::events::lifecycle::Lifecycle;
+use crate::events::lifecycle::{Ending, Lifecycle};
 use crate::events::terms::Terms;
 use crate::seats::blocked::Blocked;
 use crate::seats::booking::{Booking, Extras};
@@ -79,7 +79,8 @@ impl EventRecord {
     }
 }
 
-/// An event's lifecycle, without derived data. Version 2 appends its times.
+/// An event's lifecycle, without derived data. Version 2 appends its times, and version 3 the end of the desk's sale and
+/// the cause of an end.
 #[derive(Debug)]
 pub struct LifecycleRecord;
 
@@ -90,18 +91,26 @@ impl LifecycleRecord {
             (lifecycle.pause_reason.as_str(), lifecycle.sale_ends_ms, lifecycle.refunds_seen);
         let times =
             Some((lifecycle.doors_before_ms, lifecycle.lasts_ms)).filter(|times| *times != (0, 0));
-        (value != ("", 0, 0) || times.is_some())
-            .then(|| Writer::new(value, 64).list(times.as_slice()).finish())
+        let ends = Some((lifecycle.desk_ends_ms, &lifecycle.ending))
+            .filter(|ends| *ends != (0, &Ending::Unrecorded));
+        (value != ("", 0, 0) || times.is_some() || ends.is_some())
+            .then(|| Writer::new(value, 64).list(times.as_slice()).list(ends.as_slice()).finish())
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Lifecycle, Error> {
-        let ((pause_reason, sale_ends_ms, refunds_seen), lists) = Reader::new(bytes, 2)?;
-        let (doors_before_ms, lasts_ms) = match *lists.last_list()? {
+        let ((pause_reason, sale_ends_ms, refunds_seen), mut lists) = Reader::new(bytes, 3)?;
+        let (doors_before_ms, lasts_ms) = match *lists.list()? {
             [] => (0, 0),
             [times] => times,
             _ => return Err(Error::Meaning),
         };
-        let times = Lifecycle { doors_before_ms, lasts_ms, ..Lifecycle::default() };
+        let mut ends = lists.last_list::<(u64, Ending)>()?;
+        let (desk_ends_ms, ending) = ends.pop().unwrap_or_default();
+        if !ends.is_empty() {
+            return Err(Error::Meaning);
+        }
+        let times =
+            Lifecycle { doors_before_ms, lasts_ms, desk_ends_ms, ending, ..Lifecycle::default() };
         Ok(Lifecycle { pause_reason, sale_ends_ms, refunds_seen, ..times })
     }
 }

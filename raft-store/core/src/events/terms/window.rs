@@ -39,7 +39,7 @@ impl Event {
 
     /// Refuses a channel that the organiser released before its closing time. After the closing time, the check of the
     /// sale period refuses it instead.
-    fn check_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
+    pub(crate) fn check_channel_open(&self, channel: u8, clock_ms: u64) -> Result<(), Refusal> {
         let channel = self.terms.as_deref().and_then(|terms| terms.channel(channel));
         match channel.filter(|it| it.released && !it.has_closed(clock_ms)) {
             Some(channel) => Err(about(ErrorCode::ChannelClosed, &channel.name)),

@@ -3,7 +3,7 @@
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::terms::{AccessCode, Channel, Fee, Limits, Promotion, RefundPolicy, Tax, about};
-use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, TermsChange, invalid};
+use rowlock_types::{Answer, ChangeKind, Refusal, Reply, TermsChange, invalid};
 
 use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, POLICIES_MAX, PROMOTIONS_MAX};
 use crate::events::catalogue::price_count_mismatch;
@@ -51,16 +51,13 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Retires due holds and returns the event. Refuses if it has ended or was cancelled, which freezes its terms.
+    /// Retires due holds and returns the event. Refuses if nobody can sell it again, which freezes its terms.
     pub(crate) fn event_with_editable_terms(&mut self) -> Result<&mut Event, Refusal> {
         self.retire_for_terms();
-        let clock_ms = self.outbox.clock.now_ms;
-        match self.event.state_at(clock_ms) {
-            EventState::Draft | EventState::Published | EventState::Paused => Ok(self.event),
-            EventState::Cancelled | EventState::Ended => {
-                Err(Refusal::of(ErrorCode::EventStateConflict))
-            }
+        if self.is_closed_for_good() {
+            return Err(Refusal::of(ErrorCode::EventStateConflict));
         }
+        Ok(self.event)
     }
 
     /// Records a change of the terms.

@@ -225,9 +225,9 @@ impl Event {
     }
 
     /// Returns the ticket types in which `count` places can be offered to a waiting user. Candidates are the first type
-    /// on sale, and the other types that anybody may buy. Types with too few tickets left are omitted. An event without
-    /// ticket types uses type 0.
-    pub(crate) fn types_to_offer(&self, count: u32) -> Vec<u8> {
+    /// on sale, and the other types that anybody may buy. Types that have too few tickets left, or have expired at
+    /// `cutoff_ms`, are omitted. An event without ticket types uses type 0.
+    pub(crate) fn types_to_offer(&self, count: u32, cutoff_ms: u64) -> Vec<u8> {
         let Some(terms) = self.terms.as_deref() else { return vec![0] };
         let is_for_all = |no: u8| {
             let fits = |it: &TicketType| it.per_booking_max == 0 || count <= it.per_booking_max;
@@ -237,7 +237,7 @@ impl Event {
         let is_left = |no: u8| room.tickets_left_of_type(no).is_none_or(|left| count <= left);
         let types = terms.type_numbers_on_sale().iter().copied().enumerate();
         let types = types.filter(|&(at, no)| (at == 0 || is_for_all(no)) && is_left(no));
-        types.map(|(_, no)| no).collect()
+        types.map(|(_, no)| no).filter(|&no| !terms.is_expired(no, cutoff_ms)).collect()
     }
 }
 

@@ -4,13 +4,15 @@
 //! change the types at any time, and nothing that is held or sold changes.
 //!
 //! The code handles these failures:
-//! - A request names no types: its places get the first type that is on sale.
+//! - A request names no types: its places get the first type that is on sale and has not expired.
+//! - On Saturday, a buyer asks for Friday's ticket: refused. A pass is sold until its last day is over.
 //! - A buyer takes a wheelchair place to get a carer's ticket for nothing, and gives the place back: refused. Only
 //!   the organiser may leave more such tickets than there are wheelchair places.
 //! - Limits are lowered after a sale: a change of the booking is refused only if it adds tickets over the limit.
 
 use rowlock_proto::currency::steps;
 use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, round_to_step};
 use rowlock_types::{Answer, AreaLine, Refusal, Reply};
 
@@ -40,6 +42,19 @@ impl Terms {
     fn type_no(&self, name: &str) -> Option<u8> {
         let named = |no: &u8| self.ticket_type(*no).is_some_and(|it| it.name == name);
         self.types_on_sale.iter().copied().find(named)
+    }
+
+    /// Returns true if the ticket type is valid on certain days, and the last one is over at `cutoff_ms`.
+    pub(super) fn is_expired(&self, no: u8, cutoff_ms: u64) -> bool {
+        let its = self.capacities.iter().filter(|it| it.types.contains(&no));
+        let last_ms = its.filter_map(|it| Some(it.day?.until_ms)).max();
+        last_ms.is_some_and(|until_ms| until_ms <= cutoff_ms)
+    }
+
+    /// Returns the type of places that name none. It has expired only if all types have.
+    fn default_type(&self, cutoff_ms: u64) -> Option<u8> {
+        let current = self.types_on_sale.iter().find(|&&no| !self.is_expired(no, cutoff_ms));
+        current.or(self.types_on_sale.first()).copied()
     }
 }
 
@@ -85,25 +100,32 @@ impl Event {
     }
 
     /// Returns the type numbers of `count` places. `names` has one name for each place, or none at all; an empty name
-    /// stands for the first type on sale. Returns nothing if the event has no types.
+    /// stands for the default type. Returns nothing if the event has no types. Refuses types that have expired at
+    /// `cutoff_ms`.
     pub(crate) fn resolve_type_names(
         &self,
         names: &[String],
         count: u32,
+        cutoff_ms: u64,
     ) -> Result<Vec<u8>, Refusal> {
         let terms = self.terms.as_deref();
-        let first = terms.and_then(|terms| terms.types_on_sale.first().copied());
+        let first = terms.and_then(|terms| terms.default_type(cutoff_ms));
         let number = |name: &String| {
             let known = terms.and_then(|terms| terms.type_no(name));
             let known = if name.is_empty() { first } else { known };
             known.ok_or_else(|| about(ErrorCode::TicketTypeUnknown, name))
         };
-        match first {
-            None if names.iter().all(String::is_empty) => Ok(Vec::new()),
+        let types: Vec<u8> = match first {
+            None if names.iter().all(String::is_empty) => return Ok(Vec::new()),
             Some(first) if names.is_empty() => {
-                Ok(vec![first; usize::try_from(count).unwrap_or(usize::MAX)])
+                vec![first; usize::try_from(count).unwrap_or(usize::MAX)]
             }
-            Some(_) | None => names.iter().map(number).collect(),
+            Some(_) | None => names.iter().map(number).collect::<Result<_, _>>()?,
+        };
+        let expired = |&no: &u8| terms.filter(|it| it.is_expired(no, cutoff_ms))?.ticket_type(no);
+        match types.iter().find_map(expired) {
+            Some(it) => Err(about(ErrorCode::TicketTypeExpired, &it.name)),
+            None => Ok(types),
         }
     }
 
@@ -113,9 +135,11 @@ impl Event {
         names: &[String],
         seats: &[u32],
         areas: &[AreaLine],
+        cutoff_ms: u64,
     ) -> Result<Vec<u8>, Refusal> {
         let count = areas.iter().fold(seats.len(), |sum, line| sum + line.count as usize);
-        let types = self.resolve_type_names(names, u32::try_from(count).unwrap_or(u32::MAX))?;
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        let types = self.resolve_type_names(names, count, cutoff_ms)?;
         let limits = |terms: &Terms| !terms.types.is_empty() || !terms.capacities.is_empty();
         if self.terms.as_deref().is_some_and(limits) {
             let typed = places_with_types(seats, areas, &types);
@@ -158,7 +182,17 @@ impl Event {
     }
 }
 
+/// Returns the time at which the days of ticket types are judged. Version 1 also sells days that are over, which a time
+/// of 0 achieves.
+pub(crate) fn days_cutoff_ms(clock_ms: u64, version: ClusterVersion) -> u64 {
+    if version >= ClusterVersion::V2 { clock_ms } else { 0 }
+}
+
 impl Context<'_> {
+    pub(crate) fn days_cutoff_ms(&self) -> u64 {
+        days_cutoff_ms(self.outbox.clock.now_ms, self.outbox.version)
+    }
+
     /// Puts these types on sale, in this order. Places that are held or sold keep their types.
     pub(crate) fn set_ticket_types(&mut self, types: &[TicketType]) -> Answer {
         let event = self.event_with_editable_terms()?;

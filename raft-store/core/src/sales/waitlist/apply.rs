@@ -105,8 +105,9 @@ impl Context<'_> {
         if self.serve_waitlist_first().is_err() {
             return Ok(false);
         }
+        let cutoff_ms = self.days_cutoff_ms();
         loop {
-            if wish::find_fitting_places(wish, self.event).is_some() {
+            if wish::find_fitting_places(wish, self.event, cutoff_ms).is_some() {
                 return Ok(true);
             }
             if !self.retire_some_due() {

@@ -56,7 +56,7 @@ impl Context<'_> {
     /// at 0.
     pub(crate) fn serve_waitlist(&mut self, offers: &mut u32) {
         self.close_channels();
-        let now_ms = self.outbox.clock.now_ms;
+        let (now_ms, cutoff_ms) = (self.outbox.clock.now_ms, self.days_cutoff_ms());
         // This loop never frees places, so an entry that did not fit need not be checked again.
         let mut from = 0;
         while check_sale(self.event, now_ms, "").is_ok() {
@@ -70,7 +70,7 @@ impl Context<'_> {
                 break;
             }
             from = entry;
-            match wish::find_fitting_places(&wish, self.event) {
+            match wish::find_fitting_places(&wish, self.event, cutoff_ms) {
                 None => from += 1,
                 Some(fit) => {
                     *offers -= 1;

@@ -17,8 +17,8 @@ pub(crate) struct Fit {
 }
 
 /// Returns free places for the wish: the best seats, or else room in one area without seats.
-pub(super) fn find_fitting_places(wish: &Wish, event: &mut Event) -> Option<Fit> {
-    let types = event.types_to_offer(wish.quantity);
+pub(super) fn find_fitting_places(wish: &Wish, event: &mut Event, cutoff_ms: u64) -> Option<Fit> {
+    let types = event.types_to_offer(wish.quantity, cutoff_ms);
     let &first = types.first()?;
     // Skip the search if there are too few free seats in total, which is usual for a sold-out event.
     if event.counts().available >= wish.quantity {
@@ -68,10 +68,10 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
 
 /// Returns true if free places fit the wish. Scans every seat, as the audit's cross-check of the search. Always false
 /// for accessible wishes and for events with quotas, which the scan does not cover.
-pub(crate) fn fits_by_full_scan(wish: &Wish, event: &Event) -> bool {
+pub(crate) fn fits_by_full_scan(wish: &Wish, event: &Event, cutoff_ms: u64) -> bool {
     use crate::seats::free_index::runs;
     use crate::seats::layout::SeatKind;
-    let types = event.types_to_offer(wish.quantity);
+    let types = event.types_to_offer(wish.quantity, cutoff_ms);
     let has_quotas = event.terms.as_ref().is_some_and(|terms| terms.has_quotas());
     if wish.accessible || has_quotas || types.is_empty() {
         return false;

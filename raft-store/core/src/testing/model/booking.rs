@@ -2,7 +2,7 @@
 
 use rowlock_proto::error_code::ErrorCode;
 
-use super::{Booking, BookingState, EventState, Model, Response, refuse};
+use super::{Booking, BookingState, Model, Response, refuse};
 
 /// A seat, or one place in a general admission area.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,21 +91,30 @@ impl PastRequests {
 }
 
 impl Model {
+    /// Returns the refusal for extending or selling this hold, if the sale is closed for it.
+    pub(super) fn closed_for_hold(
+        &self,
+        event_no: usize,
+        number: u32,
+        by_seller: bool,
+    ) -> Option<Response> {
+        let event = self.events.get(event_no)?;
+        let booking = event.bookings.get((number as usize).checked_sub(1)?)?;
+        event.closed_for_holds(by_seller || booking.cart.desk, self.clock_ms)
+    }
+
     pub(super) fn extend(&mut self, event_no: usize, number: u32, user: u64, key: u64) -> Response {
         let now = self.clock_ms;
-        let Some((ttl_ms, state)) =
-            self.events.get(event_no).map(|event| (event.ttl_ms, event.state))
-        else {
+        let Some(ttl_ms) = self.events.get(event_no).map(|event| event.ttl_ms) else {
             return refuse(ErrorCode::BookingNotFound);
         };
+        let closed = self.closed_for_hold(event_no, number, false);
         let Some(booking) = self.find_booking(event_no, number, user) else {
             return refuse(ErrorCode::BookingNotFound);
         };
         match booking.state {
             _ if key != 0 && booking.past_requests.extension_key == key => {}
-            BookingState::Held if state == EventState::Ended => {
-                return refuse(ErrorCode::SaleClosed);
-            }
+            BookingState::Held if closed.is_some() => return closed.expect("it is some"),
             BookingState::Held if booking.extended_from_ms != 0 => {
                 return refuse(ErrorCode::HoldAlreadyExtended);
             }

@@ -133,6 +133,8 @@ impl Event {
         let through = if released { "" } else { channel };
         let (opens_ms, closes_ms) = (self.opens_ms_for(through), self.closes_ms_for(through));
         let desk = old.cart.desk;
+        let is_desk_hold = desk && !paid;
+        let closes_ms = if is_desk_hold { self.desk_closes_ms_for(through) } else { closes_ms };
         match self.state {
             EventState::Cancelled => return refused(ErrorCode::SaleClosed, 0),
             _ if paid && by_organiser && self.grace.is_some() => {
@@ -140,16 +142,18 @@ impl Event {
             }
             _ if paid && by_organiser => {}
             EventState::Draft => return refused(ErrorCode::EventStateConflict, 0),
-            EventState::Ended => return refused(ErrorCode::SaleClosed, 0),
+            EventState::Ended if !(is_desk_hold && self.is_desk_only()) => {
+                return refused(ErrorCode::SaleClosed, 0);
+            }
             _ if self.grace.is_some() => return refused(ErrorCode::SalePaused, 0),
             EventState::Paused if !desk => return refused(ErrorCode::SalePaused, 0),
             EventState::Paused | EventState::OnSale if now < opens_ms && !desk => {
                 return refused(ErrorCode::SaleNotOpen, opens_ms);
             }
-            EventState::Paused | EventState::OnSale if now >= closes_ms => {
+            EventState::Paused | EventState::OnSale | EventState::Ended if now >= closes_ms => {
                 return refused(ErrorCode::SaleClosed, closes_ms);
             }
-            EventState::Paused | EventState::OnSale => {}
+            EventState::Paused | EventState::OnSale | EventState::Ended => {}
         }
         let cart = &Cart { desk, ..exchange.cart.clone() };
         let limited =
@@ -174,7 +178,7 @@ impl Event {
             .areas
             .iter()
             .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
-        let typed: Vec<_> = seats.chain(open).zip(self.ticket_types_of(cart)?).collect();
+        let typed: Vec<_> = seats.chain(open).zip(self.ticket_types_of(cart, now)?).collect();
         if let Some(response) = self.check_capacities(&typed) {
             return Err(Box::new(response));
         }

@@ -107,7 +107,7 @@ impl Model {
         };
         let found = found.and_then(|best| {
             let seats: Vec<u32> = seats.iter().copied().chain(best).collect();
-            let ticket_types = event.ticket_types_of(cart)?;
+            let ticket_types = event.ticket_types_of(cart, now)?;
             let typed = places(&seats).into_iter().zip(ticket_types.iter().cloned());
             let typed: Vec<_> = typed.collect();
             match event
@@ -224,6 +224,11 @@ fn check_hold(
     match event.visible_state() {
         EventState::OnSale => {}
         EventState::Paused if cart.desk && event.grace.is_none() => {}
+        EventState::Ended if cart.desk && event.is_desk_only() => {
+            if event.grace.is_some() {
+                return Some(refuse(ErrorCode::SalePaused));
+            }
+        }
         EventState::Draft => return Some(refuse(ErrorCode::EventStateConflict)),
         EventState::Cancelled | EventState::Ended => return Some(refuse(ErrorCode::SaleClosed)),
         EventState::Paused => return Some(refuse(ErrorCode::SalePaused)),
@@ -243,7 +248,8 @@ fn check_hold(
     if now < opens_ms && !cart.desk {
         return Some(Response::Refused(ErrorCode::SaleNotOpen, Vec::new(), opens_ms));
     }
-    let closes_ms = event.closes_ms_for(&channel);
+    let closes_ms =
+        if cart.desk { event.desk_closes_ms_for(&channel) } else { event.closes_ms_for(&channel) };
     if now >= closes_ms {
         return Some(Response::Refused(ErrorCode::SaleClosed, Vec::new(), closes_ms));
     }

@@ -4,6 +4,9 @@ use rowlock_proto::error_code::ErrorCode;
 
 use super::{BookingState, Event, EventState, Model, Response, refuse};
 
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
+
 /// An organiser's action on an event.
 #[derive(Clone, Debug)]
 pub enum LifecycleAction {
@@ -11,6 +14,7 @@ pub enum LifecycleAction {
     Resume,
     End,
     SetEnd { ends_ms: u64 },
+    SetDeskEnd { ends_ms: u64 },
     CancelAfter { grace_ms: u64 },
     Uncancel,
 }
@@ -29,8 +33,95 @@ impl Event {
     pub(super) fn end_sale_if_due(&mut self, now_ms: u64) {
         let selling = matches!(self.state, EventState::OnSale | EventState::Paused);
         if selling && self.ends_ms != 0 && self.ends_ms <= now_ms {
+            self.before_end = Some(self.state);
             self.state = EventState::Ended;
             self.end_unannounced = true;
+        }
+    }
+
+    /// Returns true if the clock has ended the online sale, but the desk may still sell.
+    pub(super) fn is_desk_only(&self) -> bool {
+        self.state == EventState::Ended
+            && self.before_end.is_some()
+            && self.retention.archived_ms == 0
+    }
+
+    pub(super) fn is_closed_for_good(&self) -> bool {
+        matches!(self.state, EventState::Cancelled | EventState::Ended) && !self.is_desk_only()
+    }
+
+    /// Returns the refusal for extending or selling an existing hold, if the sale is closed.
+    pub(super) fn closed_for_holds(&self, at_desk: bool, now_ms: u64) -> Option<Response> {
+        if self.is_closed_for_good() || (self.is_desk_only() && !at_desk) {
+            return Some(refuse(ErrorCode::SaleClosed));
+        }
+        (at_desk && (1..=now_ms).contains(&self.desk_ends_ms))
+            .then(|| Response::Refused(ErrorCode::SaleClosed, Vec::new(), self.desk_ends_ms))
+    }
+
+    /// Returns the time at which the desk stops selling through a channel.
+    pub(super) fn desk_closes_ms_for(&self, channel: &str) -> u64 {
+        let known = self.terms.channels.iter().filter(|known| known.name == channel);
+        let set = known.map(|known| known.closes_ms).chain([self.desk_ends_ms]);
+        let days = self.terms.capacities.iter().filter_map(|it| it.day).map(|day| day.1);
+        let over_ms = days.fold(self.date_ms.saturating_add(6 * HOUR_MS), u64::max);
+        set.filter(|&at_ms| at_ms != 0).min().unwrap_or(over_ms.max(self.ends_ms))
+    }
+
+    /// Sets the end of the online sale, which can reopen it or end it.
+    fn set_end(&mut self, ends_ms: u64, now_ms: u64) {
+        self.ends_ms = ends_ms;
+        if self.state == EventState::Ended && (ends_ms == 0 || ends_ms > now_ms) {
+            self.state = self.before_end.take().expect("the clock has ended the sale");
+            self.end_unannounced = false;
+        }
+        self.end_sale_if_due(now_ms);
+    }
+
+    /// Sets the date, and moves the times that depend on it.
+    fn move_to(&mut self, date_ms: u64, now_ms: u64) {
+        let was_ms = std::mem::replace(&mut self.date_ms, date_ms);
+        let shifted = |at_ms: u64| {
+            let moved = (i128::from(at_ms) + i128::from(date_ms) - i128::from(was_ms)).max(1);
+            if at_ms == 0 { 0 } else { u64::try_from(moved).unwrap_or(u64::MAX) }
+        };
+        for channel in self.terms.channels.iter_mut().filter(|it| !it.released) {
+            if channel.closes_ms == 0 || channel.closes_ms >= was_ms {
+                channel.closes_ms = shifted(channel.closes_ms);
+                if channel.opens_ms > now_ms && channel.opens_ms >= was_ms.saturating_sub(DAY_MS) {
+                    channel.opens_ms = shifted(channel.opens_ms);
+                }
+            }
+        }
+        for promotion in &mut self.terms.promotions {
+            if !promotion.closed && promotion.until_ms >= was_ms {
+                promotion.until_ms = shifted(promotion.until_ms);
+            }
+        }
+        self.move_days(was_ms);
+        if date_ms.max(self.retention.created_ms).saturating_add(30 * DAY_MS) > now_ms {
+            self.retention.archived_ms = 0;
+        }
+        if !self.is_closed_for_good() {
+            self.desk_ends_ms = shifted(self.desk_ends_ms);
+            self.set_end(shifted(self.ends_ms), now_ms);
+        }
+    }
+
+    /// Moves the days as far as the date has moved from `was_ms`, counted in days that begin like the first one.
+    fn move_days(&mut self, was_ms: u64) {
+        let days = || self.terms.capacities.iter().filter_map(|it| it.day);
+        let Some((first_ms, _)) = days().next() else { return };
+        let begin = |at_ms: u64| {
+            let since = i128::from(at_ms) - i128::from(first_ms);
+            since - since.rem_euclid(DAY_MS.into())
+        };
+        let by_ms = begin(self.date_ms) - begin(was_ms);
+        let shifted = |at_ms: u64| u64::try_from(i128::from(at_ms) + by_ms).ok();
+        if days().all(|(from_ms, until_ms)| shifted(from_ms).and(shifted(until_ms)).is_some()) {
+            for capacity in &mut self.terms.capacities {
+                capacity.day = capacity.day.and_then(|day| shifted(day.0).zip(shifted(day.1)));
+            }
         }
     }
 
@@ -108,6 +199,7 @@ impl Model {
     }
 
     pub(super) fn update_event(&mut self, event_no: usize, update: &EventUpdate) -> Response {
+        let now_ms = self.clock_ms;
         let Some(event) = self.events.get_mut(event_no) else {
             return refuse(ErrorCode::EventNotFound);
         };
@@ -115,7 +207,9 @@ impl Model {
             return refuse(ErrorCode::EventStateConflict);
         }
         event.opens_ms = update.opens_ms.unwrap_or(event.opens_ms);
-        event.date_ms = update.date_ms.unwrap_or(event.date_ms);
+        if let Some(date_ms) = update.date_ms.filter(|&it| it != event.date_ms) {
+            event.move_to(date_ms, now_ms);
+        }
         event.ttl_ms = update.ttl_ms.unwrap_or(event.ttl_ms);
         event.limit = update.limit.unwrap_or(event.limit);
         Response::Done
@@ -142,13 +236,17 @@ impl Model {
             }
             LifecycleAction::End if selling || event.state == EventState::Ended => {
                 event.state = EventState::Ended;
-                event.end_unannounced = false;
+                (event.end_unannounced, event.before_end) = (false, None);
                 event.pause_reason.clear();
             }
             LifecycleAction::SetEnd { ends_ms } if event.ends_ms == *ends_ms => {}
-            LifecycleAction::SetEnd { ends_ms } if selling || event.state == EventState::Draft => {
-                event.ends_ms = *ends_ms;
-                event.end_sale_if_due(now_ms);
+            LifecycleAction::SetEnd { ends_ms } if !event.is_closed_for_good() => {
+                event.set_end(*ends_ms, now_ms);
+            }
+            LifecycleAction::SetDeskEnd { ends_ms }
+                if event.desk_ends_ms == *ends_ms || !event.is_closed_for_good() =>
+            {
+                event.desk_ends_ms = *ends_ms;
             }
             LifecycleAction::CancelAfter { .. } if event.state == EventState::Cancelled => {}
             LifecycleAction::CancelAfter { grace_ms } => {
@@ -166,6 +264,7 @@ impl Model {
             LifecycleAction::Pause { .. }
             | LifecycleAction::Resume
             | LifecycleAction::End
+            | LifecycleAction::SetDeskEnd { .. }
             | LifecycleAction::SetEnd { .. } => {
                 return refuse(ErrorCode::EventStateConflict);
             }
@@ -191,7 +290,6 @@ impl Model {
             let Some(event) = self.events.get_mut(event_no) else { break };
             let Some(at) = event.next_to_refund() else {
                 event.end_unannounced = false;
-                event.pause_reason.clear();
                 continue;
             };
             event.refund_cursor = event.refund_cursor.max(at + 1);

@@ -103,6 +103,10 @@ pub struct Event {
     pub pause_reason: String,
     pub ends_ms: u64,
     end_unannounced: bool,
+    /// The state before the clock ended the sale; `None` if it has not ended, or was ended by hand.
+    before_end: Option<EventState>,
+    /// End of the desk's sale; 0 means when the event is over.
+    pub desk_ends_ms: u64,
     /// Length and end of the grace period of a pending cancellation.
     pub grace: Option<(u64, u64)>,
     /// Number of bookings that were processed since the cancellation.
@@ -254,6 +258,8 @@ impl Event {
             pause_reason: String::new(),
             ends_ms: 0,
             end_unannounced: false,
+            before_end: None,
+            desk_ends_ms: 0,
             grace: None,
             refund_cursor: 0,
             retention: Retention::default(),

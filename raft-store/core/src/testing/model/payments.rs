@@ -210,9 +210,7 @@ impl Model {
         amount: u64,
     ) -> Response {
         let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
-        let closed = self.events.get(event_no).map(|event| event.state);
-        let closed =
-            closed.is_some_and(|it| matches!(it, EventState::Cancelled | EventState::Ended));
+        let closed = self.closed_for_hold(event_no, number, false);
         let Some(booking) = self.find_booking(event_no, number, user) else {
             return refuse(ErrorCode::BookingNotFound);
         };
@@ -232,7 +230,7 @@ impl Model {
             BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
                 return refuse(ErrorCode::BookingStateConflict);
             }
-            BookingState::Held if closed => return refuse(ErrorCode::SaleClosed),
+            BookingState::Held if closed.is_some() => return closed.expect("it is some"),
             BookingState::Held if in_grace => return refuse(ErrorCode::SalePaused),
             BookingState::Held if amount != total => {
                 return Response::Refused(ErrorCode::AmountMismatch, Vec::new(), total);
@@ -485,9 +483,7 @@ impl Model {
     ) -> Response {
         let now = self.clock_ms;
         let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
-        let closed = self.events.get(event_no).map(|event| event.state);
-        let closed =
-            closed.is_some_and(|it| matches!(it, EventState::Cancelled | EventState::Ended));
+        let closed = self.closed_for_hold(event_no, number, user == 0);
         let Some(booking) = self.find_booking(event_no, number, user) else {
             return refuse(ErrorCode::BookingNotFound);
         };
@@ -502,7 +498,7 @@ impl Model {
             return refuse(ErrorCode::NotAllowed);
         }
         match booking.state {
-            BookingState::Held if closed => return refuse(ErrorCode::SaleClosed),
+            BookingState::Held if closed.is_some() => return closed.expect("it is some"),
             BookingState::Held if in_grace => return refuse(ErrorCode::SalePaused),
             BookingState::Held => {}
             BookingState::Paying | BookingState::Capturing => {

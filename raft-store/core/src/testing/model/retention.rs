@@ -92,7 +92,9 @@ impl Model {
         if !more && over_ms <= now && event.state != EventState::Draft && event.is_settled() {
             event.retention.archived_ms = now;
             event.close_waiting_room();
-            event.pause_reason.clear();
+            if matches!(event.state, EventState::OnSale | EventState::Paused) {
+                event.before_end = Some(event.state);
+            }
             if event.state != EventState::Cancelled {
                 event.state = EventState::Ended;
                 event.end_unannounced = false;

@@ -78,9 +78,14 @@ impl Event {
     }
 
     /// Returns free places that meet the criteria, with their ticket type: seats, or else places in one area.
-    fn places_for(&self, criteria: &Criteria) -> Option<(Vec<u32>, AreaLines, String)> {
+    fn places_for(
+        &self,
+        criteria: &Criteria,
+        now_ms: u64,
+    ) -> Option<(Vec<u32>, AreaLines, String)> {
         let adjacency = if criteria.adjacent { Adjacency::Adjacent } else { Adjacency::Preferred };
-        let ticket_types = self.waitlist_ticket_types(criteria.size);
+        let mut ticket_types = self.waitlist_ticket_types(criteria.size);
+        ticket_types.retain(|name| !self.has_expired(name, now_ms));
         let first = ticket_types.first()?;
         let (categories, accessible) = (criteria.categories.clone(), criteria.accessible);
         let party = Party {
@@ -185,7 +190,7 @@ impl Event {
             .filter(|(_, entry)| !self.is_blocked_by_unpaid_holds(entry.user, entry.criteria.size));
         let found = entries
             .into_iter()
-            .find_map(|(at, entry)| Some((at, self.places_for(&entry.criteria)?)));
+            .find_map(|(at, entry)| Some((at, self.places_for(&entry.criteria, now_ms)?)));
         let Some((at, (seats, areas, ticket_type))) = found else { return false };
         let entry = self.waitlist.entries[at].clone();
         let exceeds = self.would_exceed_limit(entry.user, entry.criteria.size)
@@ -385,7 +390,7 @@ impl Model {
         if let Some(refused) = event.check_limits(user, criteria.size, Purpose::Waitlist) {
             return refused;
         }
-        if event.places_for(&criteria).is_some() {
+        if event.places_for(&criteria, now_ms).is_some() {
             return refuse(ErrorCode::WaitlistNotNeeded);
         }
         let entry = Entry { user, key, criteria, joined_ms: now_ms, outcome: Outcome::Waiting };

@@ -5,6 +5,7 @@ use rowlock_types::Tender;
 use rowlock_types::accounts::{ApiKey, Proof, Purpose};
 use rowlock_types::budgets::Charge;
 use rowlock_types::doors::{DoorCommand, Scan};
+use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::{
     ChargebackOrder, DirectSale, ExchangeOrder, LostRefund, Paper, ReturnOrder,
 };
@@ -231,6 +232,12 @@ fn waiting_room(f: Fill) -> Named<QueueCommand> {
     }
 }
 
+fn day_moves(f: Fill) -> Vec<DayMove> {
+    let day = |at: u8| Day { from_ms: f.at(at), until_ms: f.at(at + 1) };
+    let moved = DayMove { before: day(4), after: day(6) };
+    if f == Fill::Unset { Vec::new() } else { vec![moved] }
+}
+
 fn lifecycle(f: Fill) -> Named<LifeCommand> {
     variants! { LifeCommand:
         Pause { event: f.at(1), reason: f.at(2) },
@@ -242,6 +249,8 @@ fn lifecycle(f: Fill) -> Named<LifeCommand> {
         Collect { event: f.at(1), max: f.at(2) },
         ScheduleCancellation { event: f.at(1), grace_ms: f.at(2) },
         RevokeCancellation { event: f.at(1) },
+        SetDeskEnd { event: f.at(1), ends_ms: f.at(2) },
+        Reschedule { event: f.at(1), from_ms: f.at(2), to_ms: f.at(3), days: day_moves(f) },
     }
 }
 

@@ -28,6 +28,7 @@ mod retention;
 mod returns;
 mod risk;
 mod round_trip;
+mod sale_ends;
 mod samples;
 mod sms;
 mod terms;
@@ -397,6 +398,13 @@ const GOLDENS: [Golden; 26] = [
         changes: retention::changes,
         world: retention::world,
         kinds: &[0, 1, 4, 6, 25],
+    },
+    Golden {
+        file: "v2-sale-ends.txt",
+        commands: sale_ends::commands,
+        changes: sale_ends::changes,
+        world: sale_ends::world,
+        kinds: &[0, 1, 4, 10, 35],
     },
     Golden {
         file: "v2-grace-period.txt",

@@ -1,9 +1,12 @@
 //! Script commands for an event's lifecycle: `pause rain`, `resume`, `end`, `end at 60`, `lasts 30 90` (doors open 30 s
-//! before the event, which lasts 90 s), `cancel in 60`, `uncancel`, `tend 10` and `collect 10`. `life` and `refunds`
+//! before the event, which lasts 90 s), `cancel in 60`, `uncancel`, `tend 10` and `collect 10`. `end desk at 70` ends the
+//! desk's sale, and `move 100 500 100-200:500-600` reschedules the event with one of its days. `life` and `refunds`
 //! print the current state.
 
 use std::fmt::Write as _;
 
+use rowlock_types::lifecycle::DayMove;
+use rowlock_types::terms::Day;
 use rowlock_types::{CommandKind, LifeCommand, SYSTEM};
 
 use super::{Script, name, number, seconds, small, time};
@@ -16,6 +19,11 @@ impl Script {
             ("resume", []) => LifeCommand::Resume { event },
             ("end", []) => LifeCommand::End { event },
             ("end", ["at", at]) => LifeCommand::SetEnd { event, ends_ms: seconds(at) },
+            ("end", ["desk", "at", at]) => LifeCommand::SetDeskEnd { event, ends_ms: seconds(at) },
+            ("move", [from, to, days @ ..]) => {
+                let days = days.iter().map(|it| day_move(it)).collect();
+                LifeCommand::Reschedule { event, from_ms: seconds(from), to_ms: seconds(to), days }
+            }
             ("lasts", [doors, lasts]) => {
                 let (doors_before_ms, lasts_ms) = (seconds(doors), seconds(lasts));
                 LifeCommand::SetTimes { event, doors_before_ms, lasts_ms }
@@ -43,6 +51,9 @@ impl Script {
         }
         if view.life.sale_ends_ms > 0 {
             write!(text, ", sale ends at {}", time(view.life.sale_ends_ms)).unwrap();
+        }
+        if view.desk_ends_ms > 0 {
+            write!(text, ", at the desk at {}", time(view.desk_ends_ms)).unwrap();
         }
         if (view.life.doors_before_ms, view.life.lasts_ms) != (0, 0) {
             let (doors, lasts) = (time(view.life.doors_before_ms), time(view.life.lasts_ms));
@@ -74,4 +85,13 @@ impl Script {
         }
         self.print(if next == 0 { "no more".to_owned() } else { format!("more after {next}") });
     }
+}
+
+fn day_move(text: &str) -> DayMove {
+    let day = |text: &str| {
+        let (from, until) = text.split_once('-').unwrap();
+        Day { from_ms: seconds(from), until_ms: seconds(until) }
+    };
+    let (before, after) = text.split_once(':').unwrap();
+    DayMove { before: day(before), after: day(after) }
 }

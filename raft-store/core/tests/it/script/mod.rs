@@ -405,7 +405,7 @@ impl Script {
             }
             [
                 verb @ ("pause" | "resume" | "end" | "lasts" | "tend" | "collect" | "life"
-                | "refunds" | "cancel" | "uncancel"),
+                | "refunds" | "cancel" | "uncancel" | "move"),
                 rest @ ..,
             ] => {
                 self.lifecycle(verb, rest, key);

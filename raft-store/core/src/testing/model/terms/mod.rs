@@ -13,9 +13,7 @@ pub use self::capacities::Capacity;
 pub use self::price::{Tax, TaxLine, TaxScope};
 pub use self::ticket_types::TicketType;
 use self::ticket_types::TypedPlace;
-use super::{
-    Booking, BookingState, Cart, Event, EventState, Model, Place, RefundPolicy, Response, refuse,
-};
+use super::{Booking, BookingState, Cart, Event, Model, Place, RefundPolicy, Response, refuse};
 
 /// The current terms of an event.
 #[derive(Clone, Debug, Default)]
@@ -515,7 +513,7 @@ impl Model {
         let Some(event) = self.events.get_mut(event_no) else {
             return refuse(ErrorCode::EventNotFound);
         };
-        if matches!(event.state, EventState::Cancelled | EventState::Ended) {
+        if event.is_closed_for_good() {
             return refuse(ErrorCode::EventStateConflict);
         }
         match event.set_terms(request, now_ms) {

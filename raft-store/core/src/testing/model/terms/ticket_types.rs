@@ -25,6 +25,7 @@ impl Event {
     pub(in crate::testing::model) fn ticket_types_of(
         &self,
         cart: &Cart,
+        now_ms: u64,
     ) -> Result<Vec<String>, Box<Response>> {
         let on_sale = &self.terms.types_on_sale;
         let mut names = cart.ticket_types.clone();
@@ -32,10 +33,22 @@ impl Event {
         if names.iter().any(|name| !name.is_empty() && !on_sale.contains(name)) {
             return Err(Box::new(refuse(ErrorCode::TicketTypeUnknown)));
         }
-        if let Some(first) = on_sale.first() {
+        let current = on_sale.iter().find(|name| !self.has_expired(name, now_ms));
+        if let Some(first) = current.or(on_sale.first()) {
             names.iter_mut().filter(|it| it.is_empty()).for_each(|it| it.clone_from(first));
         }
+        if names.iter().any(|name| self.has_expired(name, now_ms)) {
+            return Err(Box::new(refuse(ErrorCode::TicketTypeExpired)));
+        }
         Ok(names)
+    }
+
+    /// Returns true if the ticket type has days, and all of them are over.
+    pub(in crate::testing::model) fn has_expired(&self, ticket_type: &str, now_ms: u64) -> bool {
+        let its = self.terms.capacities.iter();
+        let its = its.filter(|it| it.ticket_types.iter().any(|name| name == ticket_type));
+        let days: Vec<(u64, u64)> = its.filter_map(|it| it.day).collect();
+        !days.is_empty() && days.iter().all(|&(_, until_ms)| until_ms <= now_ms)
     }
 
     pub(in crate::testing::model) fn price_of(&self, place: Place, ticket_type: &str) -> u64 {

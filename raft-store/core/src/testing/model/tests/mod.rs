@@ -519,6 +519,10 @@ impl Harness {
                 (view.life.refunding, view.life.sale_ends_ms),
                 (event.refunding(), event.ends_ms)
             );
+            assert_eq!(
+                (view.desk_ends_ms, view.can_reopen),
+                (event.desk_ends_ms, event.is_desk_only())
+            );
             let owed = self.state.refunds_of(id, 0, 1_000, true).unwrap().0;
             let owed: Vec<u64> = owed.into_iter().map(|line| line.amount).collect();
             assert_eq!(owed, refunds_owed(event));
@@ -543,6 +547,7 @@ fn lifecycle_command(event_no: usize, action: LifecycleAction) -> LifeCommand {
         LifecycleAction::Resume => LifeCommand::Resume { event },
         LifecycleAction::End => LifeCommand::End { event },
         LifecycleAction::SetEnd { ends_ms } => LifeCommand::SetEnd { event, ends_ms },
+        LifecycleAction::SetDeskEnd { ends_ms } => LifeCommand::SetDeskEnd { event, ends_ms },
         LifecycleAction::CancelAfter { grace_ms } => {
             LifeCommand::ScheduleCancellation { event, grace_ms }
         }

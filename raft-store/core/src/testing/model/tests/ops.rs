@@ -266,6 +266,7 @@ pub(super) fn op() -> impl Strategy<Value = Op> {
                 2..=5 => LifecycleAction::Resume,
                 6 => LifecycleAction::SetEnd { ends_ms: if at < 20_000 { 0 } else { at } },
                 _ if at < 10_000 => LifecycleAction::End,
+                _ if at < 30_000 => LifecycleAction::SetDeskEnd { ends_ms: at },
                 _ => LifecycleAction::Resume,
             };
             Op::Request(Request::Lifecycle { event_no, action })
