@@ -11,6 +11,7 @@ use crate::calls::{booking, done};
 pub use crate::capacities::{Capacity, Day};
 use crate::client::Client;
 use crate::error::Error;
+pub use crate::price_rules::PriceRules;
 use crate::returns::RefundPolicy;
 pub use crate::taxes::Tax;
 pub use crate::ticket_types::{TicketType, TypePrice};
@@ -75,7 +76,7 @@ pub struct AccessCode {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = EventTerms)]
+#[wire(message = EventTerms, except(price_rules))]
 pub struct EventTerms {
     pub limits: Limits,
     /// Fees in force.

@@ -185,6 +185,7 @@ pub struct Booking {
 #[wire(message = Booking,
     except(booking, event, user, state, seats, prices, total, currency, created_ms, expires_ms),
     except(desk),
+    except(ledger),
     except(payment_deadline_ms, attempt, intent, confirmed_ms, decline_reason))]
 pub struct BookingExtras {
     /// Places in areas without seats.

@@ -171,6 +171,10 @@ codes! {
     NotReturnable = 105, "not-returnable", 409, "These places can't be returned";
     /// `limit` says until when it was possible, in milliseconds since 1970.
     ReturnTooLate = 106, "return-too-late", 409, "It is too late to return places";
+    /// `limit` says how much can still be refunded.
+    RefundTooMuch = 107, "refund-too-much", 422, "The refund is more than is left of the payment";
+    /// `limit` says how many refunds of an amount a booking may have.
+    RefundLimitReached = 108, "refund-limit-reached", 409, "The booking has too many refunds";
     PromotionUnknown = 110, "promotion-unknown", 422, "There is no such promotion";
     PromotionUsedUp = 111, "promotion-used-up", 409, "The promotion is used up";
     /// The promotion is not valid yet, or not any more.

@@ -153,6 +153,15 @@ impl Problem {
                 let problem = Self::new(code, what).with("currency", json!(booking.currency));
                 problem.with("totalAmount", json!(Amount::new(limit, &booking.currency)))
             }
+            ErrorCode::RefundTooMuch => {
+                let left = decimal(limit, &booking.currency);
+                let what = format!("at most {left} {} can still be refunded", booking.currency);
+                Self::new(code, what)
+                    .with("refundable", json!(Amount::new(limit, &booking.currency)))
+            }
+            ErrorCode::RefundLimitReached => {
+                Self::new(code, format!("a booking can have {limit} refunds of an amount"))
+            }
             // Here `limit` is the number of the place, not the time of the redemption.
             ErrorCode::TicketRedeemed => {
                 Self::new(code, default_detail(code, limit)).with("place", json!(limit))

@@ -53,6 +53,8 @@ pub(super) const fn grows(command: &Kind) -> bool {
         | Kind::Money(
             Money::ReturnPlaces { .. }
             | Money::RecordRefund { .. }
+            | Money::RefundBooking { .. }
+            | Money::SettleAtDesk { .. }
             | Money::MarkChargeback { .. }
             | Money::ReverseChargeback { .. },
         )
@@ -84,6 +86,8 @@ pub(super) const fn grows(command: &Kind) -> bool {
             Terms::SetLimits { .. }
             | Terms::SetFees { .. }
             | Terms::SetTaxes { .. }
+            | Terms::SetAdditionalTaxes { .. }
+            | Terms::SetWaivableFees { .. }
             | Terms::SetTicketTypes { .. }
             | Terms::SetCapacities { .. }
             | Terms::SetRefundPolicy { .. }

@@ -196,6 +196,8 @@ commands! {
         153 "reverse-chargeback" 3 => ReverseChargeback { booking, reference },
         230 "keep-paper" 7 => KeepPaper { booking, paper },
         275 "record-refund" 9 => RecordRefund { booking, refund } since V2,
+        310 "refund-booking" 30 => RefundBooking { booking, order } since V2,
+        311 "settle-at-desk" 31 => SettleAtDesk { booking, refund, paid } since V2,
     }
 
     group 30 => Consumer(ConsumerCommand) {
@@ -229,6 +231,8 @@ commands! {
         156 "set-refund-policy" 13 => SetRefundPolicy { event, policy },
         205 "set-ticket-types" 15 => SetTicketTypes { event, types },
         206 "set-taxes" 16 => SetTaxes { event, taxes },
+        312 "set-additional-taxes" 30 => SetAdditionalTaxes { event, taxes, additional } since V2,
+        313 "set-waivable-fees" 31 => SetWaivableFees { event, fees, waived } since V2,
         208 "set-capacities" 17 => SetCapacities { event, capacities },
     }
 

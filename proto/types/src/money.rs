@@ -62,6 +62,69 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         refund: Box<LostRefund>,
     },
+    /// Refunds places or an amount, on behalf of the organiser.
+    RefundBooking {
+        booking: BookingId,
+        #[wire(flatten)]
+        order: Box<BookingRefund>,
+    },
+    /// Records that a refund was paid at the desk, and with which tender.
+    SettleAtDesk { booking: BookingId, refund: u32, paid: Box<DeskPayment> },
+}
+
+/// An organiser's refund: of places, or of an amount.
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire)]
+#[wire(message = RefundBooking)]
+pub struct BookingRefund {
+    /// Places to refund, by number and by seat. If both lists are empty and there is no amount, all remaining places
+    /// are refunded.
+    pub places: Vec<u32>,
+    pub seats: Vec<u32>,
+    pub reason: String,
+    /// If true, the places are blocked instead of going back on sale.
+    pub block: bool,
+    /// If true, tickets that were used are refunded too.
+    pub include_used: bool,
+    /// If not 0, this amount is refunded, and the booking keeps its places.
+    pub amount: u64,
+    /// If present, the refund is paid at the desk now, however the booking was paid.
+    pub paid: Option<DeskPayment>,
+}
+
+/// Payment of a refund at the desk.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = DeskPayment)]
+pub struct DeskPayment {
+    pub tender: Tender,
+    /// Reference in the seller's own ledger.
+    pub reference: String,
+}
+
+impl BookingRefund {
+    fn check(&self) -> Result<(), Refusal> {
+        text("reason", &self.reason, NAME_BYTES_MAX)?;
+        let is_about_places =
+            !self.places.is_empty() || !self.seats.is_empty() || self.block || self.include_used;
+        if self.amount != 0 && is_about_places {
+            return Err(invalid("a refund is of places or of an amount, not of both"));
+        }
+        self.paid.as_ref().map_or(Ok(()), DeskPayment::check)?;
+        check_places_and_seats(&self.places, &self.seats)
+    }
+}
+
+impl DeskPayment {
+    fn check(&self) -> Result<(), Refusal> {
+        match self.tender {
+            Tender::Free | Tender::Complimentary => {
+                Err(invalid("a refund is paid in cash, by card or on invoice"))
+            }
+            Tender::Cash | Tender::Card | Tender::Invoice => {
+                required("reference", &self.reference)?;
+                text("reference", &self.reference, NAME_BYTES_MAX)
+            }
+        }
+    }
 }
 
 /// A refund that the provider paid and a restore lost.
@@ -135,6 +198,8 @@ impl MoneyCommand {
             | Self::MarkChargeback { booking, .. }
             | Self::ReverseChargeback { booking, .. }
             | Self::RecordRefund { booking, .. }
+            | Self::RefundBooking { booking, .. }
+            | Self::SettleAtDesk { booking, .. }
             | Self::KeepPaper { booking, .. } => *booking,
         }
     }
@@ -158,6 +223,8 @@ impl MoneyCommand {
             }
             Self::ReverseChargeback { reference, .. } => required("reference", reference),
             Self::KeepPaper { paper, .. } => paper.check(),
+            Self::RefundBooking { order, .. } => order.check(),
+            Self::SettleAtDesk { paid, .. } => paid.check(),
             Self::RecordRefund { refund, .. } => {
                 text("reason", &refund.reason, NAME_BYTES_MAX)?;
                 check_places(&refund.places)

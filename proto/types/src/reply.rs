@@ -166,6 +166,8 @@ pub struct BookingView {
     pub voids: Vec<(u32, Void)>,
     /// Desk payments, chargebacks and return fees; `None` for most bookings.
     pub money: Option<Box<MoneyView>>,
+    /// Details of a sold booking's money; `None` if the prices of its places say it all.
+    pub ledger: Option<Box<crate::ledger::LedgerView>>,
     /// Waitlist entry to which this booking was offered.
     pub waiter: Option<u32>,
     /// The promotion's discount and the booking's fees. `total` already includes both.

@@ -166,6 +166,7 @@ open_enum! { ErrorCode:
     PaymentNotCaptured, ChargebackNotFound, ChargebackTooMuch, ChargebackLimitReached,
     CancellationPending, CancellationFinal,
     ExchangeDearer, ExchangeLimitReached, BookingDisputed, NotReturnable, ReturnTooLate,
+    RefundTooMuch, RefundLimitReached,
     PromotionUnknown, PromotionUsedUp, PromotionNotNow, PromotionDoesNotFit, TicketTypeUnknown,
     TicketTypeLimit, CapacityReached, CapacityInUse, EmailTaken, UserNotFound, WrongCredentials,
     CredentialsChanged, LinkUnknown, ApiKeyLimitReached, ApiKeyNotFound, SessionEnded,

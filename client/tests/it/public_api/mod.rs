@@ -25,6 +25,7 @@ mod directory;
 mod events;
 mod feed;
 mod ids;
+mod ledgers;
 mod plans;
 mod sales;
 mod traits;

@@ -48,6 +48,18 @@ pub enum TermsCommand {
         event: EventId,
         taxes: Vec<Tax>,
     },
+    /// Like `SetTaxes`. The taxes at the indexes `additional` are charged besides the first other tax that fits.
+    SetAdditionalTaxes {
+        event: EventId,
+        taxes: Vec<Tax>,
+        additional: Vec<u32>,
+    },
+    /// Like `SetFees`. The fees at the indexes `waived` are not charged for places that cost nothing.
+    SetWaivableFees {
+        event: EventId,
+        fees: Vec<Fee>,
+        waived: Vec<u32>,
+    },
     /// Sets the ticket types on sale, in order; an empty list means no types. Places that are held or sold keep their
     /// type.
     SetTicketTypes {
@@ -168,6 +180,19 @@ fn check_period(from_ms: u64, until_ms: u64) -> Result<(), Refusal> {
         return Err(invalid("it ends before it begins"));
     }
     Ok(())
+}
+
+fn check_indexes(what: &str, indexes: &[u32], count: usize) -> Result<(), Refusal> {
+    let is_known = indexes.last().is_none_or(|&last| (last as usize) < count);
+    if is_known && indexes.is_sorted_by(|one, next| one < next) {
+        return Ok(());
+    }
+    Err(invalid(format!("{what} must be ascending indexes below {count}")))
+}
+
+fn check_fees(fees: &[Fee]) -> Result<(), Refusal> {
+    check_count("fees", fees.len(), FEES_PER_VERSION_MAX)?;
+    fees.iter().try_for_each(check_fee)
 }
 
 fn check_fee(fee: &Fee) -> Result<(), Refusal> {
@@ -295,6 +320,8 @@ impl TermsCommand {
             Self::SetLimits { event, .. }
             | Self::SetFees { event, .. }
             | Self::SetTaxes { event, .. }
+            | Self::SetAdditionalTaxes { event, .. }
+            | Self::SetWaivableFees { event, .. }
             | Self::SetTicketTypes { event, .. }
             | Self::SetCapacities { event, .. }
             | Self::SetRefundPolicy { event, .. }
@@ -317,9 +344,14 @@ impl TermsCommand {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::SetLimits { .. } => Ok(()),
-            Self::SetFees { fees, .. } => {
-                check_count("fees", fees.len(), FEES_PER_VERSION_MAX)?;
-                fees.iter().try_for_each(check_fee)
+            Self::SetFees { fees, .. } => check_fees(fees),
+            Self::SetWaivableFees { fees, waived, .. } => {
+                check_indexes("waived fees", waived, fees.len())?;
+                check_fees(fees)
+            }
+            Self::SetAdditionalTaxes { taxes, additional, .. } => {
+                check_indexes("additional taxes", additional, taxes.len())?;
+                check_taxes(taxes)
             }
             Self::SetTaxes { taxes, .. } => check_taxes(taxes),
             Self::SetTicketTypes { types, .. } => check_types(types),

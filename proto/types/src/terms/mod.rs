@@ -195,7 +195,18 @@ impl RefundPolicy {
     }
 }
 
-/// A tax rate, and the places and fees that it applies to. If several taxes match, only the first is applied.
+/// Options of the taxes and fees of one version, as ascending indexes into them.
+#[derive(Clone, Debug, PartialEq, Eq, Default, Encode, Decode, IntoWire)]
+#[wire(message = PriceRules)]
+pub struct PriceRules {
+    /// Taxes that are charged besides the first other tax that fits.
+    pub additional_taxes: Vec<u32>,
+    /// Fees that are not charged for places that cost nothing.
+    pub waived_fees: Vec<u32>,
+}
+
+/// A tax rate, and the places and fees that it applies to. If several taxes match, only the first is applied, unless
+/// [`PriceRules`] add others.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Tax)]
 pub struct Tax {

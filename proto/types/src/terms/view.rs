@@ -19,6 +19,7 @@ pub struct TermsView {
     /// Fees in force.
     pub fees: Vec<Fee>,
     pub taxes: Vec<Tax>,
+    pub price_rules: Option<super::PriceRules>,
     /// Ticket types on sale, in order, each with its price for a place of each category.
     #[wire(name = ticket_types)]
     pub types: Vec<(TicketType, Vec<u64>)>,

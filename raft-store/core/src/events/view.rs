@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rowlock_proto::BookingState;
+use rowlock_types::ledger::LedgerView;
 use rowlock_types::{AreaCounts, AreaLine, BookingView, MoneyView, SeatCounts};
 
 use super::deadlines::Deadlines;
@@ -26,6 +27,7 @@ impl Event {
             add_extras(&mut view, self, booking, extras);
         }
         view.money = money_view(booking);
+        view.ledger = self.ledger_view(booking);
         if let Some(sale) = booking.direct_sale() {
             view.confirmed_ms = sale.at_ms;
         }
@@ -46,6 +48,24 @@ impl Event {
         view.voids = voids.map(|(place, void)| (place, void.clone())).collect();
         view.waiter = self.waitlist.as_ref().and_then(|list| list.offered_entry(seq));
         view
+    }
+
+    /// Returns the details of a sold booking's money, unless it paid just the prices of its places.
+    fn ledger_view(&self, booking: &Booking) -> Option<Box<LedgerView>> {
+        let has_terms = booking.terms.fees != 0 || booking.terms.promotion != 0;
+        let is_plain = !has_terms && booking.extras.is_none() && booking.money.is_none();
+        if is_plain || !booking.state().was_sold() {
+            return None;
+        }
+        let (price, by) = (self.price_of(booking), booking.adjustments());
+        Some(Box::new(LedgerView {
+            cash_rounding: price.rounding,
+            reduction: price.reduction,
+            amount_refunds: by.map(|by| by.amount_refunds.clone()).unwrap_or_default(),
+            payouts: by.map(|by| by.payouts.clone()).unwrap_or_default(),
+            tax_overlap: price.tax_overlap,
+            shares: self.shares_of(booking),
+        }))
     }
 
     /// Returns the event's counts as readers see them. Seats of due holds count as available, unless they are reserved
@@ -118,6 +138,7 @@ pub(crate) fn view_as_granted(event: &Event, booking: &Booking) -> BookingView {
         tickets: Vec::new(),
         voids: Vec::new(),
         money: None,
+        ledger: None,
         waiter: None,
         discount: price.discount,
         fees: price.fees,

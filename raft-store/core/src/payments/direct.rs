@@ -37,7 +37,7 @@ impl Context<'_> {
         self.event.check_no_grace_period()?;
         let given_away = sale.tender == Tender::Complimentary;
         let limit = if given_away { 0 } else { self.event.total_of(booking) };
-        if sale.amount != limit {
+        if !self.pays(sale, limit) {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
         }
         // A seller may sell beyond the limits per user, as at the desk.
@@ -45,6 +45,10 @@ impl Context<'_> {
             self.check_address_limits(booking, Step::Pay)?;
         }
         let seq = booking.seq();
+        if sale.amount != limit {
+            let step = self.event.cash_step();
+            self.change_money(seq, |money| money.adjustments.cash_step = step);
+        }
         self.record_direct_sale(seq, receipt_for_sale(sale, key, self.outbox.clock.now_ms));
         self.record_till_sale(sale.tender, sale.amount);
         let DirectSale { tender, amount, reference, reason } = sale.clone();

@@ -5,6 +5,7 @@
 //! - The new places are not available: nothing changes, and the refusal says why (P2).
 //! - The new places have another price: a surplus is refunded by the same command. A shortfall is paid at the desk, or
 //!   the exchange is refused.
+//! - Prices have changed since the sale: a new place of the same category and ticket type keeps the price that was paid.
 //! - A customer exchanges two places for one, to get around the refund policy: the policy applies to the surplus, with
 //!   its fee for each place that is given up. A place whose ticket was transferred can't be given up this way.
 //! - A complimentary ticket could be exchanged for any place at no cost: only the organiser may exchange it.
@@ -20,6 +21,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
 use rowlock_types::terms::TaxLine;
 use rowlock_types::{
@@ -30,6 +32,7 @@ use rowlock_types::{
 use super::NewRefund;
 use crate::events::context::Context;
 use crate::events::event::Event;
+use crate::events::terms::price::signed;
 use crate::request::{check_seller, fingerprint, refuse, reject};
 use crate::sales::buyers::Step;
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
@@ -103,6 +106,8 @@ struct Found {
     fee: u64,
     /// Receipt for a shortfall that was paid at the desk.
     paid: Option<Receipt>,
+    /// Amount by which that payment was rounded.
+    rounding: i64,
 }
 
 impl Context<'_> {
@@ -247,7 +252,10 @@ impl Context<'_> {
             let count = usize::try_from(line.count).unwrap_or(usize::MAX);
             std::iter::repeat_n((Place::Area(line.area), line.price), count)
         });
-        let added: Vec<(Place, u64)> = priced.chain(open).collect();
+        let mut added: Vec<(Place, u64)> = priced.chain(open).collect();
+        if swap.stays.sold && self.outbox.version >= ClusterVersion::V2 {
+            self.event.keep_prices_paid(booking, &swap.given, &mut added, &types);
+        }
         let after = booking.after_exchange(&swap.given, &added, &types);
         if matches!(swap.when, When::OnSale) {
             self.event.check_types(
@@ -267,7 +275,7 @@ impl Context<'_> {
                 None
             }
             // A payment of zero gets no receipt.
-            Some(sale) if sale.amount != shortfall || shortfall == 0 => {
+            Some(sale) if !self.pays(sale, shortfall) || shortfall == 0 => {
                 let limit = shortfall;
                 return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
             }
@@ -292,11 +300,12 @@ impl Context<'_> {
                     return Err(refusal_for_place(ErrorCode::TicketPassedOn, place));
                 }
                 let policy = self.check_returnable(booking)?;
-                policy.fee_of(surplus, back.len().max(1), self.event.spec.currency)
+                self.event.return_fee(booking, policy, surplus, back.len().max(1))
             }
             When::OnSale | When::UnlessCancelled => 0,
         };
-        Ok(Found { added, types, surplus: surplus - fee, taxes, fee, paid })
+        let rounding = paid.as_ref().map_or(0, |it| signed(it.amount) - signed(shortfall));
+        Ok(Found { added, types, surplus: surplus - fee, taxes, fee, paid, rounding })
     }
 
     /// Gives the new places to the booking, and records a refund of any surplus. Returns the number of the
@@ -311,7 +320,7 @@ impl Context<'_> {
     ) -> Option<u32> {
         let Swap { seq, user, stays: ExistingBooking { sold, .. }, given, holders, next, .. } =
             swap;
-        let Found { added, types, surplus, taxes, fee, paid } = found;
+        let Found { added, types, surplus, taxes, fee, paid, rounding } = found;
         let before = self.revenue_of(seq);
         let booking = self.event.booking(seq)?;
         let was = self.event.total_of(booking);
@@ -341,6 +350,7 @@ impl Context<'_> {
                 money.charged = Some(by_provider);
             }
             money.receipts.extend(paid);
+            money.adjustments.rounding += rounding;
             money.exchanges.push(done);
             money.return_fees = money.return_fees.saturating_add(fee);
         });
@@ -411,6 +421,41 @@ impl Context<'_> {
         } else {
             ChangeKind::SeatsHeld { event: self.event.id, booking, user, seats, expires_ms }
         });
+    }
+}
+
+impl Event {
+    /// Gives each `added` place the price of a `given` place of the same category and ticket type, if one is left.
+    /// Places that are taken again are paired first, and the others in order.
+    fn keep_prices_paid(
+        &self,
+        booking: &Booking,
+        given: &[u32],
+        added: &mut [(Place, u64)],
+        types: &[u8],
+    ) {
+        // A place that was sold before the event had ticket types counts as one of the default type.
+        let default = self.terms.as_deref().and_then(|terms| terms.types_on_sale.first().copied());
+        let kind =
+            |place: Place, no: u8| (self.category(place), if no == 0 { default } else { Some(no) });
+        let all: Vec<(u32, Place, u64)> = booking.all_places().collect();
+        let old = given.iter().filter_map(|&number| all.get(number as usize));
+        let mut old: Vec<_> = old
+            .map(|&(no, place, price)| (place, kind(place, booking.type_of(no)), price))
+            .collect();
+        let types = types.iter().copied().chain(std::iter::repeat(0));
+        let mut new: Vec<_> = added.iter_mut().zip(types).collect();
+        for is_same_place in [true, false] {
+            new.retain_mut(|(added, no)| {
+                let wanted = kind(added.0, *no);
+                let at =
+                    old.iter().position(|it| it.1 == wanted && (it.0 == added.0 || !is_same_place));
+                if let Some(at) = at {
+                    added.1 = old.remove(at).2;
+                }
+                at.is_none()
+            });
+        }
     }
 }
 

@@ -14,11 +14,13 @@
 
 pub(crate) mod cancellation;
 pub(crate) mod capture;
+pub(crate) mod cash;
 pub(crate) mod chargeback;
 pub(crate) mod direct;
 pub(crate) mod exchange;
 pub(crate) mod fence;
 pub(crate) mod lost_refunds;
+pub(crate) mod organiser_refunds;
 pub(crate) mod receipts;
 pub(crate) mod refunds;
 pub(crate) mod returns;

@@ -6,7 +6,7 @@
 //! - The command arrives twice: its idempotency key finds the original refund (P4).
 //! - Another request reuses the key: it is refused, or its sender would mistake the first refund for their own.
 //! - Two refunds of one seat: the second finds the place gone.
-//! - The ticket of the seat was already redeemed: the refund is refused.
+//! - The ticket of the seat was already redeemed: the refund is refused, unless the organiser includes used tickets.
 //! - A payment succeeds after its seats were lost: the whole amount is owed, and settled as refund 0 of its booking.
 
 use rowlock_proto::BookingState;
@@ -36,6 +36,14 @@ pub(crate) struct RefundedPlaces {
     pub is_all: bool,
     pub price: u64,
     pub taxes: Vec<TaxLine>,
+}
+
+/// Options that only `RefundBooking` has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RefundOptions {
+    pub include_used: bool,
+    /// True if the desk pays the refund, however the booking was paid.
+    pub at_desk: bool,
 }
 
 impl Event {
@@ -132,19 +140,34 @@ impl Context<'_> {
         if let Some(refund) = booking.find_refund_of_request(print)? {
             return self.refund_answer(id, refund);
         }
+        let refund = self.refund_selected(id, order, print, RefundOptions::default())?;
+        self.refund_answer(id, refund)
+    }
+
+    /// Refunds the places of an organiser's `order`, and returns the number of the refund.
+    pub(super) fn refund_selected(
+        &mut self,
+        id: BookingId,
+        order: &RefundOrder,
+        print: RequestFingerprint,
+        RefundOptions { include_used, at_desk }: RefundOptions,
+    ) -> Result<u32, Refusal> {
+        let (booking, key) = (self.event.find_booking(id)?, print.key);
         if booking.state() != BookingState::Confirmed {
-            return refuse(ErrorCode::BookingStateConflict);
+            return Err(Refusal::of(ErrorCode::BookingStateConflict));
         }
         let RefundedPlaces { numbers: wanted, is_all, price, taxes } =
             self.event.places_to_refund(booking, &order.places, &order.seats)?;
-        if let Some(&place) = wanted.iter().find(|&&place| self.event.is_used(booking, place)) {
+        let mut used = wanted.iter().filter(|&&place| self.event.is_used(booking, place));
+        if !include_used && let Some(&place) = used.next() {
             let limit = place.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::TicketRedeemed) });
         }
         let seq = booking.seq();
         let reason = order.reason.clone();
         let back = NewRefund { key, reason, price, taxes, settle_if_zero: false };
-        let (returned, refund, amount) = self.refund_and_free(seq, &wanted, is_all, back);
+        let (returned, refund, amount) =
+            self.refund_and_free_by(seq, &wanted, is_all, back, at_desk);
         self.remember_fingerprint(seq, print);
         let blocked = order.block.then(|| returned.clone());
         self.note_returned(id, returned, BookingState::Refunded);
@@ -157,7 +180,7 @@ impl Context<'_> {
             places: wanted,
             amount,
         });
-        self.refund_answer(id, refund)
+        Ok(refund)
     }
 
     /// Frees sold places and records their refund. `whole` means that the booking keeps no place. Returns the freed
@@ -169,10 +192,23 @@ impl Context<'_> {
         whole: bool,
         back: NewRefund,
     ) -> (Places, u32, u64) {
+        self.refund_and_free_by(seq, numbers, whole, back, false)
+    }
+
+    /// Like `refund_and_free`. If `at_desk` is true, the desk pays also what a provider had charged.
+    fn refund_and_free_by(
+        &mut self,
+        seq: u32,
+        numbers: &[u32],
+        whole: bool,
+        back: NewRefund,
+        at_desk: bool,
+    ) -> (Places, u32, u64) {
         let before = self.revenue_of(seq);
         let booking = self.event.booking(seq);
         let charged = booking.map_or(0, |booking| self.event.total_of(booking));
-        let left_at_provider = booking.map_or(0, |booking| booking.left_at_provider(charged));
+        let left_at_provider =
+            booking.filter(|_| !at_desk).map_or(0, |booking| booking.left_at_provider(charged));
         let returned = if whole {
             self.remove_late_sale(seq);
             // A fully refunded booking still lists the places that it had, although it no longer owns them.

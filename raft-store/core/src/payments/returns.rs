@@ -49,7 +49,7 @@ impl Context<'_> {
                 &after.typed_places_without(&[]),
             )?;
         }
-        let fee = policy.fee_of(going.price, going.numbers.len(), self.event.spec.currency);
+        let fee = self.event.return_fee(booking, policy, going.price, going.numbers.len());
         let seq = booking.seq();
         let reason = if order.reason.is_empty() { RETURNED_REASON } else { &order.reason };
         let (reason, price, taxes) = (reason.to_owned(), going.price - fee, going.taxes);

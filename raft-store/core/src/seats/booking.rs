@@ -78,7 +78,7 @@ pub struct Extras {
     /// Keys of requests that are stored nowhere else: the request that extended the hold, and those that started up to
     /// `ATTEMPTS_MAX` earlier payment attempts.
     pub requests: Vec<Request>,
-    /// Fingerprints of the requests that gave places back: at most one for each place that was granted.
+    /// Fingerprints of the requests that gave places back or refunded an amount: one for each of them.
     pub prints: Vec<RequestFingerprint>,
 }
 

@@ -7,6 +7,7 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::RequestKey;
+use rowlock_types::ledger::Payout;
 use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::{Refund, Tender};
 
@@ -44,6 +45,25 @@ pub struct Money {
     pub exchanges: Vec<Exchanged>,
     /// Issued receipts and records of sent messages, at most `DOCUMENTS_MAX` of each. Their positions are distinct.
     pub documents: Vec<Paper>,
+    /// Cash rounding and refunds of an amount. Only cluster version 2 sets them.
+    pub adjustments: Adjustments,
+}
+
+/// Changes to the price of a sold booking that don't come from its places, and the tenders of its refunds.
+// The order of the fields is the stored format.
+#[derive(Clone, Debug, PartialEq, Eq, Default, bincode::Encode, bincode::Decode)]
+pub struct Adjustments {
+    /// Step to which the sale was rounded for cash, or 0. The price stays rounded to it when places come and go, so
+    /// coins can pay every refund.
+    pub cash_step: u64,
+    /// Sum by which the cash payments for exchanges were rounded.
+    pub rounding: i64,
+    /// Sum that refunds of an amount took off the price.
+    pub reduction: u64,
+    /// Numbers of the refunds of an amount, in order; at most `AMOUNT_REFUNDS_MAX`, and one more if one was split.
+    pub amount_refunds: Vec<u32>,
+    /// Refunds that were paid with a named tender; at most one for each refund.
+    pub payouts: Vec<Payout>,
 }
 
 impl Money {
@@ -83,6 +103,10 @@ impl Booking {
 
     pub fn money_mut(&mut self) -> &mut Money {
         self.money.get_or_insert_default()
+    }
+
+    pub(crate) fn adjustments(&self) -> Option<&Adjustments> {
+        self.money.as_deref().map(|money| &money.adjustments)
     }
 
     /// Returns the receipt of the sale, if the booking was sold without a provider.

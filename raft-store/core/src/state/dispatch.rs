@@ -192,11 +192,17 @@ impl State {
                 self.event_context(*event)?.change_terms_once(command, |it| it.set_limits(*limits))
             }
             TermsCommand::SetFees { event, fees } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.set_fees(fees))
+                self.event_context(*event)?.change_terms_once(command, |it| it.set_fees(fees, &[]))
             }
-            TermsCommand::SetTaxes { event, taxes } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.set_taxes(taxes))
-            }
+            TermsCommand::SetTaxes { event, taxes } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.set_taxes(taxes, &[])),
+            TermsCommand::SetWaivableFees { event, fees, waived } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.set_fees(fees, waived)),
+            TermsCommand::SetAdditionalTaxes { event, taxes, additional } => self
+                .event_context(*event)?
+                .change_terms_once(command, |it| it.set_taxes(taxes, additional)),
             TermsCommand::SetTicketTypes { event, types } => self
                 .event_context(*event)?
                 .change_terms_once(command, |it| it.set_ticket_types(types)),
@@ -298,6 +304,12 @@ impl State {
             }
             MoneyCommand::RecordRefund { booking, refund } => {
                 context.record_lost_refund(principal, key, *booking, refund)
+            }
+            MoneyCommand::RefundBooking { booking, order } => {
+                context.refund_booking(principal, key, *booking, order)
+            }
+            MoneyCommand::SettleAtDesk { booking, refund, paid } => {
+                context.settle_at_desk(principal, *booking, *refund, paid)
             }
             MoneyCommand::KeepPaper { booking, paper } => {
                 context.store_document(principal, *booking, paper)

@@ -23,7 +23,7 @@ use crate::events::lifecycle::{Ending, Lifecycle};
 use crate::events::terms::Terms;
 use crate::seats::blocked::Blocked;
 use crate::seats::booking::{Booking, Extras};
-use crate::seats::ledger::Money;
+use crate::seats::ledger::{Adjustments, Money};
 
 /// Returns the items that are `Some`, each with its position.
 fn with_positions<T>(items: impl Iterator<Item = Option<T>>) -> Vec<(u16, T)> {
@@ -207,8 +207,8 @@ impl BlockOfExtras {
     }
 }
 
-/// The `Money` of the bookings in one block, omitting bookings without any. Version 2 appends return fees, and version
-/// 3 receipts.
+/// The `Money` of the bookings in one block, omitting bookings without any. Version 2 appends return fees, version 3
+/// receipts, and version 4 adjustments.
 #[derive(Debug)]
 pub struct BlockOfMoney;
 
@@ -222,13 +222,18 @@ impl BlockOfMoney {
             }
             receipts.extend(money.documents.iter().map(|receipt| (position, receipt)));
         }
-        Writer::new(all, 256).list(&fees).list(&receipts).finish()
+        let adjusted = all.iter().map(|&(position, V1(money))| (position, &money.adjustments));
+        let adjusted: Vec<_> = adjusted.filter(|(_, it)| **it != Adjustments::default()).collect();
+        Writer::new(all, 256).list(&fees).list(&receipts).list(&adjusted).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u16, Money)>, Error> {
-        let (all, mut lists) = Reader::new(bytes, 3)?;
-        let (fees, receipts) = (lists.list()?, lists.last_list::<(u16, Paper)>()?);
+        let (all, mut lists) = Reader::new(bytes, 4)?;
+        let (fees, receipts) = (lists.list()?, lists.list::<(u16, Paper)>()?);
         let mut all: Vec<(u16, Money)> = unwrap_v1(all);
+        for (position, adjustments) in lists.last_list()? {
+            find(&mut all, position)?.adjustments = adjustments;
+        }
         for (position, fees) in fees {
             find(&mut all, position)?.return_fees = fees;
         }
@@ -280,7 +285,7 @@ enum TermsV3<Type, Numbers, Taxes, Capacity> {
     Capacity(Capacity),
 }
 
-/// Terms of one event, without derived data. Version 2 appends refund policies.
+/// Terms of one event, without derived data. Version 2 appends refund policies, and version 4 price rules.
 #[derive(Debug)]
 pub struct TermsRecord;
 
@@ -304,12 +309,14 @@ impl TermsRecord {
         }
         more.extend(terms.taxes.iter().map(TermsV3::Taxes));
         more.extend(terms.capacities.iter().map(TermsV3::Capacity));
-        Writer::new(value, 256).list(&terms.policies).list(&more).finish()
+        let rules = Vec::from_iter(&terms.rules);
+        Writer::new(value, 256).list(&terms.policies).list(&more).list(&rules).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Terms, Error> {
-        let ((limits, fees, promotions, channels, codes, runs), mut lists) = Reader::new(bytes, 3)?;
-        let (policies, more) = (lists.list()?, lists.last_list()?);
+        let ((limits, fees, promotions, channels, codes, runs), mut lists) = Reader::new(bytes, 4)?;
+        let (policies, more) = (lists.list()?, lists.list()?);
+        let rules = lists.last_list()?.into_iter().collect();
         let seats = |(first, count, channel): (u32, u32, u8)| {
             (first..first.saturating_add(count)).map(move |seat| (seat, channel))
         };
@@ -322,6 +329,7 @@ impl TermsRecord {
             codes,
             allocated,
             policies,
+            rules,
             ..Terms::default()
         };
         for item in more {

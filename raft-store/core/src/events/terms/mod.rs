@@ -23,6 +23,7 @@ pub(crate) mod days;
 pub(crate) mod limits;
 pub(crate) mod price;
 pub(crate) mod refund_policy;
+pub(crate) mod shares;
 pub(crate) mod tax;
 pub(crate) mod usage;
 pub(crate) mod window;
@@ -30,7 +31,7 @@ pub(crate) mod window;
 use std::collections::BTreeMap;
 
 use rowlock_types::terms::{
-    AccessCode, Capacity, Channel, Fee, Limits, Promotion, Tax, TicketType,
+    AccessCode, Capacity, Channel, Fee, Limits, PriceRules, Promotion, Tax, TicketType,
 };
 
 use self::refund_policy::PolicySet;
@@ -56,6 +57,8 @@ pub struct Terms {
     pub capacities: Vec<Capacity<u8>>,
     /// Each set of taxes, with the first version of the fees that it applies to.
     pub taxes: Vec<(u16, Vec<Tax>)>,
+    /// Price rules by version of the fees. Versions without any have no entry.
+    pub rules: BTreeMap<u16, PriceRules>,
 
     /// Derived: usage of the terms by live bookings.
     pub used: Used,
@@ -77,6 +80,23 @@ impl Terms {
     /// Returns the version of the fees for bookings that are made now.
     pub fn current_fee_version(&self) -> u16 {
         u16::try_from(self.fees.len()).unwrap_or(u16::MAX)
+    }
+
+    /// Returns the price rules of bookings under this version of the fees.
+    pub fn rules_of(&self, version: u16) -> &PriceRules {
+        static NONE: PriceRules =
+            PriceRules { additional_taxes: Vec::new(), waived_fees: Vec::new() };
+        self.rules.get(&version).unwrap_or(&NONE)
+    }
+
+    /// Adds a version of the fees with its price rules, and returns its number.
+    pub(crate) fn add_fee_version(&mut self, fees: Vec<Fee>, rules: PriceRules) -> u16 {
+        self.fees.push(fees);
+        let version = self.current_fee_version();
+        if rules != PriceRules::default() {
+            self.rules.insert(version, rules);
+        }
+        version
     }
 
     /// Number of the channel with this name, from 1.

@@ -2,15 +2,19 @@
 //! force when it was made. The computation is pure, so a booking's price does not depend on the time.
 //!
 //! The price of some of a booking's places is the price of the whole booking minus the price of the remaining places.
-//! So partial refunds always add up to the amount that was charged.
+//! So partial refunds always add up to the amount that was charged. Cash rounding and refunds of an amount are part of
+//! the price, so the same holds with them.
 
-use rowlock_proto::currency::steps;
+use rowlock_proto::currency::{Steps, round_cash, steps};
 use rowlock_types::BookingTerms;
-use rowlock_types::terms::{Discount, Fee, FeeKind, Promotion, TaxLine, WHOLE, share_of};
+use rowlock_types::terms::{
+    Discount, Fee, FeeKind, PriceRules, Promotion, Tax, TaxLine, WHOLE, share_of,
+};
 
 use super::Terms;
 use crate::events::event::Event;
 use crate::seats::booking::{Booking, Place};
+use crate::seats::ledger::Adjustments;
 
 /// Breakdown of a booking's price, in minor units.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -24,13 +28,46 @@ pub struct Price {
     pub on_top: u64,
     /// Taxes by rate, for every rate that applies.
     pub taxes: Vec<TaxLine>,
+    /// Amount that `taxes` count more than once, since several rates apply to it.
+    pub tax_overlap: u64,
+    /// Cash rounding. It carries no tax.
+    pub rounding: i64,
+    /// Refunded amounts. `taxes` are net of them, and the other fields are not.
+    pub reduction: u64,
 }
 
 impl Price {
     pub fn total(&self) -> u64 {
         let places = self.places.saturating_sub(self.discount);
-        places.saturating_add(self.fees).saturating_add(self.on_top)
+        let charged = places.saturating_add(self.fees).saturating_add(self.on_top);
+        charged.saturating_add_signed(self.rounding).saturating_sub(self.reduction)
     }
+
+    /// Returns the price after cash rounding and refunds of an amount. Neither takes it below 0.
+    fn adjusted(mut self, by: &Adjustments) -> Self {
+        let exact = self.total();
+        let rounded = round_cash(exact, by.cash_step).saturating_add_signed(by.rounding);
+        self.rounding = signed(rounded) - signed(exact);
+        self.reduction = by.reduction.min(rounded);
+        if self.reduction > 0 {
+            self.scale_taxes(rounded - self.reduction, rounded);
+        }
+        self
+    }
+}
+
+pub(crate) fn signed(minor: u64) -> i64 {
+    i64::try_from(minor).unwrap_or(i64::MAX)
+}
+
+/// The terms that determine the price of one booking.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tariff<'a> {
+    pub promotion: Option<&'a Promotion>,
+    pub fees: &'a [Fee],
+    pub taxes: &'a [Tax],
+    pub rules: &'a PriceRules,
+    pub steps: Steps,
 }
 
 /// Category and price of a place.
@@ -43,7 +80,7 @@ pub(super) fn sum(places: &[Priced]) -> u64 {
 }
 
 /// Returns the places that a fee or a promotion for `categories` applies to.
-fn in_categories(places: &[Priced], categories: &[u8]) -> Vec<Priced> {
+pub(super) fn in_categories(places: &[Priced], categories: &[u8]) -> Vec<Priced> {
     let fits = |category: Option<u8>| {
         categories.is_empty() || category.is_some_and(|it| categories.contains(&it))
     };
@@ -69,12 +106,7 @@ fn discount(discount: Discount, places: &[Priced], step: u64) -> u64 {
 }
 
 /// Returns the share of a promotion's discount that falls on `some`, which is a subset of the booking's `places`.
-pub(super) fn discount_on(
-    promotion: &Promotion,
-    some: &[Priced],
-    places: &[Priced],
-    step: u64,
-) -> u64 {
+fn discount_on(promotion: &Promotion, some: &[Priced], places: &[Priced], step: u64) -> u64 {
     let some = in_categories(some, &promotion.categories);
     match promotion.discount {
         Discount::Share(_) | Discount::RoundedShare(_) | Discount::PerPlace(_) => {
@@ -90,40 +122,59 @@ pub(super) fn discount_on(
     }
 }
 
-pub(super) fn fee(fee: &Fee, places: &[Priced], promotion: Option<&Promotion>, step: u64) -> u64 {
-    let its = in_categories(places, &fee.categories);
-    match fee.kind {
-        _ if its.is_empty() => 0,
-        FeeKind::PerPlace(minor) => minor.saturating_mul(its.len() as u64),
-        FeeKind::PerBooking(minor) => minor,
-        FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => {
-            let off = promotion.map_or(0, |promotion| discount_on(promotion, &its, places, step));
-            let step = if matches!(fee.kind, FeeKind::Share(_)) { 1 } else { step };
-            share_of(sum(&its).saturating_sub(off), hundredths, step)
+impl Tariff<'_> {
+    /// Returns the discount on `some` of the booking's `places`.
+    pub(super) fn discount_on(&self, some: &[Priced], places: &[Priced]) -> u64 {
+        self.promotion.map_or(0, |it| discount_on(it, some, places, self.steps.charged))
+    }
+
+    /// Returns each fee with the amount that it adds to a booking of these places.
+    pub(super) fn charged_fees(&self, places: &[Priced]) -> impl Iterator<Item = (&Fee, u64)> {
+        (0..).zip(self.fees).map(move |(at, fee)| {
+            (fee, self.fee(fee, self.rules.waived_fees.contains(&at), places))
+        })
+    }
+
+    fn fee(&self, fee: &Fee, is_waived: bool, places: &[Priced]) -> u64 {
+        let mut its = in_categories(places, &fee.categories);
+        if is_waived && matches!(fee.kind, FeeKind::PerPlace(_) | FeeKind::PerBooking(_)) {
+            its.retain(|&place| place.1 > self.discount_on(&[place], places));
+        }
+        match fee.kind {
+            _ if its.is_empty() => 0,
+            FeeKind::PerPlace(minor) => minor.saturating_mul(its.len() as u64),
+            FeeKind::PerBooking(minor) => minor,
+            FeeKind::Share(hundredths) | FeeKind::RoundedShare(hundredths) => {
+                let off = self.discount_on(&its, places);
+                let exact = matches!(fee.kind, FeeKind::Share(_));
+                let step = if exact { 1 } else { self.steps.charged };
+                share_of(sum(&its).saturating_sub(off), hundredths, step)
+            }
         }
     }
 }
 
 impl Terms {
-    pub(crate) fn price(&self, under: BookingTerms, places: &[Priced], currency: [u8; 3]) -> Price {
-        let (promotion, steps) = (self.promotion(under.promotion), steps(&currency));
-        let off = promotion.map_or(0, |promotion| {
-            discount(
-                promotion.discount,
-                &in_categories(places, &promotion.categories),
-                steps.charged,
-            )
-        });
+    pub(super) fn tariff(&self, under: BookingTerms, currency: [u8; 3]) -> Tariff<'_> {
         let version = usize::from(under.fees).checked_sub(1);
-        let fees =
-            version.and_then(|version| self.fees.get(version)).map_or(&[][..], Vec::as_slice);
-        let charged = fees.iter().map(|it| fee(it, places, promotion, steps.charged));
-        let charged = charged.fold(0, u64::saturating_add);
-        let price = Price { places: sum(places), discount: off, fees: charged, ..Price::default() };
-        match self.taxes_of(under.fees) {
-            [] => price,
-            taxes => price.with_taxes(taxes, steps, places, fees, promotion),
+        Tariff {
+            promotion: self.promotion(under.promotion),
+            fees: version.and_then(|version| self.fees.get(version)).map_or(&[][..], Vec::as_slice),
+            taxes: self.taxes_of(under.fees),
+            rules: self.rules_of(under.fees),
+            steps: steps(&currency),
         }
+    }
+
+    pub(crate) fn price(&self, under: BookingTerms, places: &[Priced], currency: [u8; 3]) -> Price {
+        let tariff = self.tariff(under, currency);
+        let off = tariff.promotion.map_or(0, |promotion| {
+            let eligible = in_categories(places, &promotion.categories);
+            discount(promotion.discount, &eligible, tariff.steps.charged)
+        });
+        let fees = tariff.charged_fees(places).fold(0_u64, |sum, (_, it)| sum.saturating_add(it));
+        let price = Price { places: sum(places), discount: off, fees, ..Price::default() };
+        if tariff.taxes.is_empty() { price } else { price.with_taxes(&tariff, places) }
     }
 }
 
@@ -158,7 +209,12 @@ impl Event {
         }
         let charged = |number: u32| !booking.is_gone(number) && !numbers.contains(&number);
         let places = booking.all_places().filter(|(number, ..)| charged(*number));
-        self.price_under_terms(booking.terms, places.map(|(_, place, price)| (place, price)))
+        let price =
+            self.price_under_terms(booking.terms, places.map(|(_, place, price)| (place, price)));
+        match booking.adjustments() {
+            Some(by) => price.adjusted(by),
+            None => price,
+        }
     }
 
     /// Returns the booking's original price: that of all the places that were granted, without a promotion.

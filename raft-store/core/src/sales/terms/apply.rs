@@ -2,7 +2,9 @@
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
-use rowlock_types::terms::{AccessCode, Channel, Fee, Limits, Promotion, RefundPolicy, Tax, about};
+use rowlock_types::terms::{
+    AccessCode, Channel, Fee, Limits, PriceRules, Promotion, RefundPolicy, Tax, about,
+};
 use rowlock_types::{Answer, ChangeKind, Refusal, Reply, TermsChange, invalid};
 
 use super::{CHANNELS_MAX, CODES_MAX, FEES_MAX, POLICIES_MAX, PROMOTIONS_MAX};
@@ -98,19 +100,20 @@ impl Context<'_> {
         self.terms_changed(TermsChange::LimitsSet { limits })
     }
 
-    pub(crate) fn set_fees(&mut self, fees: &[Fee]) -> Answer {
+    pub(crate) fn set_fees(&mut self, fees: &[Fee], waived: &[u32]) -> Answer {
         let event = self.event_with_editable_terms()?;
         let categories = fees.iter().flat_map(|fee| &fee.categories);
         check_categories(event, categories)?;
         let terms = event.terms_mut();
-        if terms.fees.last().map_or(&[][..], Vec::as_slice) == fees {
+        let rules = terms.rules_of(terms.current_fee_version()).clone();
+        if terms.fees.last().map_or(&[][..], Vec::as_slice) == fees && rules.waived_fees == waived {
             return Ok(Reply::Done);
         }
         if terms.fees.len() >= FEES_MAX {
             return refuse(ErrorCode::TermsFull);
         }
-        terms.fees.push(fees.to_vec());
-        let version = terms.current_fee_version();
+        let rules = PriceRules { waived_fees: waived.to_vec(), ..rules };
+        let version = terms.add_fee_version(fees.to_vec(), rules);
         self.terms_changed(TermsChange::FeesSet { version })
     }
 
@@ -450,19 +453,22 @@ fn unreleased_channel_no(event: &Event, name: &str) -> Result<u8, Refusal> {
 }
 
 impl Context<'_> {
-    pub(crate) fn set_taxes(&mut self, taxes: &[Tax]) -> Answer {
+    pub(crate) fn set_taxes(&mut self, taxes: &[Tax], additional: &[u32]) -> Answer {
         let event = self.event_with_editable_terms()?;
         check_categories(event, taxes.iter().flat_map(|tax| &tax.categories))?;
         let terms = event.terms_mut();
-        if terms.taxes_of(terms.current_fee_version()) == taxes {
+        let current = terms.current_fee_version();
+        let rules = terms.rules_of(current).clone();
+        if terms.taxes_of(current) == taxes && rules.additional_taxes == additional {
             return Ok(Reply::Done);
         }
         if terms.fees.len() >= FEES_MAX {
             return refuse(ErrorCode::TermsFull);
         }
         // Bookings name a version of the fees, so new taxes need a new version, even with the same fees.
-        terms.fees.push(terms.fees.last().cloned().unwrap_or_default());
-        let version = terms.current_fee_version();
+        let fees = terms.fees.last().cloned().unwrap_or_default();
+        let rules = PriceRules { additional_taxes: additional.to_vec(), ..rules };
+        let version = terms.add_fee_version(fees, rules);
         terms.taxes.push((version, taxes.to_vec()));
         self.terms_changed(TermsChange::FeesSet { version })
     }

@@ -44,6 +44,7 @@ impl State {
             limits: terms.limits,
             fees: terms.fees.last().cloned().unwrap_or_default(),
             taxes: terms.taxes_of(terms.current_fee_version()).to_vec(),
+            price_rules: terms.rules.get(&terms.current_fee_version()).cloned(),
             types: terms.types_on_sale.iter().filter_map(|&no| ticket_type(no)).collect(),
             capacities: terms.capacities_by_name(),
             refund_policy: terms.refund_policy(),

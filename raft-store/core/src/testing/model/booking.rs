@@ -64,11 +64,12 @@ pub(super) struct PastRequests {
     removals: Vec<(u64, Removal)>,
 }
 
-/// A request that removes places from a booking.
+/// A request that removes places from a booking, or refunds an amount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
     Release { places: Vec<u32> },
     Refund { places: Vec<u32>, reason: &'static str, block: bool },
+    Amount(u64),
 }
 
 impl PastRequests {

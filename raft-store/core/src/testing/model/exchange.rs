@@ -116,6 +116,26 @@ impl Booking {
 }
 
 impl Event {
+    /// Gives new places the prices of `removed` places of the same category and ticket type.
+    fn keep_prices_paid(&self, old: &Booking, removed: &[u32], new: &mut [(Place, u64, String)]) {
+        let default = self.terms.types_on_sale.first().cloned().unwrap_or_default();
+        let (mut left, mut is_paired) = (removed.to_vec(), vec![false; new.len()]);
+        for any_place in [false, true] {
+            for (new, is_paired) in new.iter_mut().zip(&mut is_paired).filter(|it| !*it.1) {
+                let fits = |&number: &u32| {
+                    let place = old.all_places()[number as usize].0;
+                    let name = &old.terms.ticket_types[number as usize];
+                    (any_place || place == new.0)
+                        && self.category_of(place) == self.category_of(new.0)
+                        && new.2 == *if name.is_empty() { &default } else { name }
+                };
+                if let Some(at) = left.iter().position(fits) {
+                    (new.1, *is_paired) = (old.all_places()[left.remove(at) as usize].1, true);
+                }
+            }
+        }
+    }
+
     /// Returns the new places of a booking whose old places were already removed.
     fn places_to_add(
         &self,
@@ -254,11 +274,14 @@ impl Model {
         let mut event = self.events[event_no].clone();
         event.bookings[at].removed.extend(&removed);
         let grows = exchange.quantity() > removed.len();
-        let typed =
+        let mut typed =
             match event.places_to_add(now, &event.bookings[at], exchange, (user == 0, grows)) {
                 Ok(added) => added,
                 Err(response) => return *response,
             };
+        if booking.state == BookingState::Confirmed {
+            event.keep_prices_paid(&booking, &removed, &mut typed);
+        }
         let added: Vec<(Place, u64)> = typed.iter().map(|it| (it.0, it.1)).collect();
         let mut after = event.bookings[at].clone();
         after.terms.categories.extend(added.iter().map(|&(place, _)| event.category_of(place)));

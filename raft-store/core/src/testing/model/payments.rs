@@ -36,6 +36,8 @@ pub struct Ledger {
     pub chargeback_offset: u64,
     /// Fees that the organiser kept for returned places.
     pub return_fees: u64,
+    /// Sum that refunds of an amount took off the price.
+    pub reduction: u64,
     /// Taxes in each refund, by its number.
     pub refund_taxes: BTreeMap<u32, Vec<TaxLine>>,
 }
@@ -96,6 +98,13 @@ pub enum PaymentRequest {
         user: u64,
         key: u64,
         places: Vec<u32>,
+    },
+    RefundAmount {
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        amount: u64,
     },
 }
 
@@ -359,6 +368,9 @@ impl Model {
             }
             PaymentRequest::Exchange { event_no, number, user, key, exchange } => {
                 self.exchange((*event_no, *number), *user, *key, exchange)
+            }
+            PaymentRequest::RefundAmount { event_no, number, user, key, amount } => {
+                self.refund_amount((*event_no, *number), *user, *key, *amount)
             }
             PaymentRequest::Return { event_no, number, user, key, places } => {
                 self.return_places((*event_no, *number), *user, *key, places)

@@ -89,6 +89,53 @@ impl Model {
         Response::Refund(snapshot, refund)
     }
 
+    pub(super) fn refund_amount(
+        &mut self,
+        (event_no, number): (usize, u32),
+        user: u64,
+        key: u64,
+        amount: u64,
+    ) -> Response {
+        let state = self.events.get(event_no).map(|event| event.state);
+        let Some(booking) = self.find_booking(event_no, number, user) else {
+            return refuse(ErrorCode::BookingNotFound);
+        };
+        if user != 0 {
+            return refuse(ErrorCode::NotAllowed);
+        }
+        let request = Removal::Amount(amount);
+        if let Some(before) = booking.refunds.iter().position(|(its_key, ..)| *its_key == key) {
+            if booking.past_requests.matches(key, &request) == Some(false) {
+                return refuse(ErrorCode::IdempotencyKeyReused);
+            }
+            let snapshot = self.snapshot(event_no, number);
+            return Response::Refund(snapshot, u32::try_from(before).unwrap_or(u32::MAX));
+        }
+        let is_valid = booking.state == BookingState::Confirmed;
+        if !is_valid && booking.state != BookingState::Refunded {
+            return refuse(ErrorCode::BookingStateConflict);
+        }
+        if is_valid && state == Some(EventState::Cancelled) {
+            return refuse(ErrorCode::EventStateConflict);
+        }
+        if booking.ledger.open_chargebacks() > 0 {
+            return refuse(ErrorCode::BookingDisputed);
+        }
+        let price = if is_valid { booking.total() } else { 0 };
+        let limit = price + booking.ledger.return_fees;
+        if amount > limit {
+            return Response::Refused(ErrorCode::RefundTooMuch, Vec::new(), limit);
+        }
+        let refund = u32::try_from(booking.refunds.len()).unwrap_or(u32::MAX);
+        let before = booking.tax_lines(&[]);
+        booking.ledger.reduction += amount.min(price);
+        booking.ledger.return_fees -= amount.saturating_sub(price);
+        booking.record_refund_taxes(&before, &booking.tax_lines(&[]));
+        booking.add_refund(key, amount);
+        booking.past_requests.record(key, request);
+        Response::Refund(self.snapshot(event_no, number), refund)
+    }
+
     pub(super) fn settle_refund(
         &mut self,
         event_no: usize,

@@ -7,13 +7,14 @@ use rowlock_types::budgets::Charge;
 use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::{
-    ChargebackOrder, DirectSale, ExchangeOrder, LostRefund, Paper, ReturnOrder,
+    BookingRefund, ChargebackOrder, DeskPayment, DirectSale, ExchangeOrder, LostRefund, Paper,
+    ReturnOrder,
 };
 use rowlock_types::organisations::{Invite, Legal, Membership};
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
 use rowlock_types::shifts::{Opening, Till};
 use rowlock_types::terms::{
-    Capacity, Channel, Day, Discount, Fee, Promotion, Tax, TicketType, TypePrice,
+    Capacity, Channel, Day, Discount, Fee, FeeKind, Promotion, Tax, TicketType, TypePrice,
 };
 use rowlock_types::webhooks::{Delivery, Endpoint, Progress, Report};
 use rowlock_types::{
@@ -284,6 +285,16 @@ fn money(f: Fill) -> Named<MoneyCommand> {
     let chargeback =
         ChargebackOrder { reference: f.at(10), amount: f.at(11), reason: f.at(12), void: f.at(13) };
     let lost = LostRefund { places: f.at(2), amount: f.at(3), reason: f.at(4) };
+    let paid = || DeskPayment { tender: Tender::Cash, reference: f.at(10) };
+    let refund = BookingRefund {
+        places: f.at(2),
+        seats: f.at(3),
+        reason: f.at(4),
+        block: f.at(5),
+        include_used: f.at(6),
+        amount: f.at(7),
+        paid: f.some(paid()),
+    };
     variants! { MoneyCommand:
         ConfirmDirect { booking: f.at(1), sale: sale(tender) } for tender in tenders(),
         CommitAuthorized { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
@@ -292,6 +303,8 @@ fn money(f: Fill) -> Named<MoneyCommand> {
         MarkChargeback { booking: f.at(1), order: Box::new(chargeback) },
         ReverseChargeback { booking: f.at(1), reference: f.at(2) },
         RecordRefund { booking: f.at(1), refund: Box::new(lost) },
+        RefundBooking { booking: f.at(1), order: Box::new(refund) },
+        SettleAtDesk { booking: f.at(1), refund: f.at(2), paid: Box::new(paid()) },
         KeepPaper { booking: f.at(1), paper: Box::new(Paper { place: f.at(2), content: f.at(3) }) },
     }
 }
@@ -347,7 +360,9 @@ fn terms(f: Fill) -> Named<TermsCommand> {
     variants! { TermsCommand:
         SetLimits { event: f.at(1), limits: limits(f) },
         SetFees { event: f.at(1), fees: f.list([fee(kind)]) } for kind in fee_kinds(f),
-        SetTaxes { event: f.at(1), taxes: f.list([tax]) },
+        SetTaxes { event: f.at(1), taxes: f.list([tax.clone()]) },
+        SetAdditionalTaxes { event: f.at(1), taxes: f.list([tax]), additional: f.at(2) },
+        SetWaivableFees { event: f.at(1), fees: f.list([fee(FeeKind::PerPlace(f.at(20)))]), waived: f.at(2) },
         SetTicketTypes { event: f.at(1), types: f.list([ticket_type(price)]) } for price in prices,
         SetCapacities { event: f.at(1), capacities },
         SetRefundPolicy { event: f.at(1), policy } for policy in refund_policies(f),

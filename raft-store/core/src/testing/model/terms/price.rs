@@ -85,11 +85,16 @@ impl Booking {
 
     /// Returns the total price, leaving out the places `without`.
     pub fn total_without(&self, without: &[u32]) -> u64 {
+        self.full_total(without).saturating_sub(self.ledger.reduction)
+    }
+
+    /// Returns the total price before refunds of an amount.
+    pub(in crate::testing::model) fn full_total(&self, without: &[u32]) -> u64 {
         if self.is_complimentary() {
             return 0;
         }
         let (discount, fees) = self.discount_and_fees_without(without);
-        let taxes = self.tax_lines(without).into_iter().filter(|line| line.1);
+        let taxes = self.full_tax_lines(without).into_iter().filter(|line| line.1);
         let taxes = taxes.map(|line| line.3.cast_unsigned()).sum::<u64>();
         self.priced_places(without).iter().map(|(_, price)| price).sum::<u64>() - discount
             + fees
@@ -141,6 +146,30 @@ impl Booking {
 
     /// Returns the taxes on the booking's places and fees, leaving out the places `without`.
     pub(in crate::testing::model) fn tax_lines(&self, without: &[u32]) -> Vec<TaxLine> {
+        let lines = self.full_tax_lines(without);
+        let (left, full) = (self.total_without(without), self.full_total(without));
+        if left == full {
+            return lines;
+        }
+        // The nth part of an amount is the difference between two rounded running sums.
+        let round = |amount: i64, by: i64, of: i64| (2 * amount * by + of) / (2 * of).max(1);
+        let part = |amount: i64, weights: &[i64], n: usize| {
+            let up_to = |n: usize| round(amount, weights[..n].iter().sum(), weights.iter().sum());
+            up_to(n + 1) - up_to(n)
+        };
+        let nets: Vec<i64> = lines.iter().map(|line| line.2 - line.3).collect();
+        let weights: Vec<i64> =
+            lines.iter().map(|line| line.3).chain([nets.iter().sum()]).collect();
+        let taxed = round(weights.iter().sum(), left.cast_signed(), full.cast_signed());
+        let net = part(taxed, &weights, lines.len());
+        let scaled = lines.iter().enumerate().map(|(n, line)| {
+            let tax = part(taxed, &weights, n);
+            (line.0, line.1, part(net, &nets, n) + tax, tax)
+        });
+        scaled.filter(|line| line.2 != 0).collect()
+    }
+
+    fn full_tax_lines(&self, without: &[u32]) -> Vec<TaxLine> {
         if self.is_complimentary() {
             return Vec::new();
         }

@@ -33,7 +33,10 @@ pub(super) fn normalise(booking: &Booking) -> Booking {
         areas: Vec::new(),
         exchanges: Exchanges::default(),
         extended_from_ms: u64::from(booking.extended_from_ms != 0),
-        ledger: payments::normalise(&booking.ledger),
+        ledger: Ledger {
+            reduction: booking.full_total(&[]) - booking.total(),
+            ..payments::normalise(&booking.ledger)
+        },
         refunds: booking
             .refunds
             .iter()
@@ -138,7 +141,11 @@ pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
     let listed = view.prices.iter().sum::<u64>() + areas;
     let on_top: i64 = view.taxes.iter().filter(|it| !it.included).map(|it| it.tax).sum();
     let total = listed - view.discount + view.fees + on_top.cast_unsigned();
-    assert_eq!(view.total, if complimentary { 0 } else { total });
+    // After a refund of an amount, the taxes on top are those of the lowered price.
+    let reduction = view.ledger.as_ref().map_or(0, |ledger| ledger.reduction);
+    if reduction == 0 {
+        assert_eq!(view.total, if complimentary { 0 } else { total });
+    }
     let tax_lines = |lines: &[RealTaxLine]| -> Vec<TaxLine> {
         let line = |it: &RealTaxLine| (it.rate.into(), !it.included, it.gross, it.tax);
         lines.iter().map(line).collect()
@@ -174,7 +181,7 @@ pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
             voids: view.voids.into_iter().map(|(place, _)| (place, 0)).collect(),
             ..CheckIns::default()
         },
-        ledger: Ledger { refund_taxes, ..payments::from_view(view.money, view.charged) },
+        ledger: Ledger { refund_taxes, reduction, ..payments::from_view(view.money, view.charged) },
         exchanges: Exchanges { display_order: view.numbers, ..Exchanges::default() },
         terms: BookingTerms {
             channel: view.channel,

@@ -1,6 +1,6 @@
 //! Requests about payments, sent to both the inventory and the model.
 
-use rowlock_types::money::{Chargeback, ChargebackOrder, DirectSale, ReturnOrder};
+use rowlock_types::money::{BookingRefund, Chargeback, ChargebackOrder, DirectSale, ReturnOrder};
 use rowlock_types::{MoneyCommand, MoneyView, Tender as RealTender};
 
 use super::exchanges;
@@ -26,6 +26,7 @@ enum PaymentAction {
     ReverseChargeback { key: u64, name: u8 },
     Exchange(Box<ExchangeOp>),
     Return { key: u64, places: Vec<u32> },
+    RefundAmount { key: u64, amount: u64 },
 }
 
 pub(super) fn payment_op() -> impl Strategy<Value = PaymentOp> {
@@ -44,8 +45,10 @@ pub(super) fn payment_op() -> impl Strategy<Value = PaymentOp> {
         .prop_map(|(name, amount, void)| PaymentAction::Chargeback { name, amount, void });
     let reversal =
         (0_u64..6, 0_u8..10).prop_map(|(key, name)| PaymentAction::ReverseChargeback { key, name });
+    let refund_amount =
+        (1_u64..8, 1_u64..25).prop_map(|(key, amount)| PaymentAction::RefundAmount { key, amount });
     let action = prop_oneof![
-        3 => direct, 3 => commit, 3 => chargeback, 2 => reversal,
+        2 => refund_amount, 3 => direct, 3 => commit, 3 => chargeback, 2 => reversal,
         4 => random_exchange().prop_map(|exchange| PaymentAction::Exchange(Box::new(exchange)))
     ];
     (0_usize..2, any::<u8>(), by, action).prop_map(|(event_no, pick, by, action)| PaymentOp {
@@ -119,6 +122,9 @@ pub(super) fn resolve(
             let name = known.map_or(format!("dp_{name}"), |known| known.0.clone());
             PaymentRequest::ReverseChargeback { event_no, number, user, key, name }
         }
+        PaymentAction::RefundAmount { key, amount } => {
+            PaymentRequest::RefundAmount { event_no, number, user, key, amount }
+        }
         PaymentAction::Return { key, places } => {
             PaymentRequest::Return { event_no, number, user, key, places }
         }
@@ -177,6 +183,12 @@ pub(super) fn command(harness: &Harness, request: PaymentRequest) -> (UserId, u6
             let booking = harness.booking_id(event_no, number);
             let order = Box::new(exchanges::real_order(*exchange));
             let command = MoneyCommand::Exchange { booking, order };
+            (UserId(user.into()), key, CommandKind::Money(command))
+        }
+        PaymentRequest::RefundAmount { event_no, number, user, key, amount } => {
+            let booking = harness.booking_id(event_no, number);
+            let order = Box::new(BookingRefund { amount, ..BookingRefund::default() });
+            let command = MoneyCommand::RefundBooking { booking, order };
             (UserId(user.into()), key, CommandKind::Money(command))
         }
         PaymentRequest::Return { event_no, number, user, key, places } => {

@@ -1,0 +1,56 @@
+//! Refunds of an amount, price rules, and the details of a booking's money. These types may gain fields.
+
+use rowlock_client::{ledger, refunds};
+
+use super::*;
+
+implements! {
+    ledger::Ledger: [Data, Default];
+    ledger::Payout: [Data, Copy];
+    ledger::Share: [Data];
+    refunds::BookingRefund: [Data, Default];
+    terms::PriceRules: [Data, Default];
+}
+
+public_fields! {
+    ledger::Ledger {
+        cash_rounding: i64, reduction: u64, amount_refunds: Vec<u32>, payouts: Vec<ledger::Payout>,
+        tax_overlap: u64, shares: Vec<ledger::Share>,
+    }
+    ledger::Payout { refund: u32, tender: money::Tender, amount: u64 }
+    ledger::Share { category: u32, ticket_type: String, kept: u64, returned: u64 }
+    refunds::BookingRefund {
+        places: Vec<u32>, seats: Vec<u32>, reason: String, block: bool, include_used: bool, amount: u64,
+        paid: Option<(money::Tender, String)>,
+    }
+    terms::PriceRules { additional_taxes: Vec<u32>, waived_fees: Vec<u32> }
+}
+
+functions! { ledger::Ledger:
+    fn payout(it: &ledger::Ledger, refund: u32) -> Option<ledger::Payout>;
+}
+
+functions! { Client:
+    async booking_with_ledger(it: &Client, id: BookingId) -> Answer<(Booking, ledger::Ledger)>;
+    async bookings_with_ledgers(
+        it: &Client, event: EventId, after_seq: u32, limit: u32,
+    ) -> Answer<Page<(Booking, ledger::Ledger)>>;
+    async refund_booking(
+        it: &Client, id: BookingId, order: refunds::BookingRefund, principal: Principal, key: RequestKey,
+    ) -> Answer<RefundDecided>;
+    async settle_at_desk(
+        it: &Client, id: BookingId, refund: u32, paid: (money::Tender, String), principal: Principal,
+        key: RequestKey,
+    ) -> Answer<Booking>;
+    async set_additional_taxes(
+        it: &Client, event: EventId, taxes: Vec<terms::Tax>, additional: Vec<u32>, principal: UserId,
+        key: RequestKey,
+    ) -> Answer<()>;
+    async set_waivable_fees(
+        it: &Client, event: EventId, fees: Vec<terms::Fee>, waived: Vec<u32>, principal: UserId,
+        key: RequestKey,
+    ) -> Answer<()>;
+    async terms_with_price_rules(
+        it: &Client, event: EventId, after_code: u32, limit: u32,
+    ) -> Answer<(terms::EventTerms, terms::PriceRules)>;
+}
