@@ -1,5 +1,6 @@
 //! Connections to external servers, with TLS or without.
 
+use std::fmt;
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -41,24 +42,27 @@ impl Server {
 
     pub(crate) async fn connect(&self) -> anyhow::Result<TcpStream> {
         let connection = TcpStream::connect((self.host.as_str(), self.port)).await;
-        let connection =
-            connection.with_context(|| format!("connect to {}:{}", self.host, self.port))?;
+        let connection = connection.with_context(|| format!("connect to {self}"))?;
         connection.set_nodelay(true)?;
         Ok(connection)
     }
 
-    /// Switches to TLS. The server's certificate must come from an authority that this machine trusts.
-    pub(crate) async fn secure(&self, plain: TcpStream) -> anyhow::Result<Box<dyn Duplex>> {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+    /// Switches to TLS.
+    pub(crate) async fn secure(
+        &self,
+        plain: TcpStream,
+        config: ClientConfig,
+    ) -> anyhow::Result<Box<dyn Duplex>> {
         let name = ServerName::try_from(self.host.clone())?;
         let secured = TlsConnector::from(Arc::new(config)).connect(name, plain).await;
         Ok(Box::new(secured.with_context(|| format!("begin TLS with {}", self.host))?))
+    }
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
     }
 }
 

@@ -34,15 +34,54 @@ impl Event {
         self.data["eventId"].as_str().unwrap_or_default()
     }
 
+    /// Returns a name that no event of another shard or cluster has.
+    pub(super) fn unique_id(&self) -> String {
+        format!("{}/{}", self.source, self.id)
+    }
+
+    /// Returns the event in the binary mode of CloudEvents: its attributes, and its data with names in snake case.
+    pub(super) fn to_flat(&self) -> ([(&'static str, &str); 8], Vec<u8>) {
+        let headers = [
+            ("content-type", self.datacontenttype.as_str()),
+            ("ce_specversion", &self.specversion),
+            ("ce_id", &self.id),
+            ("ce_source", &self.source),
+            ("ce_type", &self.kind),
+            ("ce_subject", &self.subject),
+            ("ce_time", &self.time),
+            ("ce_sequence", &self.sequence),
+        ];
+        (headers, snake_case(&self.data).to_string().into_bytes())
+    }
+
     /// Returns true if its names are words, as ours are: brokers take them apart. For events read from a file.
     pub(super) fn is_sound(&self) -> bool {
         let fits = |it: char| it.is_ascii_alphanumeric() || "-._".contains(it);
         let names = [&self.id, &self.kind, &self.subject, self.event_id()];
         names.iter().all(|name| !name.is_empty() && name.chars().all(fits))
+            && self.source.chars().all(|it| it == '/' || fits(it))
     }
 
     pub(super) fn to_json(&self) -> serde_json::Result<Vec<u8>> {
         serde_json::to_vec(self)
+    }
+}
+
+fn snake_case(value: &Value) -> Value {
+    let rename = |name: &str| {
+        let mut renamed = String::new();
+        for letter in name.chars() {
+            renamed.extend(letter.is_ascii_uppercase().then_some('_'));
+            renamed.push(letter.to_ascii_lowercase());
+        }
+        renamed
+    };
+    match value {
+        Value::Object(fields) => {
+            fields.iter().map(|(name, value)| (rename(name), snake_case(value))).collect()
+        }
+        Value::Array(items) => items.iter().map(snake_case).collect(),
+        other => other.clone(),
     }
 }
 

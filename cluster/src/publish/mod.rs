@@ -6,16 +6,18 @@
 //!                                      '------ acknowledged once stored -----'
 //! ```
 //!
-//! Owns: the events (`event`), the brokers ([`nats`], [`kafka`]), following the feeds (`follow`), events that brokers
-//! refuse (`dead_letters`), and the metrics (`metrics`). Must not: hold anything else up; while a broker is down, its
-//! events are kept in the feeds.
+//! Owns: the events (`event`), the brokers ([`nats`], [`kafka`]), logins and TLS (`access`), the choice of a server
+//! (`failover`), following the feeds (`follow`), events that brokers refuse (`dead_letters`), and the metrics
+//! (`metrics`). Must not: hold anything else up; while a broker is down, its events are kept in the feeds.
 //!
 //! Invariants:
 //! - A change is acknowledged only when the broker has stored its events, or when they are among the dead letters.
 //! - Events with the same subject are stored in the order of the feed. An event that is sent again has the same id.
 
+mod access;
 mod dead_letters;
 mod event;
+mod failover;
 mod follow;
 pub mod kafka;
 mod metrics;
@@ -25,19 +27,13 @@ use std::fmt::Debug;
 
 use futures_util::future::BoxFuture;
 
+pub use self::access::{Access, Login, Tls};
 pub use self::dead_letters::{DeadLetter, DeadLetters};
 pub use self::event::{Event, Writer};
+pub use self::failover::{Failover, Protocol};
 pub use self::follow::{Plan, Published, publish};
 pub use self::metrics::{Metrics, serve};
 pub use self::nats::Nats;
-
-/// Login and encryption for a broker.
-#[derive(Clone, Debug, Default)]
-pub struct Access {
-    /// Name and password.
-    pub login: Option<(String, String)>,
-    pub tls: bool,
-}
 
 /// A message broker, which stores events.
 pub trait Broker: Debug + Send {

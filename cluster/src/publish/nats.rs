@@ -1,93 +1,190 @@
 //! NATS JetStream. A stream keeps its messages in one order, whatever their subjects.
 //!
-//! Messages are sent as requests; the answer says that the message is stored. The protocol is a few lines of text
-//! (docs.nats.io, "Client Protocol").
+//! `async-nats` speaks the protocol. It is given one server at a time, so that a server which accepts connections and
+//! stores nothing is left too. The JetStream API is used only if no stream takes an event, so a user needs no rights
+//! but to publish and to hear the answers.
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::error::Error as _;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufStream};
-use tokio::time::{Instant, timeout};
+use anyhow::{Context as _, anyhow, bail};
+use async_nats::jetstream::context::{GetStreamByNameErrorKind, PublishError, PublishErrorKind};
+use async_nats::jetstream::{self, ErrorCode, stream};
+use async_nats::{ConnectOptions, HeaderMap};
+use tokio::sync::watch;
 
 use super::event::MEDIA_TYPE;
-use super::{Access, Broker, DeadLetter, Event};
-use crate::socket::{Duplex, Server, Socket};
+use super::{Access, DeadLetter, Event, Login, Protocol};
+use crate::socket::{self, Server};
 
 /// Default port of NATS.
 pub const PORT: u16 = 4222;
-/// Timeout for storing events.
-const TIME_MAX: Duration = Duration::from_secs(30);
-/// Age from which an idle connection is opened again: servers drop clients that don't answer their pings for some
-/// minutes.
-const IDLE_MAX: Duration = Duration::from_secs(60);
+/// Timeout for one answer of JetStream.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+/// Number of messages that are sent before their answers are read.
+const IN_FLIGHT_MAX: usize = 1_000;
 /// Retention of a stream that we make: seven days, as Kafka's topics have.
-const MAX_AGE_NS: u64 = 7 * 24 * 60 * 60 * 1_000_000_000;
-/// "message size exceeds maximum allowed": the stream's own limit.
-const TOO_LONG: u32 = 10_054;
-/// An answer is a line of JSON, or a list of streams.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+const MAX_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// A stream of a NATS server, or of a cluster of them.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Nats {
-    servers: Vec<Server>,
-    access: Access,
+    pub access: Access,
+    /// The server expects TLS before its greeting.
+    pub tls_first: bool,
     /// The first word of all subjects, and the name of the stream that is made if there is none.
-    topic: String,
-    connection: Option<Connection>,
+    pub topic: String,
 }
 
-impl Nats {
-    pub const fn new(servers: Vec<Server>, access: Access, topic: String) -> Self {
-        Self { servers, access, topic, connection: None }
-    }
+#[derive(Debug)]
+pub struct Connection {
+    jetstream: jetstream::Context,
+    /// The server's last error. It reports a missing permission this way, and never answers the request.
+    complaint: watch::Receiver<String>,
+}
 
-    /// Asks one server after the other.
-    async fn connect(&self) -> anyhow::Result<Connection> {
-        let mut last = None;
-        for server in &self.servers {
-            match Connection::open(server, &self.access).await {
-                Ok(mut connection) => {
-                    connection.find_stream(&self.topic).await?;
-                    return Ok(connection);
-                }
-                Err(error) => last = Some(error),
-            }
+impl Connection {
+    /// Awaits `work`, unless the server reports an error first.
+    async fn unless_refused<T>(&self, work: impl Future<Output = T>) -> anyhow::Result<T> {
+        let mut complaint = self.complaint.clone();
+        tokio::select! {
+            biased;
+            done = work => Ok(done),
+            Ok(()) = complaint.changed() => Err(anyhow!("{}", *self.complaint.borrow())),
         }
-        Err(last.context("no server is named")?)
+    }
+}
+
+impl Protocol for Nats {
+    type Connection = Connection;
+
+    async fn connect(&self, server: &Server) -> anyhow::Result<Connection> {
+        // A server can demand TLS that no option asked for, and the library then uses the process's provider.
+        socket::install_provider();
+        let mut options = match &self.access.login {
+            None => ConnectOptions::new(),
+            Some(login @ Login::Password { user, .. }) => {
+                ConnectOptions::with_user_and_password(user.clone(), login.secret()?)
+            }
+            Some(login @ Login::Token(_)) => ConnectOptions::with_token(login.secret()?),
+            Some(login @ Login::NKey(_)) => ConnectOptions::with_nkey(login.secret()?),
+            Some(login @ Login::Credentials(_)) => {
+                ConnectOptions::with_credentials(&login.secret()?)?
+            }
+        };
+        if let Some(tls) = &self.access.tls {
+            options = options.require_tls(true).tls_client_config(tls.config()?);
+        }
+        if self.tls_first {
+            options = options.tls_first();
+        }
+        let (complain, complaint) = watch::channel(String::new());
+        let options = options.event_callback(move |event| {
+            if let async_nats::Event::ServerError(error) = event {
+                complain.send_replace(error.to_string());
+            }
+            std::future::ready(())
+        });
+        // Without a limit, the library would go on reconnecting after the connection is dropped.
+        let options = options.name("rowlock").ignore_discovered_servers().max_reconnects(1);
+        let client = Box::pin(options.connect(format!("nats://{server}"))).await;
+        let mut jetstream = jetstream::new(client.map_err(|error| anyhow!("{error}"))?);
+        jetstream.set_timeout(ANSWER_TIME_MAX);
+        Ok(Connection { jetstream, complaint })
     }
 
-    async fn store_all(&mut self, events: &[Event]) -> anyhow::Result<Vec<DeadLetter>> {
-        // The connection is put back only after success: after an error or a cancelled call, it may be in the middle
-        // of a message.
-        let mut connection = match self.connection.take() {
-            Some(connection) if connection.used.elapsed() < IDLE_MAX => connection,
-            Some(_) | None => self.connect().await?,
-        };
+    async fn store(
+        &self,
+        connection: &mut Connection,
+        events: &[Event],
+    ) -> anyhow::Result<Vec<DeadLetter>> {
         let mut refused = Vec::new();
         for wave in waves(events) {
-            refused.extend(connection.send(&self.topic, wave).await?);
+            let homeless = self.send(connection, wave, &mut refused).await?;
+            let Some(first) = homeless.first() else { continue };
+            let made = connection.unless_refused(Box::pin(self.ensure_stream(connection))).await;
+            made.flatten().with_context(|| self.no_stream(first))?;
+            if let Some(first) = self.send(connection, homeless, &mut refused).await?.first() {
+                bail!(self.no_stream(first));
+            }
         }
-        connection.used = Instant::now();
-        self.connection = Some(connection);
         Ok(refused)
     }
 }
 
-impl Broker for Nats {
-    fn store<'a>(
-        &'a mut self,
-        events: &'a [Event],
-    ) -> BoxFuture<'a, anyhow::Result<Vec<DeadLetter>>> {
-        async { timeout(TIME_MAX, self.store_all(events)).await.context("NATS does not answer")? }
-            .boxed()
+impl Nats {
+    fn subject(&self, event: &Event) -> String {
+        format!("{}.{}.{}", self.topic, event.kind, event.event_id())
     }
+
+    fn no_stream(&self, event: &Event) -> String {
+        format!("no stream takes {}; one is needed for {}.>", self.subject(event), self.topic)
+    }
+
+    /// Makes a stream, unless one takes some of our subjects.
+    async fn ensure_stream(&self, connection: &Connection) -> anyhow::Result<()> {
+        let subjects = format!("{}.>", self.topic);
+        match connection.jetstream.stream_by_subject(subjects.clone()).await {
+            Ok(_) => return Ok(()),
+            Err(error) if error.kind() == GetStreamByNameErrorKind::NotFound => {}
+            Err(error) => bail!("look for it (is JetStream on?): {error}"),
+        }
+        let stream = stream::Config {
+            name: self.topic.clone(),
+            subjects: vec![subjects],
+            storage: stream::StorageType::File,
+            num_replicas: 1,
+            max_age: MAX_AGE,
+            ..stream::Config::default()
+        };
+        let made = connection.jetstream.create_stream(stream).await;
+        made.map(|_| ()).map_err(|error| anyhow!("create it: {error}"))
+    }
+
+    /// Stores events that may come in any order. Returns those that no stream takes.
+    async fn send<'a>(
+        &self,
+        connection: &Connection,
+        events: Vec<&'a Event>,
+        refused: &mut Vec<DeadLetter>,
+    ) -> anyhow::Result<Vec<&'a Event>> {
+        let mut homeless = Vec::new();
+        // The library waits once 5,000 answers are outstanding, and they are read only after the part is sent.
+        for part in events.chunks(IN_FLIGHT_MAX) {
+            let mut waiting = Vec::with_capacity(part.len());
+            for &event in part {
+                let mut headers = HeaderMap::new();
+                // NATS drops repeats within the whole stream, which several clusters may share.
+                headers.insert("Nats-Msg-Id", event.unique_id());
+                headers.insert("Content-Type", MEDIA_TYPE);
+                let (subject, body) = (self.subject(event), event.to_json()?.into());
+                let sent = connection.jetstream.publish_with_headers(subject, headers, body).await;
+                waiting.push((event, sent));
+            }
+            for (event, sent) in waiting {
+                match connection.unless_refused(async { sent?.await }).await? {
+                    Ok(_) => {}
+                    Err(error) if error.kind() == PublishErrorKind::StreamNotFound => {
+                        homeless.push(event);
+                    }
+                    Err(error) if is_too_long(&error) => {
+                        refused
+                            .push(DeadLetter { reason: error.to_string(), event: event.clone() });
+                    }
+                    Err(error) => bail!("store {} at {}: {error}", event.id, self.subject(event)),
+                }
+            }
+        }
+        Ok(homeless)
+    }
+}
+
+/// Returns true if a message is beyond the server's limit, or the stream's.
+fn is_too_long(error: &PublishError) -> bool {
+    let refusal = error.source().and_then(|source| source.downcast_ref::<jetstream::Error>());
+    error.kind() == PublishErrorKind::MaxPayloadExceeded
+        || refusal.is_some_and(|it| it.error_code() == ErrorCode::STREAM_MESSAGE_EXCEEDS_MAXIMUM)
 }
 
 /// Splits events into parts that are sent one after the other. A message can be lost with its connection while a later
@@ -106,240 +203,10 @@ fn waves(events: &[Event]) -> Vec<Vec<&Event>> {
     waves
 }
 
-/// A server's information about itself.
-#[derive(Debug, Deserialize)]
-struct Info {
-    max_payload: usize,
-    #[serde(default)]
-    tls_required: bool,
-}
-
-#[derive(Debug, Serialize)]
-struct Connect<'a> {
-    name: &'a str,
-    lang: &'a str,
-    version: &'a str,
-    protocol: u8,
-    verbose: bool,
-    pedantic: bool,
-    headers: bool,
-    no_responders: bool,
-    tls_required: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    user: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pass: Option<&'a str>,
-}
-
-/// JetStream's answer to any request.
-#[derive(Debug, Deserialize)]
-struct Answer {
-    error: Option<Refusal>,
-    #[serde(default)]
-    streams: Option<Vec<String>>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Refusal {
-    #[serde(default)]
-    err_code: u32,
-    #[serde(default)]
-    description: String,
-}
-
-struct Connection {
-    socket: Socket,
-    max_payload: usize,
-    /// Prefix of the subjects for answers; the number of the request follows it.
-    inbox: String,
-    next: u64,
-    used: Instant,
-}
-
-impl fmt::Debug for Connection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Connection").field("next", &self.next).finish_non_exhaustive()
-    }
-}
-
-impl Connection {
-    async fn open(server: &Server, access: &Access) -> anyhow::Result<Self> {
-        let mut plain = BufStream::new(server.connect().await?);
-        let mut line = String::new();
-        plain.read_line(&mut line).await?;
-        let info = line.strip_prefix("INFO ").context("this is no NATS server")?;
-        let info: Info =
-            serde_json::from_str(info).context("read what the server says of itself")?;
-        // The server says nothing more until the client has introduced itself.
-        let plain = plain.into_inner();
-        let tls_required = access.tls || info.tls_required;
-        let socket: Box<dyn Duplex> =
-            if tls_required { server.secure(plain).await? } else { Box::new(plain) };
-        let inbox = format!("_INBOX.{:032x}", rand::random::<u128>());
-        let (max_payload, used) = (info.max_payload, Instant::now());
-        let socket = BufStream::new(socket);
-        let mut connection = Self { socket, max_payload, inbox, next: 0, used };
-        let login = access.login.as_ref();
-        let connect = serde_json::to_string(&Connect {
-            name: "rowlock",
-            lang: "rust",
-            version: env!("CARGO_PKG_VERSION"),
-            protocol: 1,
-            verbose: false,
-            pedantic: false,
-            headers: true,
-            no_responders: true,
-            tls_required,
-            user: login.map(|(name, _)| name.as_str()),
-            pass: login.map(|(_, password)| password.as_str()),
-        })?;
-        let hello = format!("CONNECT {connect}\r\nSUB {}.* 1\r\nPING\r\n", connection.inbox);
-        connection.socket.write_all(hello.as_bytes()).await?;
-        connection.socket.flush().await?;
-        connection.welcomed().await.context("log in to NATS")?;
-        Ok(connection)
-    }
-
-    /// Waits for the answer to the first ping, which shows that the server has accepted the login.
-    async fn welcomed(&mut self) -> anyhow::Result<()> {
-        loop {
-            let mut line = String::new();
-            if self.socket.read_line(&mut line).await? == 0 {
-                bail!("the server closed the connection");
-            }
-            if let Some(error) = line.strip_prefix("-ERR") {
-                bail!("the server says {}", error.trim());
-            }
-            if line.starts_with("PONG") {
-                return Ok(());
-            }
-        }
-    }
-
-    /// Makes a stream if none takes our subjects.
-    async fn find_stream(&mut self, topic: &str) -> anyhow::Result<()> {
-        let subjects = format!("{topic}.>");
-        let found = self.ask("$JS.API.STREAM.NAMES", &json!({"subject": subjects})).await;
-        let found = found.context("look for a stream (is JetStream on?)")?;
-        if found.streams.is_some_and(|streams| !streams.is_empty()) {
-            return Ok(());
-        }
-        let stream = json!({"name": topic, "subjects": [subjects], "retention": "limits", "storage": "file",
-            "num_replicas": 1, "max_age": MAX_AGE_NS});
-        let made = self.ask(&format!("$JS.API.STREAM.CREATE.{topic}"), &stream).await;
-        made.context("create a stream").map(|_| ())
-    }
-
-    async fn ask(&mut self, subject: &str, request: &serde_json::Value) -> anyhow::Result<Answer> {
-        let number = self.request(subject, "", request.to_string().as_bytes()).await?;
-        self.socket.flush().await?;
-        loop {
-            let (of, answer) = self.answer().await?;
-            match answer.error {
-                _ if of != number => {}
-                Some(refusal) => bail!("{} ({})", refusal.description, refusal.err_code),
-                None => return Ok(answer),
-            }
-        }
-    }
-
-    /// Stores events that may come in any order.
-    async fn send(&mut self, topic: &str, events: Vec<&Event>) -> anyhow::Result<Vec<DeadLetter>> {
-        let (mut refused, mut waiting) = (Vec::new(), BTreeMap::new());
-        let dead = |event: &Event, reason| DeadLetter { reason, event: event.clone() };
-        for event in events {
-            let subject = format!("{topic}.{}.{}", event.kind, event.event_id());
-            let (id, body) = (&event.id, event.to_json()?);
-            let head =
-                format!("NATS/1.0\r\nNats-Msg-Id: {id}\r\nContent-Type: {MEDIA_TYPE}\r\n\r\n");
-            let len = head.len() + body.len();
-            if len > self.max_payload {
-                let reason = format!(
-                    "{len} bytes are more than the {} that the server takes",
-                    self.max_payload
-                );
-                refused.push(dead(event, reason));
-                continue;
-            }
-            waiting.insert(self.request(&subject, &head, &body).await?, event);
-        }
-        self.socket.flush().await?;
-        while !waiting.is_empty() {
-            let (number, answer) = self.answer().await?;
-            let Some(event) = waiting.remove(&number) else { continue };
-            match answer.error {
-                None => {}
-                Some(refusal) if refusal.err_code == TOO_LONG => {
-                    refused.push(dead(event, refusal.description));
-                }
-                Some(refusal) => {
-                    bail!(
-                        "NATS does not store {}: {} ({})",
-                        event.id,
-                        refusal.description,
-                        refusal.err_code
-                    );
-                }
-            }
-        }
-        Ok(refused)
-    }
-
-    /// Sends a request, and gives the number that its answer will have.
-    async fn request(&mut self, subject: &str, head: &str, body: &[u8]) -> anyhow::Result<u64> {
-        let (number, inbox) = (self.next, &self.inbox);
-        self.next += 1;
-        let len = head.len() + body.len();
-        let line = match head.len() {
-            0 => format!("PUB {subject} {inbox}.{number} {len}\r\n"),
-            head => format!("HPUB {subject} {inbox}.{number} {head} {len}\r\n"),
-        };
-        for part in [line.as_bytes(), head.as_bytes(), body, b"\r\n"] {
-            self.socket.write_all(part).await?;
-        }
-        Ok(number)
-    }
-
-    /// The next answer, and the number of its request.
-    async fn answer(&mut self) -> anyhow::Result<(u64, Answer)> {
-        loop {
-            let mut line = String::new();
-            if self.socket.read_line(&mut line).await? == 0 {
-                bail!("the server closed the connection");
-            }
-            let words: Vec<&str> = line.split_ascii_whitespace().collect();
-            match words[..] {
-                ["PING"] => {
-                    self.socket.write_all(b"PONG\r\n").await?;
-                    self.socket.flush().await?;
-                }
-                ["-ERR", ..] => bail!("NATS says {}", line.trim_start_matches("-ERR").trim()),
-                ["MSG" | "HMSG", subject, .., len] => {
-                    let number =
-                        subject.rsplit_once('.').and_then(|(_, number)| number.parse().ok());
-                    let (number, len) =
-                        (number.context("an answer to nothing")?, len.parse::<usize>()?);
-                    if len > ANSWER_BYTES_MAX {
-                        bail!("an answer of {len} bytes");
-                    }
-                    let mut body = vec![0; len + 2];
-                    self.socket.read_exact(&mut body).await?;
-                    if words[0] == "HMSG" {
-                        // Only the server itself answers with a status, when nobody listens to the subject.
-                        bail!("no stream takes the subject");
-                    }
-                    let answer = serde_json::from_slice(&body[..len]);
-                    return Ok((number, answer.context("read an answer of NATS")?));
-                }
-                // Greetings, and news of other servers.
-                _ => {}
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -1,18 +1,23 @@
 //! Events at third-party message brokers, read by third-party clients.
 
+mod kafka;
+mod nats;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use indicatif::ProgressBar;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rowlock_client::types::{EventId, ShardId};
 use rowlock_client::{CLUSTER, Client, key, subject};
 use rowlock_cluster::workload::setup;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::playground::{PATIENCE, Running, client, json};
 use crate::{ports, require_servers, rowctl};
@@ -88,6 +93,98 @@ fn read_back(args: &[&str]) -> Vec<Value> {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8(output.stdout).unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Files for `rowctl feed republish`, which needs no cluster: events, secrets and certificates.
+struct Files(tempfile::TempDir);
+
+impl Files {
+    /// Makes a CA, and `server` and `client` certificates from it, as `NAME.crt` and `NAME.key`.
+    fn new() -> Self {
+        let files = Self(tempfile::tempdir().unwrap());
+        let mut ca = rcgen::CertificateParams::default();
+        ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        ca.distinguished_name.push(rcgen::DnType::CommonName, "Brokers");
+        let key = rcgen::KeyPair::generate().unwrap();
+        files.write("ca.crt", &pem("CERTIFICATE", ca.self_signed(&key).unwrap().der()));
+        let issuer = rcgen::Issuer::new(ca, key);
+        for name in ["server", "client"] {
+            let key = rcgen::KeyPair::generate().unwrap();
+            let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+            let cert = params.signed_by(&key, &issuer).unwrap();
+            files.write(&format!("{name}.crt"), &pem("CERTIFICATE", cert.der()));
+            files.write(&format!("{name}.key"), &pem("PRIVATE KEY", &key.serialize_der()));
+        }
+        files
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path(name), text).unwrap();
+    }
+
+    /// Publishes a `booking.confirmed` and a `seats.released` of a cluster, and returns the error if that fails. Files
+    /// in `options` are named relative to this folder.
+    fn publish(&self, cluster: &str, options: &str) -> Result<(), String> {
+        let letter = |(revision, kind): (u64, &str)| {
+            let event = json!({"specversion": "1.0", "id": format!("msg_0_{revision}"),
+                "source": format!("/rowlock/{cluster}/0"), "type": kind, "subject": "bkg-1",
+                "time": "2026-12-17T10:15:01Z", "datacontenttype": "application/json",
+                "sequence": format!("{revision:020}"),
+                "data": {"bookingId": "bkg-1", "eventId": "evt-1", "areas": [{"areaId": "a"}]}});
+            format!("{}\n", json!({"reason": "", "event": event}))
+        };
+        self.write(
+            "events",
+            &[(1, "booking.confirmed"), (2, "seats.released")].map(letter).concat(),
+        );
+        let output = Command::new(env!("CARGO_BIN_EXE_rowctl"))
+            .args(["feed", "republish", "--dead-letters", "events"])
+            .args(options.split_whitespace())
+            .current_dir(self.0.path())
+            .output()
+            .unwrap();
+        if !output.status.success() {
+            return Err(String::from_utf8(output.stderr).unwrap());
+        }
+        assert_eq!(output.stdout, b"2 events published again, 0 refused\n");
+        Ok(())
+    }
+
+    #[track_caller]
+    fn assert_refused(&self, options: &str, reason: &str) {
+        let error = self.publish("refused", options).unwrap_err();
+        assert!(error.contains(reason), "{options}: {error}");
+    }
+}
+
+fn pem(label: &str, der: &[u8]) -> String {
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+}
+
+#[test]
+fn unusable_options_and_files_are_refused_before_connecting() {
+    let files = Files::new();
+    files.write("words", "two words");
+    let closed = format!("127.0.0.1:{}", ports::reserve(1));
+    for (broker, options, reason) in [
+        ("nats", "--token-file words --nkey-file words", "cannot be used with"),
+        ("nats", "--topic-per-type", "cannot be used with"),
+        ("kafka", "--credentials-file words", "cannot be used with"),
+        ("kafka", "--topic x --topic-per-type", "cannot be used with"),
+        ("kafka", "--broker-cert client.crt", "--broker-key"),
+        ("nats", "--token-file missing", "read missing"),
+        ("nats", "--token-file words", "words must contain the token"),
+        ("nats", "--nkey-file words", "words has no user's seed"),
+        ("nats", "--credentials-file words", "read words as a credentials file"),
+        ("kafka", "--broker-ca client.key", "client.key has no PEM certificate"),
+        ("kafka", "--broker-cert client.crt --broker-key server.key", "with the key server.key"),
+    ] {
+        files.assert_refused(&format!("--{broker} {closed} {options}"), reason);
+    }
 }
 
 /// Starts a process that publishes until it is stopped.
@@ -214,7 +311,7 @@ async fn events_survive_broker_downtime_and_oversized_ones_are_dead_lettered() {
     assert!(again(&range)["published"].as_u64().unwrap() > 9);
     let after = nats.read();
     let ids = |all: &[Value]| {
-        all.iter().map(|it| it["id"].as_str().unwrap().to_owned()).collect::<BTreeSet<_>>()
+        all.iter().map(|it| it["event"]["id"].as_str().unwrap().to_owned()).collect::<BTreeSet<_>>()
     };
     assert!(ids(&before).is_subset(&ids(&after)));
     let kinds = in_order(&before);

@@ -1,6 +1,5 @@
 //! `rowctl feed publish` and `rowctl feed republish`.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,9 +16,10 @@ use crate::Usage;
 use crate::archive::Archive;
 use crate::cmd::Context;
 use crate::output::table;
-use crate::publish::kafka::{Kafka, Mechanism};
+use crate::publish::kafka::{Kafka, Mechanism, Topics};
 use crate::publish::{
-    self, Access, Broker, DeadLetter, DeadLetters, Event, Nats, Plan, Published, Writer,
+    self, Access, Broker, DeadLetter, DeadLetters, Event, Failover, Login, Nats, Plan, Published,
+    Tls, Writer,
 };
 use crate::socket::Server;
 
@@ -29,27 +29,57 @@ const STEP_MAX: usize = 512;
 /// Broker that events are sent to.
 #[derive(Clone, Debug, clap::Args)]
 struct Target {
-    /// Servers of a NATS cluster with JetStream: host:4222,… They are asked in turn.
+    /// Servers of a NATS cluster with JetStream: host:4222,… If one fails, or is silent for five seconds, the next is used.
     #[arg(long, value_delimiter = ',', value_name = "SERVERS", value_parser = nats_server)]
     nats: Vec<Server>,
-    /// Servers of a Kafka cluster: host:9092,… They are tried in turn, to learn the others.
+    /// Servers of a Kafka cluster: host:9092,… They are tried in turn, five seconds each, to learn the others.
     #[arg(long, value_delimiter = ',', value_name = "SERVERS", value_parser = kafka_server)]
     kafka: Vec<Server>,
     /// Kafka's topic; in NATS the first word of the subjects. If there is no topic or stream yet, it is made.
     #[arg(long, default_value = "rowlock", value_parser = topic)]
     topic: String,
+    /// Kafka: give each type of event a topic of its name, such as booking.confirmed and seats.released.
+    #[arg(long, conflicts_with_all = ["topic", "nats"])]
+    topic_per_type: bool,
+    /// Text before the names of those topics, such as "staging.".
+    #[arg(long, requires = "topic_per_type", conflicts_with_all = ["topic", "nats"], value_name = "PREFIX", value_parser = prefix)]
+    topic_prefix: Option<String>,
+    /// Kafka: write only the event's data as the value, with names such as booking_id. The rest goes into headers.
+    #[arg(long, conflicts_with = "nats")]
+    flat: bool,
     /// Name to log in with at the broker.
-    #[arg(long, requires = "password_file")]
+    #[arg(long, requires = "password_file", group = "login")]
     user: Option<String>,
     /// File with the password.
-    #[arg(long, requires = "user", value_name = "FILE")]
+    #[arg(long, requires = "user", conflicts_with_all = ["token_file", "nkey_file", "credentials_file"], value_name = "FILE")]
     password_file: Option<PathBuf>,
     /// SASL mechanism for the login at Kafka.
-    #[arg(long, value_enum, default_value_t, requires = "user")]
+    #[arg(long, value_enum, default_value_t, requires = "user", conflicts_with = "token_file")]
     sasl: Mechanism,
+    /// File with a token to log in with. For Kafka it is an OAuth access token, sent by OAUTHBEARER.
+    #[arg(long, group = "login", value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// NATS: file with the seed of a user's NKey.
+    #[arg(long, group = "login", conflicts_with = "kafka", value_name = "FILE")]
+    nkey_file: Option<PathBuf>,
+    /// NATS: a user's credentials file (.creds), with a JWT and a seed.
+    #[arg(long, group = "login", conflicts_with = "kafka", value_name = "FILE")]
+    credentials_file: Option<PathBuf>,
     /// Use TLS, with the certificate authorities that this machine trusts.
     #[arg(long)]
     tls: bool,
+    /// NATS: use TLS, and begin it before the server's greeting (handshake_first).
+    #[arg(long, conflicts_with = "kafka")]
+    tls_first: bool,
+    /// Use TLS, and trust only the certificate authorities in this PEM file.
+    #[arg(long, value_name = "FILE")]
+    broker_ca: Option<PathBuf>,
+    /// Use TLS, and show the broker the client certificate in this PEM file.
+    #[arg(long, requires = "broker_key", value_name = "FILE")]
+    broker_cert: Option<PathBuf>,
+    /// PEM file with the key of that certificate.
+    #[arg(long, requires = "broker_cert", value_name = "FILE")]
+    broker_key: Option<PathBuf>,
 }
 
 fn server(text: &str, port: u16) -> Result<Server, String> {
@@ -74,29 +104,44 @@ fn topic(text: &str) -> Result<String, String> {
     }
 }
 
+fn prefix(text: &str) -> Result<String, String> {
+    let wrong = |_| "use 1 to 100 letters, digits, '.', '-' and '_'".to_owned();
+    topic(&text.replace('.', "_")).map(|_| text.to_owned()).map_err(wrong)
+}
+
 impl Target {
+    fn access(&self) -> Access {
+        let password = self.user.clone().zip(self.password_file.clone());
+        let login = password
+            .map(|(user, file)| Login::Password { user, file })
+            .or_else(|| self.token_file.clone().map(Login::Token))
+            .or_else(|| self.nkey_file.clone().map(Login::NKey))
+            .or_else(|| self.credentials_file.clone().map(Login::Credentials));
+        let identity = self.broker_cert.clone().zip(self.broker_key.clone());
+        let has_tls = self.tls || self.tls_first || self.broker_ca.is_some() || identity.is_some();
+        Access { login, tls: has_tls.then(|| Tls { ca: self.broker_ca.clone(), identity }) }
+    }
+
     /// Returns a function that makes connections.
     fn broker(&self) -> anyhow::Result<impl Fn() -> Box<dyn Broker> + use<>> {
-        let login = match (&self.user, &self.password_file) {
-            (Some(user), Some(file)) => {
-                let read = fs::read_to_string(file);
-                let password = read.with_context(|| format!("read {}", file.display()))?;
-                Some((user.clone(), password.trim_end_matches(['\r', '\n']).to_owned()))
-            }
-            _ => None,
-        };
-        let access = Access { login, tls: self.tls };
         if self.nats.is_empty() == self.kafka.is_empty() {
             let wrong = "say where to publish: either --nats SERVERS or --kafka SERVERS";
             return Err(Usage(wrong.to_owned()).into());
         }
-        let Self { nats, kafka, topic, sasl, .. } = self.clone();
+        let (target, access) = (self.clone(), self.access());
+        access.check()?;
         Ok(move || -> Box<dyn Broker> {
-            let (access, topic) = (access.clone(), topic.clone());
-            match kafka.is_empty() {
-                true => Box::new(Nats::new(nats.clone(), access, topic)),
-                false => Box::new(Kafka::new(kafka.clone(), access, sasl, topic)),
+            let Self { nats, kafka, topic, topic_prefix, sasl, flat, tls_first, .. } =
+                target.clone();
+            let access = access.clone();
+            if kafka.is_empty() {
+                return Box::new(Failover::new(Nats { access, tls_first, topic }, nats));
             }
+            let topics = match target.topic_per_type {
+                true => Topics::PerType { prefix: topic_prefix.unwrap_or_default() },
+                false => Topics::One(topic),
+            };
+            Box::new(Failover::new(Kafka { access, mechanism: sasl, topics, flat }, kafka))
         })
     }
 

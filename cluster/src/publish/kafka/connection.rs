@@ -1,11 +1,11 @@
 //! A connection to one server. Requests are answered one after the other.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
-use kafka_protocol::indexmap::IndexMap;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use kafka_protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use kafka_protocol::messages::produce_request::{
@@ -22,11 +22,12 @@ use kafka_protocol::records::{
     RecordBatchEncoder, RecordEncodeOptions, TimestampType,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufStream};
+use tokio::time::timeout;
 
-use super::super::Access;
-use super::super::event::MEDIA_TYPE;
-use super::Batch;
+use super::super::failover::CONNECT_TIME_MAX;
+use super::super::{Access, Login};
 use super::scram::{Mechanism, Scram};
+use super::{Batch, Message};
 use crate::socket::{Duplex, Server, Socket};
 
 /// Protocol versions that Kafka supports from 2.1 to 4, as do other brokers.
@@ -36,7 +37,10 @@ const CREATE_TOPICS: i16 = 4;
 const SASL: i16 = 1;
 /// Waits until all in-sync replicas have the records.
 const ACKS_ALL: i16 = -1;
-const TIME_MS: i32 = 30_000;
+/// Time in which a server is to store records or create a topic.
+const TIME_MS: i32 = 15_000;
+/// Timeout of a request. It is longer, so that the server can say what it waited for.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 pub(super) struct Connection {
@@ -54,20 +58,35 @@ impl Connection {
         access: &Access,
         mechanism: Mechanism,
     ) -> anyhow::Result<Self> {
-        let plain = server.connect().await?;
-        let socket: Box<dyn Duplex> =
-            if access.tls { server.secure(plain).await? } else { Box::new(plain) };
-        let mut connection = Self { socket: BufStream::new(socket), next: 0 };
-        if let Some((name, password)) = &access.login {
-            connection.log_in(mechanism, name, password).await.context("log in to Kafka")?;
-        }
-        Ok(connection)
+        let open = async {
+            let plain = server.connect().await?;
+            let socket: Box<dyn Duplex> = match &access.tls {
+                Some(tls) => server.secure(plain, tls.config()?).await?,
+                None => Box::new(plain),
+            };
+            let mut connection = Self { socket: BufStream::new(socket), next: 0 };
+            if let Some(login) = &access.login {
+                connection.log_in(login, mechanism).await.context("log in to Kafka")?;
+            }
+            anyhow::Ok(connection)
+        };
+        let opened = timeout(CONNECT_TIME_MAX, open).await;
+        opened.ok().with_context(|| format!("{server} does not answer"))?
     }
 
     async fn ask<A: Decodable>(
         &mut self,
+        api: (ApiKey, i16),
+        request: &(impl Encodable + Sync),
+    ) -> anyhow::Result<A> {
+        let answer = timeout(ANSWER_TIME_MAX, self.exchange(api, request)).await;
+        answer.ok().with_context(|| format!("no answer to the request {:?}", api.0))?
+    }
+
+    async fn exchange<A: Decodable>(
+        &mut self,
         (key, version): (ApiKey, i16),
-        request: &impl Encodable,
+        request: &(impl Encodable + Sync),
     ) -> anyhow::Result<A> {
         let number = self.next;
         self.next = self.next.wrapping_add(1);
@@ -84,10 +103,12 @@ impl Connection {
         self.socket.flush().await?;
 
         let len = self.socket.read_i32().await;
-        let len = len.context("no answer from Kafka (does it want --tls, or --user?)")?;
+        let len = len.context(
+            "the connection was closed (does Kafka want --tls, --broker-cert or another login?)",
+        )?;
         let len = usize::try_from(len).unwrap_or(usize::MAX);
         if len > ANSWER_BYTES_MAX {
-            bail!("this is no Kafka server");
+            bail!("this is no Kafka server, or it wants --tls");
         }
         let mut answer = vec![0; len];
         self.socket.read_exact(&mut answer).await?;
@@ -99,19 +120,43 @@ impl Connection {
         A::decode(&mut answer, version)
     }
 
-    async fn log_in(
+    async fn log_in(&mut self, login: &Login, mechanism: Mechanism) -> anyhow::Result<()> {
+        let secret = login.secret()?;
+        match login {
+            Login::Password { user, .. } => self.send_password(mechanism, user, &secret).await,
+            Login::Token(_) => self.send_token(&secret).await,
+            Login::NKey(_) | Login::Credentials(_) => bail!("this login is for NATS"),
+        }
+    }
+
+    async fn choose(&mut self, mechanism: &str) -> anyhow::Result<()> {
+        let request = SaslHandshakeRequest::default().with_mechanism(text(mechanism));
+        let answer: SaslHandshakeResponse =
+            self.ask((ApiKey::SaslHandshake, SASL), &request).await?;
+        if answer.error_code != 0 {
+            let known: Vec<&str> = answer.mechanisms.iter().map(|it| it.as_str()).collect();
+            bail!("the server refuses {mechanism}, and offers [{}]", known.join(", "));
+        }
+        Ok(())
+    }
+
+    /// OAUTHBEARER, RFC 7628. A server answers a good token with nothing, and a bad one with the reason.
+    async fn send_token(&mut self, token: &str) -> anyhow::Result<()> {
+        self.choose("OAUTHBEARER").await?;
+        let reason = self.authenticate(format!("n,,\x01auth=Bearer {token}\x01\x01")).await?;
+        if !reason.is_empty() {
+            bail!("the server refuses the token: {reason}");
+        }
+        Ok(())
+    }
+
+    async fn send_password(
         &mut self,
         mechanism: Mechanism,
         name: &str,
         password: &str,
     ) -> anyhow::Result<()> {
-        let client_first = SaslHandshakeRequest::default().with_mechanism(text(mechanism.name()));
-        let client_first: SaslHandshakeResponse =
-            self.ask((ApiKey::SaslHandshake, SASL), &client_first).await?;
-        if client_first.error_code != 0 {
-            let known: Vec<&str> = client_first.mechanisms.iter().map(|it| it.as_str()).collect();
-            bail!("the server knows {} and not {}", known.join(", "), mechanism.name());
-        }
+        self.choose(mechanism.name()).await?;
         let Some(hash) = mechanism.hash() else {
             let response = self.authenticate(format!("\0{name}\0{password}")).await;
             return response.map(|_| ());
@@ -137,10 +182,14 @@ impl Connection {
         Ok(String::from_utf8(response.auth_bytes.to_vec())?)
     }
 
-    pub(super) async fn metadata(&mut self, topic: &str) -> anyhow::Result<MetadataResponse> {
-        let topic = MetadataRequestTopic::default().with_name(Some(TopicName(text(topic))));
+    /// Returns the cluster's servers, and the partitions of `topic` if one is named.
+    pub(super) async fn metadata(
+        &mut self,
+        topic: Option<&str>,
+    ) -> anyhow::Result<MetadataResponse> {
+        let named = |topic| MetadataRequestTopic::default().with_name(Some(TopicName(text(topic))));
         let request = MetadataRequest::default()
-            .with_topics(Some(vec![topic]))
+            .with_topics(Some(topic.map(named).into_iter().collect()))
             .with_allow_auto_topic_creation(false);
         self.ask((ApiKey::Metadata, METADATA), &request).await
     }
@@ -195,11 +244,10 @@ impl Connection {
 
 fn encode(batch: &Batch<'_>) -> anyhow::Result<Bytes> {
     let now_ms = jiff::Timestamp::now().as_millisecond();
-    let content_type = (
-        StrBytes::from_static_str("content-type"),
-        Some(Bytes::from_static(MEDIA_TYPE.as_bytes())),
-    );
-    let records = (0..).zip(batch).map(|(offset, (event, body))| Record {
+    let header = |&(name, value): &(&'static str, &str)| {
+        (StrBytes::from_static_str(name), Some(Bytes::copy_from_slice(value.as_bytes())))
+    };
+    let records = (0..).zip(batch).map(|(offset, Message { event, headers, body })| Record {
         transactional: false,
         control: false,
         delete_horizon: false,
@@ -213,7 +261,7 @@ fn encode(batch: &Batch<'_>) -> anyhow::Result<Bytes> {
         timestamp: now_ms,
         key: Some(Bytes::copy_from_slice(event.subject.as_bytes())),
         value: Some(Bytes::copy_from_slice(body)),
-        headers: IndexMap::from([content_type.clone()]),
+        headers: headers.iter().map(header).collect(),
     });
     let records: Vec<Record> = records.collect();
     let mut encoded = BytesMut::new();

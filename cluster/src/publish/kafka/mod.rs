@@ -1,7 +1,7 @@
 //! Kafka, and all brokers that speak its protocol. A topic's partitions keep their records in order. The subject of an
-//! event decides its partition: the one that Kafka's own clients choose for this key.
+//! event decides its partition: the one that Kafka's Java client chooses for this key.
 //!
-//! Owns: the choice of partitions; `connection` talks to one server, and `scram` logs in with a password. Invariant:
+//! Owns: the choice of topics and partitions; `connection` talks to one server, and `scram` logs in with a password. Invariant:
 //! each partition has one batch in flight, and the next one only follows when all in-sync replicas have it.
 
 mod connection;
@@ -12,23 +12,18 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::sleep;
 
 use self::connection::Connection;
 pub use self::scram::Mechanism;
-use super::{Access, Broker, DeadLetter, Event};
+use super::event::MEDIA_TYPE;
+use super::{Access, DeadLetter, Event, Protocol};
 use crate::socket::Server;
 
 /// Default port of Kafka.
 pub const PORT: u16 = 9092;
-/// Timeout for storing events.
-const TIME_MAX: Duration = Duration::from_secs(60);
-/// Age from which an idle connection is opened again: servers close those that are silent for some minutes.
-const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Largest batch. By default, a partition takes 1 MiB at once.
 const BATCH_BYTES: usize = 512 << 10;
 /// Number of partitions of a topic that we make.
@@ -37,23 +32,34 @@ const PARTITIONS: i32 = 12;
 const TRIES_MAX: usize = 50;
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// A topic of a Kafka cluster.
-#[derive(Debug)]
+/// A Kafka cluster, and the form that events have in it.
+#[derive(Clone, Debug)]
 pub struct Kafka {
-    servers: Vec<Server>,
-    access: Access,
-    mechanism: Mechanism,
-    topic: String,
-    cluster: Option<Cluster>,
+    pub access: Access,
+    /// Mechanism for a login with a password.
+    pub mechanism: Mechanism,
+    pub topics: Topics,
+    /// A record's value is the event's data alone, and its attributes are headers.
+    pub flat: bool,
 }
 
-/// The servers that lead the topic's partitions.
-struct Cluster {
+#[derive(Clone, Debug)]
+pub enum Topics {
+    One(String),
+    /// Each type of event has a topic, which is named by the prefix and the type.
+    PerType {
+        prefix: String,
+    },
+}
+
+/// The known servers and topics of a cluster, and the connections to it.
+pub struct Cluster {
+    /// The connection to the server that was named, which is asked for metadata.
+    bootstrap: Connection,
     servers: BTreeMap<i32, Server>,
-    /// By partition.
-    leaders: Vec<i32>,
+    /// By topic and partition.
+    leaders: BTreeMap<String, Vec<i32>>,
     connections: BTreeMap<i32, Connection>,
-    used: Instant,
 }
 
 impl fmt::Debug for Cluster {
@@ -62,76 +68,113 @@ impl fmt::Debug for Cluster {
     }
 }
 
+/// An event as a record.
+struct Message<'a> {
+    event: &'a Event,
+    headers: Vec<(&'static str, &'a str)>,
+    body: Vec<u8>,
+}
+
+impl Message<'_> {
+    fn bytes(&self) -> usize {
+        let headers = self.headers.iter().map(|(name, value)| name.len() + value.len());
+        self.event.subject.len() + self.body.len() + headers.sum::<usize>()
+    }
+}
+
 /// Events that go to one partition together.
-type Batch<'a> = Vec<(&'a Event, Vec<u8>)>;
+type Batch<'a> = Vec<Message<'a>>;
+
+impl Protocol for Kafka {
+    type Connection = Cluster;
+
+    async fn connect(&self, server: &Server) -> anyhow::Result<Cluster> {
+        let mut bootstrap = self.open(server).await?;
+        // The kernel accepts connections for a frozen server too, so only an answer shows that it works.
+        bootstrap.metadata(None).await?;
+        let (servers, leaders, connections) = Default::default();
+        Ok(Cluster { bootstrap, servers, leaders, connections })
+    }
+
+    async fn store(
+        &self,
+        cluster: &mut Cluster,
+        events: &[Event],
+    ) -> anyhow::Result<Vec<DeadLetter>> {
+        let mut by_topic: BTreeMap<String, Vec<Message<'_>>> = BTreeMap::new();
+        for event in events {
+            let topic = match &self.topics {
+                Topics::One(topic) => topic.clone(),
+                Topics::PerType { prefix } => format!("{prefix}{}", event.kind),
+            };
+            by_topic.entry(topic).or_default().push(self.message(event)?);
+        }
+        let mut refused = Vec::new();
+        for (topic, messages) in by_topic {
+            refused.extend(self.store_in(cluster, &topic, messages).await?);
+        }
+        Ok(refused)
+    }
+}
 
 impl Kafka {
-    pub const fn new(
-        servers: Vec<Server>,
-        access: Access,
-        mechanism: Mechanism,
-        topic: String,
-    ) -> Self {
-        Self { servers, access, mechanism, topic, cluster: None }
+    fn message<'a>(&self, event: &'a Event) -> anyhow::Result<Message<'a>> {
+        if self.flat {
+            let (headers, body) = event.to_flat();
+            return Ok(Message { event, headers: headers.into(), body });
+        }
+        Ok(Message { event, headers: vec![("content-type", MEDIA_TYPE)], body: event.to_json()? })
     }
 
     async fn open(&self, server: &Server) -> anyhow::Result<Connection> {
         Connection::open(server, &self.access, self.mechanism).await
     }
 
-    /// Asks the servers in turn for the metadata of the whole cluster.
-    async fn connect(&self) -> anyhow::Result<Cluster> {
-        let mut last = None;
-        for server in &self.servers {
-            match self.open(server).await {
-                Ok(connection) => return self.find_topic(connection).await,
-                Err(error) => last = Some(error),
-            }
+    /// Returns the leaders of the topic's partitions, and makes the topic if there is none.
+    async fn find_topic(&self, cluster: &mut Cluster, name: &str) -> anyhow::Result<Vec<i32>> {
+        if let Some(leaders) = cluster.leaders.get(name) {
+            return Ok(leaders.clone());
         }
-        Err(last.context("no server is named")?)
-    }
-
-    /// Finds the servers of the topic, and makes the topic if there is none.
-    async fn find_topic(&self, mut connection: Connection) -> anyhow::Result<Cluster> {
         for _ in 0..TRIES_MAX {
-            let found = connection.metadata(&self.topic).await?;
+            let found = cluster.bootstrap.metadata(Some(name)).await?;
+            for broker in &found.brokers {
+                cluster.servers.insert(broker.node_id.0, server(&broker.host, broker.port)?);
+            }
             let topic = found.topics.first().context("an answer without the topic")?;
             match ResponseError::try_from_code(topic.error_code) {
                 None if topic.partitions.iter().all(|it| it.leader_id.0 >= 0) => {
-                    return read(&found);
+                    let leaders = leaders(&found)?;
+                    cluster.leaders.insert(name.to_owned(), leaders.clone());
+                    return Ok(leaders);
                 }
                 None | Some(ResponseError::LeaderNotAvailable) => {}
                 Some(ResponseError::UnknownTopicOrPartition) => {
-                    let controller =
-                        found.brokers.iter().find(|it| it.node_id == found.controller_id);
+                    let controller = cluster.servers.get(&found.controller_id.0);
                     let controller = controller.context("the cluster has no controller")?;
-                    let mut controller =
-                        self.open(&server(&controller.host, controller.port)?).await?;
-                    controller.create_topic(&self.topic, PARTITIONS).await?;
+                    self.open(controller).await?.create_topic(name, PARTITIONS).await?;
                 }
-                Some(error) => bail!("Kafka says of the topic {}: {error}", self.topic),
+                Some(error) => bail!("Kafka says of the topic {name}: {error}"),
             }
             sleep(PAUSE).await;
         }
-        bail!("the topic {} has no leaders", self.topic)
+        bail!("the topic {name} has no leaders")
     }
 
-    async fn store_all(&mut self, events: &[Event]) -> anyhow::Result<Vec<DeadLetter>> {
-        // The connections are put back only after success: after an error or a cancelled call, one may be in the
-        // middle of a request.
-        let mut cluster = match self.cluster.take() {
-            Some(cluster) if cluster.used.elapsed() < IDLE_MAX => cluster,
-            Some(_) | None => self.connect().await?,
-        };
-        let mut queues = batches(events, cluster.leaders.len())?;
+    async fn store_in(
+        &self,
+        cluster: &mut Cluster,
+        topic: &str,
+        messages: Vec<Message<'_>>,
+    ) -> anyhow::Result<Vec<DeadLetter>> {
+        let leaders = self.find_topic(cluster, topic).await?;
+        let mut queues = batches(messages, leaders.len())?;
         let mut refused = Vec::new();
         loop {
             // The next batch of each partition, by the server that leads it.
             let mut next: BTreeMap<i32, BTreeMap<i32, Batch<'_>>> = BTreeMap::new();
             for (&partition, queue) in &mut queues {
                 if let Some(batch) = queue.pop_front() {
-                    let leader =
-                        usize::try_from(partition).ok().and_then(|it| cluster.leaders.get(it));
+                    let leader = usize::try_from(partition).ok().and_then(|it| leaders.get(it));
                     let leader = *leader.context("a partition without a leader")?;
                     next.entry(leader).or_default().insert(partition, batch);
                 }
@@ -147,17 +190,19 @@ impl Kafka {
                     cluster.connections.insert(leader, connection);
                 }
                 let connection = cluster.connections.get_mut(&leader).context("no connection")?;
-                let outcomes = connection.produce(&self.topic, &batches).await?;
+                let outcomes = connection.produce(topic, &batches).await?;
                 for (partition, batch) in batches {
                     let outcome =
                         outcomes.get(&partition).context("a partition is missing in the answer")?;
                     match ResponseError::try_from_code(*outcome) {
                         None => {}
                         Some(error) if !is_about_records(error) => {
-                            bail!("Kafka does not store events in partition {partition}: {error}");
+                            bail!(
+                                "Kafka does not store events in {topic}, partition {partition}: {error}"
+                            );
                         }
                         Some(error) if batch.len() == 1 => {
-                            let letter = |(event, _): (&Event, _)| DeadLetter {
+                            let letter = |Message { event, .. }: Message<'_>| DeadLetter {
                                 reason: error.to_string(),
                                 event: event.clone(),
                             };
@@ -172,19 +217,7 @@ impl Kafka {
                 }
             }
         }
-        cluster.used = Instant::now();
-        self.cluster = Some(cluster);
         Ok(refused)
-    }
-}
-
-impl Broker for Kafka {
-    fn store<'a>(
-        &'a mut self,
-        events: &'a [Event],
-    ) -> BoxFuture<'a, anyhow::Result<Vec<DeadLetter>>> {
-        async { timeout(TIME_MAX, self.store_all(events)).await.context("Kafka does not answer")? }
-            .boxed()
     }
 }
 
@@ -202,48 +235,42 @@ fn server(host: &str, port: i32) -> anyhow::Result<Server> {
     Ok(Server { host: host.to_owned(), port: u16::try_from(port).context("read a port")? })
 }
 
-fn read(found: &MetadataResponse) -> anyhow::Result<Cluster> {
-    let mut servers = BTreeMap::new();
-    for broker in &found.brokers {
-        servers.insert(broker.node_id.0, server(&broker.host, broker.port)?);
-    }
+fn leaders(found: &MetadataResponse) -> anyhow::Result<Vec<i32>> {
     let partitions = found.topics.iter().flat_map(|topic| &topic.partitions);
     let leaders: BTreeMap<i32, i32> =
         partitions.map(|it| (it.partition_index, it.leader_id.0)).collect();
     if leaders.is_empty() || !leaders.keys().copied().eq((0..).take(leaders.len())) {
         bail!("the topic lacks partitions");
     }
-    let leaders = leaders.into_values().collect();
-    Ok(Cluster { servers, leaders, connections: BTreeMap::new(), used: Instant::now() })
+    Ok(leaders.into_values().collect())
 }
 
 /// Returns the batches of each partition, in order and of a size that a server takes.
 fn batches(
-    events: &[Event],
+    messages: Vec<Message<'_>>,
     partitions: usize,
 ) -> anyhow::Result<BTreeMap<i32, VecDeque<Batch<'_>>>> {
     let partitions = u32::try_from(partitions)?;
     let mut queues: BTreeMap<i32, VecDeque<Batch<'_>>> = BTreeMap::new();
     let mut filled: BTreeMap<i32, usize> = BTreeMap::new();
-    for event in events {
-        let partition = i32::try_from(hash(event.subject.as_bytes()) % partitions)
+    for message in messages {
+        let partition = i32::try_from(hash(message.event.subject.as_bytes()) % partitions)
             .map_err(|_| anyhow!("too many partitions"))?;
-        let body = event.to_json()?;
         let (queue, bytes) =
             (queues.entry(partition).or_default(), filled.entry(partition).or_default());
-        if *bytes + body.len() > BATCH_BYTES || queue.is_empty() {
+        if *bytes + message.bytes() > BATCH_BYTES || queue.is_empty() {
             queue.push_back(Vec::new());
             *bytes = 0;
         }
-        *bytes += body.len();
+        *bytes += message.bytes();
         if let Some(batch) = queue.back_mut() {
-            batch.push((event, body));
+            batch.push(message);
         }
     }
     Ok(queues)
 }
 
-/// Returns the hash of a key as Kafka's clients compute it: murmur2 without the sign.
+/// Returns the hash of a key as Kafka's Java client computes it: murmur2 without the sign.
 fn hash(key: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;
     let len = u32::try_from(key.len()).unwrap_or(u32::MAX);
@@ -267,7 +294,7 @@ mod tests {
 
     /// The values of Kafka's own tests.
     #[test]
-    fn partitioning_matches_other_kafka_clients() {
+    fn partitioning_matches_the_java_client() {
         for (key, expected) in [
             ("21", -973_932_308),
             ("foobar", -790_332_482),

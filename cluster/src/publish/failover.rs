@@ -1,0 +1,170 @@
+//! Chooses among the servers of a broker.
+//!
+//! A server can refuse connections, accept them and stay silent, or fail in the middle of a batch. In each case the
+//! next one gets the whole batch, and is used from then on. Events may so be stored twice, and keep their order.
+
+use std::fmt::{self, Debug};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio::time::{Instant, timeout};
+
+use super::{Broker, DeadLetter, Event};
+use crate::socket::Server;
+
+/// Time in which one server must accept a connection and its login.
+pub(super) const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+/// Timeout for storing events through one server.
+const STORE_TIME_MAX: Duration = Duration::from_secs(60);
+/// Age from which an idle connection is opened again: servers and firewalls drop those that are silent for minutes.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// The way to talk to one kind of broker.
+pub trait Protocol: Debug + Send + Sync {
+    type Connection: Send;
+
+    /// Connects and logs in. It succeeds only once the server has answered.
+    fn connect(
+        &self,
+        server: &Server,
+    ) -> impl Future<Output = anyhow::Result<Self::Connection>> + Send;
+
+    /// See [`Broker::store`].
+    fn store(
+        &self,
+        connection: &mut Self::Connection,
+        events: &[Event],
+    ) -> impl Future<Output = anyhow::Result<Vec<DeadLetter>>> + Send;
+}
+
+/// A broker, reached through any of its servers.
+pub struct Failover<P: Protocol> {
+    protocol: P,
+    /// The one in use comes first.
+    servers: Vec<Server>,
+    /// The connection to the first server, and the time of its last use.
+    idle: Option<(P::Connection, Instant)>,
+}
+
+impl<P: Protocol> Debug for Failover<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Failover").field("servers", &self.servers).finish_non_exhaustive()
+    }
+}
+
+impl<P: Protocol> Failover<P> {
+    pub const fn new(protocol: P, servers: Vec<Server>) -> Self {
+        Self { protocol, servers, idle: None }
+    }
+
+    async fn store_anywhere(&mut self, events: &[Event]) -> anyhow::Result<Vec<DeadLetter>> {
+        self.idle.take_if(|(_, used)| used.elapsed() >= IDLE_MAX);
+        // An old connection may fail although its server is well, so that server gets a second try at the end.
+        let tries = self.servers.len() + usize::from(self.idle.is_some());
+        let mut failures = Vec::new();
+        for _ in 0..tries {
+            match self.store_at_first(events).await {
+                Ok(refused) => {
+                    if !failures.is_empty() {
+                        let (server, failed) = (&self.servers[0], failures.join("; "));
+                        tracing::warn!(%server, failed, "published after a failure");
+                    }
+                    return Ok(refused);
+                }
+                Err(error) => failures.push(format!("{}: {error:#}", self.servers[0])),
+            }
+            self.servers.rotate_left(1);
+        }
+        bail!("no server stores the events: {}", failures.join("; "))
+    }
+
+    async fn store_at_first(&mut self, events: &[Event]) -> anyhow::Result<Vec<DeadLetter>> {
+        // The connection is put back only after success: after an error or a cancelled call, it may be in the middle of
+        // a request.
+        let mut connection = match self.idle.take() {
+            Some((connection, _)) => connection,
+            None => timeout(CONNECT_TIME_MAX, self.protocol.connect(&self.servers[0]))
+                .await
+                .ok()
+                .context("no answer (does it want other TLS options?)")??,
+        };
+        let stored = timeout(STORE_TIME_MAX, self.protocol.store(&mut connection, events)).await;
+        let refused = stored.ok().context("no answer to the events")??;
+        self.idle = Some((connection, Instant::now()));
+        Ok(refused)
+    }
+}
+
+impl<P: Protocol> Broker for Failover<P> {
+    fn store<'a>(
+        &'a mut self,
+        events: &'a [Event],
+    ) -> BoxFuture<'a, anyhow::Result<Vec<DeadLetter>>> {
+        self.store_anywhere(events).boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+
+    /// Servers that behave as their names say.
+    #[derive(Debug, Default)]
+    struct Script {
+        connected: Mutex<Vec<String>>,
+    }
+
+    impl Protocol for Script {
+        /// The server's name, and the number of batches that it has stored.
+        type Connection = (String, u32);
+
+        async fn connect(&self, server: &Server) -> anyhow::Result<Self::Connection> {
+            self.connected.lock().unwrap().push(server.host.clone());
+            match server.host.as_str() {
+                "silent" => std::future::pending().await,
+                "closed" => bail!("refused"),
+                name => Ok((name.to_owned(), 0)),
+            }
+        }
+
+        async fn store(
+            &self,
+            (name, stored): &mut Self::Connection,
+            _: &[Event],
+        ) -> anyhow::Result<Vec<DeadLetter>> {
+            if name == "freezes" && *stored == 1 {
+                std::future::pending::<()>().await;
+            }
+            *stored += 1;
+            Ok(Vec::new())
+        }
+    }
+
+    fn broker(names: &[&str]) -> Failover<Script> {
+        let servers = names.iter().map(|name| Server::parse(name, 1).unwrap());
+        Failover::new(Script::default(), servers.collect())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failed_server_costs_its_own_timeout_and_is_tried_last_afterwards() {
+        let (mut broker, began) =
+            (broker(&["silent", "closed", "freezes", "well"]), Instant::now());
+        broker.store(&[]).await.unwrap();
+        assert_eq!(began.elapsed(), CONNECT_TIME_MAX);
+        broker.store(&[]).await.unwrap();
+        tokio::time::advance(IDLE_MAX).await;
+        broker.store(&[]).await.unwrap();
+        let connected = broker.protocol.connected.into_inner().unwrap();
+        assert_eq!(connected, ["silent", "closed", "freezes", "well", "well"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_error_names_each_server_with_its_fault() {
+        let error = broker(&["closed", "silent"]).store(&[]).await.unwrap_err().to_string();
+        assert!(error.contains("closed:1: refused; silent:1: no answer"), "{error}");
+    }
+}
