@@ -2,24 +2,34 @@
 //! not say whether the other side has acted on it.
 //!
 //! TLS is rustls with ring (no C++ to build) and the machine's own root certificates. Where users choose the address,
-//! only public ones are called ([`Outbound::public_only`]). Redirects are not followed.
+//! only public ones are called ([`Outbound::public_only`]). Redirects are not followed, and no request is repeated.
+//! `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY` are read when a client is made.
 
 mod public;
+#[cfg(test)]
+mod tests;
+mod tunnel;
 
+use std::io;
 use std::time::Duration;
 
+use axum::BoxError;
+use axum::body::HttpBody;
 use axum::http::{Request, Response, StatusCode};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_rustls::ConfigBuilderExt as _;
+use hyper_util::client::proxy::matcher::Matcher;
+use reqwest::{Client, ClientBuilder, Url, redirect, retry};
+use rustls::{ClientConfig, RootCertStore};
 
-use self::public::{Resolver, is_name_or_public_address};
+use self::public::Guard;
+use self::tunnel::Tunnels;
 use crate::trace;
 
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
+/// Timeout for the lookup, the proxy's tunnel and the handshakes. It is shorter than that of any call, so that callers
+/// learn that nothing was sent.
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 /// Limit of a response body's size.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -38,51 +48,36 @@ pub enum Error {
 /// A cheap handle; connections are kept and shared.
 #[derive(Clone, Debug)]
 pub struct Outbound {
-    client: Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>,
-    public_only: bool,
+    client: Client,
+    /// Set if only public addresses may be called.
+    guard: Option<(Guard, Tunnels)>,
 }
 
 impl Outbound {
     /// Creates a client. Fails if `tls` is set and this machine has no root certificates.
-    pub fn new(tls: bool) -> std::io::Result<Self> {
-        Self::build(tls, false)
+    pub fn new(tls: bool) -> io::Result<Self> {
+        Self::from_parts(client(tls_config(tls)?), None)
     }
 
-    /// Returns a client that never connects to a private network address, even if a host name resolves to one.
-    pub fn public_only(tls: bool) -> std::io::Result<Self> {
-        Self::build(tls, true)
+    /// Returns a client that never connects to a private network address, even if a host name resolves to one, and
+    /// never has a proxy connect to one.
+    pub fn public_only(tls: bool) -> io::Result<Self> {
+        Self::guarded(tls, Guard::system(), Matcher::from_env())
     }
 
-    fn build(tls: bool, public_only: bool) -> std::io::Result<Self> {
-        let mut http = HttpConnector::new_with_resolver(Resolver::new(public_only));
-        http.enforce_http(false);
-        http.set_nodelay(true);
-        http.set_connect_timeout(Some(CONNECT_TIME_MAX));
-        #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
-        let provider = rustls::crypto::ring::default_provider();
-        let builder = HttpsConnectorBuilder::new();
-        let builder = if tls {
-            builder.with_provider_and_native_roots(provider)?
-        } else {
-            let roots = rustls::RootCertStore::empty();
-            let config = rustls::ClientConfig::builder_with_provider(provider.into())
-                .with_safe_default_protocol_versions()
-                .map_err(std::io::Error::other)?
-                .with_root_certificates(roots)
-                .with_no_client_auth();
-            builder.with_tls_config(config)
-        };
-        let connector = builder.https_or_http().enable_http1().wrap_connector(http);
-        let client = Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIME_MAX)
-            .build(connector);
-        Ok(Self { client, public_only })
+    fn guarded(tls: bool, guard: Guard, proxies: Matcher) -> io::Result<Self> {
+        let tls = tls_config(tls)?;
+        let direct = client(tls.clone()).no_proxy().dns_resolver(guard.clone());
+        Self::from_parts(direct, Some((guard.clone(), Tunnels::new(proxies, guard, tls))))
+    }
+
+    fn from_parts(client: ClientBuilder, guard: Option<(Guard, Tunnels)>) -> io::Result<Self> {
+        Ok(Self { client: client.build().map_err(io::Error::other)?, guard })
     }
 
     /// Returns true if this client may call `host`, as far as is known without a DNS lookup.
     pub fn can_call_host(&self, host: &str) -> bool {
-        !self.public_only || is_name_or_public_address(host)
+        self.guard.as_ref().is_none_or(|(guard, _)| guard.allows_host(host))
     }
 
     /// Sends a request, and returns the status and body of the answer.
@@ -106,21 +101,67 @@ impl Outbound {
         }
         // The span's name omits path and query, since they may contain secrets.
         let span_name = format!("{} {}", request.method(), request.uri().host().unwrap_or(""));
-        let call = async {
-            let answer = self.client.request(request).await;
-            let answer = answer.map_err(|error| match error.is_connect() {
-                true => Error::Unreachable(format_error_chain(&error)),
-                false => Error::Broken(format_error_chain(&error)),
-            })?;
-            let (head, body) = answer.into_parts();
-            let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| Error::Broken(format_error_chain(error.as_ref())))?;
-            Ok(Response::from_parts(head, body.to_bytes()))
-        };
-        let call =
-            async { tokio::time::timeout(time, call).await.unwrap_or(Err(Error::Timeout(time))) };
+        let call = Box::pin(tokio::time::timeout(time, self.call(request)));
+        let call = async { call.await.unwrap_or(Err(Error::Timeout(time))) };
         trace::client_span(|| span_name.into(), call).await
     }
+
+    async fn call(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
+        let tunnels = self.guard.as_ref().map(|(_, tunnels)| tunnels);
+        if let Some(client) = tunnels.and_then(|tunnels| tunnels.client_for(request.uri())) {
+            let answer = client.request(request).await;
+            return read(answer.map_err(|error| failure(error.is_connect(), &error))?).await;
+        }
+        let (head, body) = request.into_parts();
+        let Ok(body) = body.collect().await;
+        let url = Url::parse(&head.uri.to_string()).map_err(|error| failure(true, &error))?;
+        let request = self.client.request(head.method, url).headers(head.headers);
+        let answer = request.body(body.to_bytes()).send().await.map_err(|error| {
+            // The URL is left out, since it may contain secrets.
+            failure(error.is_connect() || error.is_builder(), &error.without_url())
+        })?;
+        read(Response::<reqwest::Body>::from(answer)).await
+    }
+}
+
+/// Returns the settings for TLS. Without `has_roots`, no server is trusted.
+fn tls_config(has_roots: bool) -> io::Result<ClientConfig> {
+    #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
+    let provider = rustls::crypto::ring::default_provider();
+    let config = ClientConfig::builder_with_provider(provider.into())
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?;
+    let config = match has_roots {
+        true => config.with_native_roots()?,
+        false => config.with_root_certificates(RootCertStore::empty()),
+    };
+    Ok(config.with_no_client_auth())
+}
+
+fn client(tls: ClientConfig) -> ClientBuilder {
+    Client::builder()
+        .tls_backend_preconfigured(tls)
+        .http1_only()
+        .redirect(redirect::Policy::none())
+        .retry(retry::never())
+        .connect_timeout(CONNECT_TIME_MAX)
+        .pool_idle_timeout(IDLE_TIME_MAX)
+}
+
+async fn read<B>(answer: Response<B>) -> Result<Response<Bytes>, Error>
+where
+    B: HttpBody<Data = Bytes>,
+    B::Error: Into<BoxError>,
+{
+    let (head, body) = answer.into_parts();
+    let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
+    let body = body.map_err(|error| failure(false, error.as_ref()))?;
+    Ok(Response::from_parts(head, body.to_bytes()))
+}
+
+fn failure(is_unsent: bool, error: &(dyn std::error::Error + 'static)) -> Error {
+    let text = format_error_chain(error);
+    if is_unsent { Error::Unreachable(text) } else { Error::Broken(text) }
 }
 
 /// Returns an error's text with those of its causes.

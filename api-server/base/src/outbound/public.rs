@@ -1,13 +1,14 @@
 //! Restricts calls to user-supplied URLs to public addresses, against server-side request forgery. A name is looked up
 //! once, and the address that is checked is the one that is connected to.
 
-use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::task::{Context, Poll};
+use std::sync::Arc;
+use std::{fmt, io};
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
-use tower::Service;
+use reqwest::Url;
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 /// Returns true if the address belongs to the public Internet.
 fn is_public(address: IpAddr) -> bool {
@@ -31,43 +32,65 @@ fn is_public(address: IpAddr) -> bool {
     }
 }
 
-/// Returns false if the host is a non-public IP address. Host names pass here; [`Resolver`] checks them.
-pub(super) fn is_name_or_public_address(host: &str) -> bool {
-    let host = host.trim_matches(['[', ']']);
-    host.parse().ok().is_none_or(is_public)
+type LookUp = dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync;
+
+/// A DNS resolver that drops the addresses that may not be called.
+#[derive(Clone)]
+pub(super) struct Guard {
+    pub(super) look_up: Arc<LookUp>,
+    pub(super) allows: fn(IpAddr) -> bool,
 }
 
-/// A DNS resolver that drops non-public addresses if `public_only` is set.
-#[derive(Clone, Debug)]
-pub(super) struct Resolver {
-    system: GaiResolver,
-    public_only: bool,
-}
-
-impl Resolver {
-    pub(super) fn new(public_only: bool) -> Self {
-        Self { system: GaiResolver::new(), public_only }
+impl fmt::Debug for Guard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Guard").finish_non_exhaustive()
     }
 }
 
-impl Service<Name> for Resolver {
-    type Response = std::vec::IntoIter<SocketAddr>;
-    type Error = io::Error;
-    type Future = BoxFuture<'static, io::Result<Self::Response>>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.system.poll_ready(context)
+impl Guard {
+    /// Returns a guard that asks this machine's resolver, and allows public addresses.
+    pub(super) fn system() -> Self {
+        let look_up = |name: String| {
+            async { Ok(tokio::net::lookup_host((name, 0)).await?.map(|it| it.ip()).collect()) }
+                .boxed()
+        };
+        Self { look_up: Arc::new(look_up), allows: is_public }
     }
 
-    fn call(&mut self, name: Name) -> Self::Future {
-        let (looking, public_only) = (self.system.call(name), self.public_only);
+    /// Returns false if the host is an IP address that may not be called. Names pass here, and are checked when they are
+    /// looked up.
+    pub(super) fn allows_host(&self, host: &str) -> bool {
+        literal_address(host).is_none_or(self.allows)
+    }
+
+    /// Returns the addresses of a host that may be called: at least one.
+    pub(super) async fn addresses(&self, host: &str) -> io::Result<Vec<IpAddr>> {
+        let mut addresses = match literal_address(host) {
+            Some(address) => vec![address],
+            None => (self.look_up)(host.to_owned()).await?,
+        };
+        addresses.retain(|address| (self.allows)(*address));
+        if addresses.is_empty() {
+            return Err(io::Error::other("the name has no address that may be called"));
+        }
+        Ok(addresses)
+    }
+}
+
+/// Reads a host as `reqwest` does, which connects to `127.1` or `0x7f000001` without a lookup.
+fn literal_address(host: &str) -> Option<IpAddr> {
+    let url = Url::parse(&format!("http://{host}/")).ok();
+    let host = url.as_ref().and_then(Url::host_str).unwrap_or(host);
+    host.trim_matches(['[', ']']).parse().ok()
+}
+
+impl Resolve for Guard {
+    fn resolve(&self, name: Name) -> Resolving {
+        let guard = self.clone();
         Box::pin(async move {
-            let all = looking.await?;
-            let may: Vec<_> = all.filter(|it| !public_only || is_public(it.ip())).collect();
-            if may.is_empty() {
-                return Err(io::Error::other("the name has no address that may be called"));
-            }
-            Ok(may.into_iter())
+            let found = guard.addresses(name.as_str()).await?.into_iter();
+            let found: Addrs = Box::new(found.map(|address| SocketAddr::new(address, 0)));
+            Ok(found)
         })
     }
 }
@@ -80,6 +103,10 @@ mod tests {
     fn private_network_addresses_are_not_public() {
         for private in [
             "127.0.0.1",
+            "127.1",
+            "2130706433",
+            "0x7f.0.0.1",
+            "012.0.0.1",
             "10.1.2.3",
             "172.16.0.1",
             "192.168.1.1",
@@ -98,10 +125,10 @@ mod tests {
             "[2002:7f00:1::]",
             "[::]",
         ] {
-            assert!(!is_name_or_public_address(private), "{private}");
+            assert!(!Guard::system().allows_host(private), "{private}");
         }
         for open in ["1.1.1.1", "100.128.0.1", "172.32.0.1", "[2606:4700::1111]", "example.org"] {
-            assert!(is_name_or_public_address(open), "{open}");
+            assert!(Guard::system().allows_host(open), "{open}");
         }
     }
 }
