@@ -45,7 +45,8 @@ pub(crate) async fn stripe(
 ) -> Result<Response, Problem> {
     let signature = headers.get("stripe-signature").and_then(|value| value.to_str().ok());
     let signature = signature.ok_or_else(|| Problem::malformed("Stripe-Signature is missing"))?;
-    verify_and_handle(&app, "stripe", signature, body).await
+    let body = read_body(body, WEBHOOK_BYTES_MAX).await?;
+    verify_and_handle(&app, "stripe", signature, &body).await
 }
 
 /// Receive a webhook from PayPal.
@@ -65,6 +66,8 @@ pub(crate) async fn paypal(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
+    // The body comes first, or a few slow senders would hold all permits.
+    let body = read_body(body, WEBHOOK_BYTES_MAX).await?;
     let _permit = app.unsigned_webhook_permits.acquire().await.map_err(|_| Problem::internal())?;
     let header_value =
         |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
@@ -74,23 +77,22 @@ pub(crate) async fn paypal(
         "paypal-transmission-sig",
         "paypal-cert-url",
     ];
-    verify_and_handle(&app, "paypal", &signature.map(header_value).join("|"), body).await
+    verify_and_handle(&app, "paypal", &signature.map(header_value).join("|"), &body).await
 }
 
 async fn verify_and_handle(
     app: &App,
     provider: &'static str,
     signature: &str,
-    body: Body,
+    body: &[u8],
 ) -> Result<Response, Problem> {
-    let body = read_body(body, WEBHOOK_BYTES_MAX).await?;
     let now_s = time::now_ms() / 1_000;
     if let Err(error) = app.provider.fetch_webhook_key(provider, signature).await {
         tracing::warn!(%error, "failed to fetch the provider's webhook signing key");
         let detail = "the webhook can't be checked now; send it again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
     }
-    let webhook = app.provider.parse_webhook(provider, signature, &body, now_s);
+    let webhook = app.provider.parse_webhook(provider, signature, body, now_s);
     let webhook = webhook.map_err(|refused| match refused {
         WebhookError::Unsupported => Problem::new(
             ErrorCode::NotFound,

@@ -9,6 +9,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, header};
 use axum::routing::get;
+use futures_util::{future, stream};
+use tokio::sync::Semaphore;
 
 use crate::harness::{Reply, Server};
 
@@ -65,4 +67,30 @@ async fn only_webhooks_signed_by_paypal_are_accepted() {
     // A signature for another webhook is not valid for this one.
     let other = Server::with_provider(provider("8PT597110X687430LKGECATA"));
     told(&other, &certificate, SIGNATURE, BODY).await.problem(403, "not-allowed");
+}
+
+#[tokio::test]
+async fn unfinished_bodies_do_not_delay_other_webhooks() {
+    let server = Server::new();
+    let reading = Arc::new(Semaphore::new(0));
+    let slow = (0..8).map(|_| {
+        let reading = Arc::clone(&reading);
+        let body = stream::once(async move {
+            reading.add_permits(1);
+            std::future::pending::<std::io::Result<Vec<u8>>>().await
+        });
+        let request = Request::post("/api/v1/webhooks/paypal")
+            .header(header::CONTENT_TYPE, "application/json");
+        server.raw(request.body(Body::from_stream(body)).unwrap())
+    });
+    let quick = async {
+        let _all = reading.acquire_many(8).await.unwrap();
+        told(&server, "", "", BODY).await
+    };
+    tokio::select! {
+        biased;
+        _ = future::select_all(slow.map(Box::pin)) => panic!("the slow requests timed out first"),
+        // This server has no PayPal, which it finds out in its turn.
+        reply = quick => reply.problem(404, "not-found"),
+    }
 }
