@@ -112,6 +112,19 @@ async fn a_link_signs_in_and_shows_the_page_once() {
     let asked =
         "performance.getEntriesByType('resource').filter((it) => it.name.includes('/events?'))";
     assert_eq!(page.run(&format!("{asked}.length")).await, 1);
+
+    // Somebody else's link asks first.
+    let follow = format!("location.hash = '#token={}'", server.token("eve", Role::Organiser));
+    let user = "JSON.parse(localStorage['rowlock.session']).user.id";
+    page.run(&follow).await;
+    page.see("You are signed in as olga. This link signs you in as eve").await;
+    page.check("switch-account").await;
+    page.click("Cancel").await;
+    assert_eq!(page.run(user).await, "olga");
+    page.run(&follow).await;
+    page.click("Switch account").await;
+    page.see("eve Sign out").await;
+    assert_eq!(page.run(user).await, "eve");
 }
 
 /// | | in the drawer |

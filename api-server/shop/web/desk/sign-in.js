@@ -4,14 +4,21 @@ import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import * as session from "../shared/session.js";
 import { t } from "../shared/texts.js";
-import { field, form } from "../shared/ui.js";
+import { ask, field, form } from "../shared/ui.js";
 
-/** Takes the token from a link, `/desk/#token=…`, and removes it from the address. */
+/** Takes the token from a link, `/desk/#token=…`, and removes it from the address. Anybody can send such a link. */
 export async function takeToken() {
   const token = location.hash.match(/^#token=([\w.-]+)$/)?.[1];
   if (!token) return;
   history.replaceState(null, "", "#/");
-  await useToken(token).catch(() => {});
+  const next = await api.get("/users/me", {}, { token }).catch(() => null);
+  const now = session.user();
+  if (!next) return;
+  if (now && now.id !== next.id) {
+    const text = t("You are signed in as {0}. This link signs you in as {1}, and what you enter then belongs to that account.", now.email || now.id, next.email || next.id);
+    if (!(await ask(t("Switch account?"), text, { action: t("Switch account") }))) return;
+  }
+  session.beginWith(token, next);
 }
 
 async function useToken(token) {
