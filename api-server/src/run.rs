@@ -108,6 +108,13 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let sender = build_webhook_sender(&config)?;
     let visits = config.visits_dir.map(Visits::open).transpose().context("open --visits-dir")?;
     let visits = visits.map(Arc::new);
+    // The server speaks no TLS, so such an address means that a proxy is in front of it.
+    if config.rate_limit && config.trusted_proxies.is_empty() && public_url.starts_with("https://")
+    {
+        tracing::warn!(
+            "clients behind the proxy are not limited by address; set --trusted-proxies"
+        );
+    }
     let options = Options {
         rate_limit: config.rate_limit.then_some(config.trusted_proxies),
         verified_buyers: config.verified_buyers,

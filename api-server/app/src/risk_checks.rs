@@ -26,7 +26,9 @@ use rowlock_proto::ErrorCode;
 
 use crate::app::App;
 use crate::auth::orders;
-use crate::risk::rules::{self, Signals, is_throwaway, reasons};
+use crate::http::{Caller, rate_limit};
+use crate::risk::rules::{self, Signals, reasons};
+use crate::risk::throwaway::is_throwaway;
 
 /// Lowest score that is recorded in the booking.
 const RECORDED_SCORE_MIN: u32 = 20;
@@ -57,6 +59,20 @@ pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Resp
         _ => None,
     };
     CLIENT_PREFIX.scope(from, next.run(request)).await
+}
+
+/// Runs `work`, which uses a code that the caller has entered for `event`, unless too many codes were wrong.
+pub async fn limit_code_guesses<T>(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    work: impl Future<Output = Result<T, Problem>>,
+) -> Result<T, Problem> {
+    let is_guest =
+        caller.token_issued_s.is_none() && caller.scopes.is_none() && caller.profile.is_none();
+    let has_address = CLIENT_PREFIX.try_with(Option::is_some).unwrap_or(false);
+    let unknown_guest_at = (is_guest && !has_address).then_some(event);
+    rate_limit::limit_code_guesses(&app.limiter, caller.user, unknown_guest_at, work).await
 }
 
 /// Refuses a hold if the user's unpaid holds give a risk score at or above the organiser's limit. Makes no call to the

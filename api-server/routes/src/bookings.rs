@@ -89,7 +89,7 @@ pub async fn hold(
     };
     let held = with_metrics(app, caller, event, attempt);
     match code {
-        Some(_) => rate_limit::limit_code_guesses(&app.limiter, caller.user, held).await,
+        Some(_) => risk_checks::limit_code_guesses(app, caller, event, held).await,
         None => held.await,
     }
 }

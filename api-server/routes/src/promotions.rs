@@ -2,7 +2,8 @@
 
 use api_app::access;
 use api_app::app::App;
-use api_app::http::{Caller, IdempotencyKey, Json, Path, rate_limit, reply};
+use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::risk_checks;
 use api_base::money::Decimal;
 use api_base::problem::Problem;
 use api_base::time;
@@ -269,5 +270,5 @@ pub async fn set_hold_promotion(
     if code.is_empty() {
         return changed.await;
     }
-    rate_limit::limit_code_guesses(&app.limiter, caller.user, changed).await
+    risk_checks::limit_code_guesses(app, caller, booking.event, changed).await
 }

@@ -230,6 +230,34 @@ async fn code_guessing_is_rate_limited_and_valid_codes_are_not_counted() {
     server.post("/bookings", "bob", guess).await.problem(403, "access-code-unknown");
 }
 
+#[tokio::test]
+async fn guests_behind_an_unnamed_proxy_share_a_limit_of_wrong_codes_by_event() {
+    let server = Server::with(|options| options.rate_limit = Some(Vec::new()));
+    let (event, other) = (server.event().await, server.event().await);
+    let guess = async |event: &str, number: u32| {
+        let body = json!({"eventId": event, "bestAvailable": {"quantity": 1}, "accessCode": "x",
+            "buyer": {"email": format!("guest{number}@example.org")}});
+        let request = Request::post("/api/v1/bookings")
+            .header(header::CONTENT_TYPE, "application/json")
+            .header("x-forwarded-for", "198.51.100.1")
+            .extension(ConnectInfo("10.1.2.3:80".parse::<SocketAddr>().unwrap()));
+        server.raw(request.body(Body::from(body.to_string())).unwrap()).await
+    };
+    let mut guesses = 0;
+    while guesses < 80 && guess(&event, guesses).await.status == 403 {
+        guesses += 1;
+    }
+    assert!((40..50).contains(&guesses), "{guesses}");
+    let refused = guess(&event, 100).await;
+    refused.problem(429, "rate-limited");
+    assert_eq!(refused.text_at("/violatedPolicies/0"), "wrong-code-event");
+    // Other events, and buyers with an account, are not affected.
+    guess(&other, 101).await.problem(403, "access-code-unknown");
+    let seats = server.seats(&event).await;
+    let own = json!({"eventId": event, "seatIds": &seats[..1], "accessCode": "x"});
+    server.post("/bookings", "bob", own).await.problem(403, "access-code-unknown");
+}
+
 /// Attackers who guess have many addresses.
 #[tokio::test]
 async fn account_limits_apply_even_if_rate_limiting_is_off() {

@@ -12,7 +12,7 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use rowlock_proto::{ErrorCode, UserId};
+use rowlock_proto::{ErrorCode, EventId, UserId};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
@@ -52,6 +52,8 @@ pub enum Policy {
     PhoneCode,
     /// Attempts by one user to enter access or promotion codes that do not exist.
     WrongCode,
+    /// The same for all guests of one event together, if a proxy hides their addresses.
+    WrongCodeEvent,
     /// New accounts from one address.
     Register,
     /// Guests' holds and promotion codes from one address; `GuestAccount` counts them by email address.
@@ -80,6 +82,7 @@ impl Policy {
             Self::CodeAccount => "code-account",
             Self::PhoneCode => "phone-code",
             Self::WrongCode => "wrong-code",
+            Self::WrongCodeEvent => "wrong-code-event",
             Self::Register => "register",
             Self::Guest => "guest",
             Self::GuestAccount => "guest-account",
@@ -101,6 +104,7 @@ impl Policy {
             Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
             Self::ProviderWebhook => Quota::new(600, 60),
             Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
+            Self::WrongCodeEvent => Quota::new(40, 10 * 60),
             // Higher than the limit per address, so that guesses from one address can't lock the user out.
             Self::SignInAccount => Quota::new(100, 10 * 60),
             Self::Register | Self::Mail | Self::ChangeAccount => Quota::new(20, 60 * 60),
@@ -159,6 +163,7 @@ fn route_of(request: &Request) -> &str {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Client {
     User(UserId),
+    Event(EventId),
     Address(u128),
     Account([u8; 16]),
     /// The address is unknown: only in tests, which have no sockets.
@@ -214,7 +219,8 @@ impl Limiter {
     pub(crate) fn client_prefix(&self, request: &Request) -> Option<u128> {
         match self.client_by_address(request) {
             Some(Client::Address(prefix)) => Some(prefix),
-            Some(Client::User(_) | Client::Account(_) | Client::Unknown) | None => None,
+            Some(Client::User(_) | Client::Event(_) | Client::Account(_) | Client::Unknown)
+            | None => None,
         }
     }
 
@@ -234,7 +240,12 @@ impl Limiter {
                     Policy::Address,
                 )
             }
-            Some(Credentials::Invalid(_) | Credentials::OutOfScope(_) | Credentials::Missing)
+            Some(
+                Credentials::Invalid(_)
+                | Credentials::OutOfScope(_)
+                | Credentials::SessionEnded
+                | Credentials::Missing,
+            )
             | None => (None, Policy::Anonymous),
         };
         let special = match Policy::extra_for_route(request.method(), route) {
@@ -261,13 +272,18 @@ pub fn refund(limiter: &Limiter, policy: Policy, account: &str) {
 }
 
 /// Runs `work`, which uses an access or promotion code that `user` has entered. Refuses users who have entered too
-/// many unknown codes, since codes are ordinary words and can be guessed.
-pub async fn limit_code_guesses<T>(
+/// many unknown codes, since codes are ordinary words and can be guessed. `unknown_guest_at` is the event if the user is
+/// a guest whose address is unknown: guests get a new id with each hold, so nothing else would limit them.
+pub(crate) async fn limit_code_guesses<T>(
     limiter: &Limiter,
     user: UserId,
+    unknown_guest_at: Option<EventId>,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
-    let (policy, client) = (Policy::WrongCode, Client::User(user));
+    let (policy, client) = match unknown_guest_at.filter(|_| limiter.proxies.is_some()) {
+        Some(event) => (Policy::WrongCodeEvent, Client::Event(event)),
+        None => (Policy::WrongCode, Client::User(user)),
+    };
     // The guess is counted before its result is known: otherwise a thousand concurrent guesses would all be allowed.
     if let Some(wait_s) = limiter.take(policy, client.clone()).wait_s {
         return Err(rate_limited_problem(policy, wait_s));

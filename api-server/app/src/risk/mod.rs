@@ -2,6 +2,7 @@
 //! them to holds and payments.
 
 pub mod rules;
+pub(crate) mod throwaway;
 mod watch;
 
 use std::collections::HashMap;

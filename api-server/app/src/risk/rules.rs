@@ -115,38 +115,6 @@ pub(crate) fn reasons(signals: &Signals) -> Vec<Reason> {
     RULES.iter().filter_map(reason).collect()
 }
 
-/// Domains of throwaway email addresses, which last minutes. Subdomains count too.
-const THROWAWAY: &[&str] = &[
-    "10minutemail.com",
-    "discard.email",
-    "dispostable.com",
-    "fakeinbox.com",
-    "getnada.com",
-    "guerrillamail.com",
-    "guerrillamail.net",
-    "mail-temp.com",
-    "mailcatch.com",
-    "maildrop.cc",
-    "mailinator.com",
-    "mailnesia.com",
-    "mintemail.com",
-    "mohmal.com",
-    "sharklasers.com",
-    "spamgourmet.com",
-    "temp-mail.org",
-    "tempmail.dev",
-    "throwawaymail.com",
-    "trashmail.com",
-    "yopmail.com",
-];
-
-pub(crate) fn is_throwaway(email: &str) -> bool {
-    let domain = email.rsplit('@').next().unwrap_or("").to_ascii_lowercase();
-    THROWAWAY.iter().any(|known| {
-        domain.strip_suffix(known).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,13 +135,9 @@ mod tests {
 
     #[test]
     fn weak_signals_alone_do_not_refuse_an_order() {
-        let quick = Signals {
-            paid_after_ms: Some(800),
-            throwaway_email: is_throwaway("me@eu.Mailinator.com"),
-            ..Signals::default()
-        };
+        let quick =
+            Signals { paid_after_ms: Some(800), throwaway_email: true, ..Signals::default() };
         assert_eq!(score(quick), 40);
-        assert!(!is_throwaway("me@notmailinator.com") && !is_throwaway("me@example.org"));
         assert_eq!(score(Signals { unpaid: 20, ..Signals::default() }), 100);
     }
 }
