@@ -138,6 +138,7 @@ pub async fn change_password(
     if entry.user.password_hash != hash {
         check_password(app, &entry, current).await?;
         app.inventory.set_password(user, hash, PasswordProof::Passwords(passwords)).await?;
+        app.sessions.invalidate(user);
         passwords += 1;
         let left = if revoke_keys { 0 } else { keys };
         emails::send_change_alert(app, user, Change::PasswordChanged(left));
@@ -170,6 +171,7 @@ pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Pro
         check_password(app, &entry, password).await?;
         organisations::leave_all(app, user).await?;
         let deleted = app.inventory.delete_user(user).await;
+        app.sessions.invalidate(user);
         deleted.map_err(|error| Problem::from(error).after_side_effect())?;
     }
     let forgotten = app.inventory.forget_user_list(user).await;

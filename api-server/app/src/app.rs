@@ -21,6 +21,7 @@ use crate::caches::idempotency::IdempotencyCache;
 use crate::caches::members::OrganisationCache;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
+use crate::caches::sessions::SessionCache;
 use crate::expiry_tracker::ExpiryTracker;
 use crate::http::address::Network;
 use crate::http::idempotency::RecentRequests;
@@ -120,6 +121,7 @@ pub struct Parts {
     pub events: EventCache,
     pub expiry_tracker: ExpiryTracker,
     pub members: OrganisationCache,
+    pub sessions: SessionCache,
     /// Limits concurrent searches to the number of cores.
     pub searches: Arc<Semaphore>,
     pub tokens: Tokens,
@@ -182,6 +184,7 @@ impl App {
             events: EventCache::default(),
             expiry_tracker: ExpiryTracker::default(),
             members: OrganisationCache::default(),
+            sessions: SessionCache::default(),
             searches: Arc::new(Semaphore::new(
                 std::thread::available_parallelism().map_or(1, usize::from),
             )),

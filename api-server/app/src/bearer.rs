@@ -13,7 +13,7 @@ use crate::auth::secrets::{is_api_key, is_order_token};
 use crate::auth::sessions;
 use crate::http::caller::Credentials;
 use crate::http::path::BASE;
-use crate::http::scopes::{Requirement, needs_session, requirement};
+use crate::http::scopes::{Requirement, SessionCheck, requirement, session_check};
 use crate::http::{Caller, rate_limit};
 use crate::tokens::Invalid;
 
@@ -55,14 +55,23 @@ pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> 
     next.run(request).await
 }
 
-/// Refuses callers whose session has ended, on routes that require an active session. Runs after the rate limits, since
-/// it asks the cluster.
-pub async fn session_layer(State(app): State<App>, request: Request, next: Next) -> Response {
+/// Withdraws the credentials of callers whose session has ended or whose account was deleted. Public routes then serve
+/// them as they serve anybody. Runs after the rate limits, since it asks the cluster.
+pub async fn session_layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
     if let Some(Credentials::Valid(caller)) = request.extensions().get::<Credentials>()
-        && needs_session(request.method(), route_of(&request))
-        && let Err(problem) = sessions::require_active(&app, caller).await
+        && sessions::can_end(caller)
     {
-        return problem.into_response();
+        let is_active = match session_check(request.method(), route_of(&request)) {
+            SessionCheck::ByRoute => true,
+            SessionCheck::Cached => sessions::was_active_lately(&app, caller).await,
+            SessionCheck::Fresh => match sessions::is_active(&app, caller).await {
+                Ok(is_active) => is_active,
+                Err(problem) => return problem.into_response(),
+            },
+        };
+        if !is_active {
+            request.extensions_mut().insert(Credentials::SessionEnded);
+        }
     }
     next.run(request).await
 }

@@ -148,12 +148,12 @@ pub(crate) async fn refresh(
 
 /// Sign out.
 ///
-/// Ends the session of this token, or all sessions of the user. Access tokens that were already issued stay valid until
-/// they expire, at most an hour later, but can no longer be used to show tickets, pay or make lasting changes.
+/// Ends the session of this token, or all sessions of the user. Their access tokens then get `session-ended`. Other
+/// servers may accept them for holds, waiting rooms and scans for ten more seconds.
 #[utoipa::path(post, path = "/auth/logout", tag = "accounts", security(("bearer" = [])),
     params(("everywhere" = Option<bool>, Query, description = "true: end all sessions of the user")),
     responses((status = 204, description = "Signed out"),
-        (status = 401, description = "not-signed-in")))]
+        (status = 401, description = "not-signed-in; session-ended: an ended session can't end others")))]
 pub(crate) async fn logout(
     State(app): State<App>,
     caller: Caller,

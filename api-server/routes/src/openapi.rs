@@ -174,7 +174,10 @@ fn common_errors(path: &str, operation: &Map<String, Value>) -> Vec<(&'static st
     let secured = operation.contains_key("security");
     let mut common = vec![("400", "malformed: the request can't be read")];
     if secured {
-        common.push(("401", "not-signed-in: there is no token, or it is not valid (any more)"));
+        common.push((
+            "401",
+            "not-signed-in: there is no token, or it is not valid (any more); session-ended",
+        ));
         common.push(("403", "not-allowed: the caller may not do this"));
     }
     if path.contains('{') || has_body {

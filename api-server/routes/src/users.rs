@@ -40,11 +40,12 @@ pub(crate) struct UserChange {
 /// Get my account.
 #[utoipa::path(get, path = "/users/me", tag = "accounts", security(("bearer" = [])),
     responses((status = 200, description = "The account", body = UserView),
-        (status = 401, description = "not-signed-in"),
+        (status = 401, description = "not-signed-in, session-ended"),
         (status = 404, description = "user-not-found: the account was deleted")))]
 pub(crate) async fn me(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
     match app.inventory.user(caller.user).await {
         Ok(found) => {
+            sessions::require_active(&app, &caller).await?;
             let account = app.inventory.account(caller.user).await?.value;
             let view = UserView {
                 role: Some(caller.role.as_str()),
@@ -95,7 +96,6 @@ pub(crate) async fn update(
     check_name("firstName", first_name.as_deref().unwrap_or(""))?;
     check_name("lastName", last_name.as_deref().unwrap_or(""))?;
     check_phone(phone.as_deref().unwrap_or(""))?;
-    sessions::require_active(&app, &caller).await?;
     let user = app.inventory.user(caller.user).await?.value;
     let patch = UserPatch { first_name, last_name, phone, password_hash: None };
     let code = phone_code.as_deref().unwrap_or("");

@@ -140,14 +140,17 @@ impl FromRequestParts<App> for Visitor {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let (mut account, cookies) = (signed_in_user(app, &parts.headers), Cookies::of(app));
-        // These pages show ticket codes, move money or join an organisation, so check that the
-        // session has not been revoked.
-        let section = parts.uri.path().split('/').nth(1);
-        if let Some(signed_in) = &account
-            && matches!(section, Some("bookings" | "tickets" | "join"))
-            && !sessions::is_active(app, signed_in).await?
-        {
-            account = None;
+        if let Some(signed_in) = &account {
+            // These pages show ticket codes or personal data, move money or join an organisation.
+            let is_active = match parts.uri.path().split('/').nth(1) {
+                Some("bookings" | "tickets" | "paid" | "account" | "join") => {
+                    sessions::is_active(app, signed_in).await?
+                }
+                _ => sessions::was_active_lately(app, signed_in).await,
+            };
+            if !is_active {
+                account = None;
+            }
         }
         let tokens = cookies.get(&parts.headers, ORDERS_COOKIE).unwrap_or_default();
         let tokens =

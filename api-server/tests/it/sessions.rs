@@ -6,7 +6,10 @@ use axum::http::{Method, Request, header};
 use rowlock_client::user_lists::UserList;
 use serde_json::{Value, json};
 
+use crate::access::send;
 use crate::harness::{Reply, Server};
+use crate::route_cases::{Audience, route_cases};
+use crate::world::World;
 
 const PASSWORD: &str = "correct horse";
 
@@ -119,8 +122,7 @@ async fn sign_out_ends_session() {
     assert_eq!(server.call(Method::POST, "/auth/logout", "bob", "", None).await.status, 204);
 }
 
-/// An access token is valid for up to an hour after its session has ended: a thief must not get anything with it that
-/// lasts longer.
+/// A thief of an access token must not get anything with it that outlasts the session.
 #[tokio::test]
 async fn signed_out_session_cannot_create_api_key() {
     let server = Server::new();
@@ -217,7 +219,64 @@ async fn signed_out_session_cannot_see_ticket_codes() {
         let sign_in = page(path).await;
         assert_eq!(sign_in.status, 303, "{path}: {}", sign_in.text);
     }
-    assert_eq!(look("/users/me").await.status, 200);
+    look("/users/me").await.problem(401, "session-ended");
+}
+
+#[tokio::test]
+async fn ended_session_and_deleted_account_are_refused_on_every_route() {
+    let world = World::of_organisation().await;
+    let server = &world.server;
+    let (ended, other) = (register(server).await, login(server, PASSWORD).await);
+    // The session is in the cache when it ends.
+    let event = format!("/events/{}", world.event);
+    assert_eq!(as_signed_in(server, &ended, Method::GET, &event, None).await.status, 200);
+    assert_eq!(as_signed_in(server, &ended, Method::POST, "/auth/logout", None).await.status, 204);
+    let everywhere = "/auth/logout?everywhere=true";
+    as_signed_in(server, &ended, Method::POST, everywhere, None)
+        .await
+        .problem(401, "session-ended");
+
+    let refused_everywhere = async |token: &str| {
+        let bearer = format!("Bearer {token}");
+        for case in route_cases() {
+            // These take the password, or are repeats of what ended the session.
+            let is_exempt = ["/auth/logout", "/users/me/password"].contains(&case.path)
+                || (case.path == "/users/me" && case.method != Method::PATCH);
+            if case.audience != Audience::All && !is_exempt {
+                let reply = send(&world, &case, Some(&bearer)).await;
+                assert_eq!(reply.status, 401, "{} {}: {}", case.method, case.path, reply.text);
+                reply.problem(401, "session-ended");
+            }
+        }
+        assert_eq!(server.call_with(Method::GET, &event, token, "", None).await.status, 200);
+    };
+    refused_everywhere(ended.text_at("/accessToken")).await;
+
+    let manual = server.token(other.text_at("/user/id"), Role::Admin);
+    assert_eq!(server.call_with(Method::GET, &event, &manual, "", None).await.status, 200);
+    let password = Some(json!({"password": PASSWORD}));
+    let deleted = as_signed_in(server, &other, Method::DELETE, "/users/me", password).await;
+    assert_eq!(deleted.status, 204, "{}", deleted.text);
+    refused_everywhere(other.text_at("/accessToken")).await;
+    refused_everywhere(&manual).await;
+}
+
+#[tokio::test]
+async fn session_that_ends_on_another_server_holds_from_the_cache_and_reads_nothing() {
+    let server = Server::new();
+    let (session, event) = (register(&server).await, server.event().await);
+    let seats = server.seats(&event).await;
+    let hold = async |seat: &str| {
+        let body = json!({"eventId": event, "seatIds": [seat]});
+        as_signed_in(&server, &session, Method::POST, "/bookings", Some(body)).await
+    };
+    assert_eq!(hold(&seats[0]).await.status, 201);
+    let user = session.text_at("/user/id").parse().unwrap();
+    server.cluster.server_client().end_sessions(user, None).await.unwrap();
+    assert_eq!(hold(&seats[1]).await.status, 201, "the hold asked the cluster for the session");
+    let list = as_signed_in(&server, &session, Method::GET, "/users/me/bookings", None).await;
+    list.problem(401, "session-ended");
+    hold(&seats[2]).await.problem(401, "session-ended");
 }
 
 #[tokio::test]

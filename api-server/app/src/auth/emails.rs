@@ -406,7 +406,8 @@ pub async fn reset(
     let token = EmailToken::parse(token.trim()).ok_or_else(invalid_link_problem)?;
     let password_hash = app.passwords.hash(password, request.salt(&token.user.to_bytes())).await?;
     let proof = PasswordProof::Link(hash(&token.secret));
-    match app.inventory.set_password(token.user, password_hash, proof).await {
+    let changed = app.inventory.set_password(token.user, password_hash, proof).await;
+    match changed.inspect(|_| app.sessions.invalidate(token.user)) {
         Ok(_) => Ok(()),
         Err(Error::Refused(_)) => Err(invalid_link_problem()),
         Err(error) => Err(error.into()),

@@ -1,6 +1,6 @@
 //! Sessions: their start, refresh and end.
 //!
-//! An access token is accepted for an hour without a lookup. The refresh token is a secret whose hash the cluster
+//! An access token is valid for an hour, while its session lasts. The refresh token is a secret whose hash the cluster
 //! stores. Each refresh token can be exchanged for a new one only once. If a used token is presented again later, the
 //! session ends, since two parties have it, and one of them should not.
 
@@ -8,11 +8,12 @@ use api_base::problem::Problem;
 use rowlock_client::Error;
 use rowlock_client::accounts::Rotation;
 use rowlock_client::types::UserEntry;
-use rowlock_proto::ErrorCode;
+use rowlock_proto::{ErrorCode, UserId};
 use sha2::{Digest, Sha256};
 
 use super::secrets::{RefreshToken, hash};
 use crate::app::App;
+use crate::http::caller::session_ended_problem;
 use crate::http::rate_limit::{self, Policy};
 use crate::http::{Caller, IdempotencyKey};
 use crate::passwords::BYTES_MAX;
@@ -81,6 +82,7 @@ pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Sess
         keyed: key.0.is_some(),
     };
     if !app.inventory.rotate_session(presented.user, presented.session, rotation).await?.value {
+        app.sessions.invalidate(presented.user);
         return Err(session_ended_problem());
     }
     match app.inventory.user(presented.user).await {
@@ -92,34 +94,44 @@ pub async fn refresh(app: &App, text: &str, key: &IdempotencyKey) -> Result<Sess
     }
 }
 
-fn session_ended_problem() -> Problem {
-    Problem::new(ErrorCode::SessionEnded, "the session has ended; sign in again")
-}
-
-/// Refuses callers who were signed out. Their access token stays valid for up to an hour, and a thief must not use it
-/// to create something that lasts longer.
+/// Refuses callers who were signed out, or whose account was deleted.
 pub async fn require_active(app: &App, caller: &Caller) -> Result<(), Problem> {
     if is_active(app, caller).await? { Ok(()) } else { Err(session_ended_problem()) }
 }
 
-/// Returns false if the session of the caller's token has ended.
+/// Returns true if the caller's token can end before it expires. A token that was issued manually has no session, and
+/// ends only with the account that it names by id. Keys and guests' links are looked up anyway.
+pub(crate) fn can_end(caller: &Caller) -> bool {
+    caller.session.is_some()
+        || (caller.token_issued_s.is_some() && caller.subject.parse::<UserId>().is_ok())
+}
+
+/// Returns false if the session of the caller's token has ended, or the account was deleted.
 pub async fn is_active(app: &App, caller: &Caller) -> Result<bool, Problem> {
-    // Tokens that were issued manually have no session.
-    let Some(session) = caller.session else { return Ok(true) };
-    match app.inventory.account(caller.user).await {
-        Ok(found) => Ok(found.value.sessions.iter().any(|it| it.session == session)),
-        // The account was deleted.
-        Err(Error::Refused(_)) => Ok(false),
-        Err(error) => Err(error.into()),
+    if !can_end(caller) {
+        return Ok(true);
     }
+    Ok(app.sessions.read(&app.inventory, caller.user, caller.session).await?)
+}
+
+/// Like [`is_active`], but accepts a cached answer, and gives true if the account's shard does not answer: holds and
+/// doors must work while another shard is down.
+pub async fn was_active_lately(app: &App, caller: &Caller) -> bool {
+    !can_end(caller) || app.sessions.get(&app.inventory, caller.user, caller.session).await
 }
 
 /// Ends the session of the caller's token, or all sessions of the caller.
 pub async fn end(app: &App, caller: &Caller, everywhere: bool) -> Result<(), Problem> {
+    if everywhere && !is_active(app, caller).await? {
+        // An ended session can't end others. If none is left, this is a repeat.
+        let is_done = app.inventory.account(caller.user).await?.value.sessions.is_empty();
+        return if is_done { Ok(()) } else { Err(session_ended_problem()) };
+    }
     let which = if everywhere { Some(None) } else { caller.session.map(Some) };
     // Tokens that were issued manually have no session.
     if let Some(session) = which {
         app.inventory.end_sessions(caller.user, session).await?;
+        app.sessions.invalidate(caller.user);
     }
     Ok(())
 }

@@ -5,3 +5,4 @@ pub mod idempotency;
 pub(crate) mod members;
 pub(crate) mod seat_maps;
 pub mod seats;
+pub(crate) mod sessions;

@@ -126,7 +126,13 @@ pub enum Credentials {
     Invalid(&'static str),
     /// A valid key that may not make this request, and the reason.
     OutOfScope(String),
+    /// A valid token of a session that has ended, or of a deleted account.
+    SessionEnded,
     Valid(Caller),
+}
+
+pub(crate) fn session_ended_problem() -> Problem {
+    Problem::new(ErrorCode::SessionEnded, "the session has ended; sign in again")
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Caller {
@@ -138,6 +144,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
             Some(Credentials::OutOfScope(detail)) => {
                 return Err(Problem::new(ErrorCode::NotAllowed, detail.clone()));
             }
+            Some(Credentials::SessionEnded) => return Err(session_ended_problem()),
             Some(Credentials::Invalid(detail)) => detail,
             Some(Credentials::Missing) | None => "send a token as Authorization: Bearer",
         };
@@ -162,7 +169,12 @@ impl<S: Send + Sync> FromRequestParts<S> for MaybeCaller {
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Self::Rejection> {
         Ok(Self(match parts.extensions.get::<Credentials>() {
             Some(Credentials::Valid(caller)) => Some(caller.clone()),
-            Some(Credentials::Invalid(_) | Credentials::OutOfScope(_) | Credentials::Missing)
+            Some(
+                Credentials::Invalid(_)
+                | Credentials::OutOfScope(_)
+                | Credentials::SessionEnded
+                | Credentials::Missing,
+            )
             | None => None,
         }))
     }

@@ -96,29 +96,36 @@ pub(crate) fn requirement(method: &Method, route: &str) -> Requirement {
     }
 }
 
-/// True if the route requires an active session in addition to a valid token. That applies to requests that can't be
-/// undone or that others rely on, and to responses with ticket codes, since anybody who has seen a code can use it at
-/// the door.
-pub(crate) fn needs_session(method: &Method, route: &str) -> bool {
+/// The way in which a route makes sure that the caller's session has not ended, and that the account was not deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SessionCheck {
+    /// The cluster is asked for each request.
+    Fresh,
+    /// An answer of the last seconds will do. These routes take a crowd, and give away nothing that lasts.
+    Cached,
+    /// The route decides, because it ends sessions and must be safe to repeat, or reports a deleted account.
+    ByRoute,
+}
+
+/// Returns the check for `route`. Routes that are missing here get the strictest.
+pub(crate) fn session_check(method: &Method, route: &str) -> SessionCheck {
     let parts: Vec<&str> = route.trim_matches('/').split('/').collect();
     let reads = *method == Method::GET || *method == Method::HEAD;
-    if reads {
-        return matches!(
-            parts.as_slice(),
-            ["bookings" | "tickets", _]
-                | [_, _, "download"]
-                | ["users", "me", "bookings" | "guest-bookings"]
-        );
-    }
     match parts.as_slice() {
-        ["bookings", _, "payment" | "exchange" | "confirm-direct" | "buyer"]
-        | ["events", _, "waitlist", "accept"]
-        | ["tickets", _, "transfer"]
-        | ["organisations" | "invitations", ..] => true,
-        _ => matches!(
-            requirement(method, route),
-            Requirement::Scope(Scope::EventsWrite | Scope::RefundsWrite)
-        ),
+        ["auth", ..] | ["openapi.json"] | ["users", "me", "password"] => SessionCheck::ByRoute,
+        ["users", "me"] if *method != Method::PATCH => SessionCheck::ByRoute,
+        ["bookings"] | ["events", _, "bookings"] if !reads => SessionCheck::Cached,
+        ["bookings", _] if *method == Method::DELETE => SessionCheck::Cached,
+        ["bookings", _, "extend" | "release"]
+        | ["events", _, "queue", "place" | "stream" | "socket"]
+        | ["events", _, "scans" | "admissions"]
+        | ["tickets", "redeem" | "leave"] => SessionCheck::Cached,
+        ["events", _] | ["events", _, "seats" | "prices" | "queue", ..] | ["venues", _, ..]
+            if reads =>
+        {
+            SessionCheck::Cached
+        }
+        _ => SessionCheck::Fresh,
     }
 }
 
@@ -127,33 +134,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn irreversible_routes_require_an_active_session() {
-        let needs = |method: Method, route: &str| needs_session(&method, route);
-        for route in [
-            "/bookings/{bookingId}/payment",
-            "/bookings/{bookingId}/refund",
-            "/tickets/{ticketId}/transfer",
-            // The response for a paid offer contains its tickets.
-            "/events/{eventId}/waitlist/accept",
-            "/events/{eventId}/cancel",
-            "/organisations/{organisationId}/api-keys",
+    fn only_routes_for_crowds_accept_a_cached_session() {
+        for (method, route) in [
+            (Method::POST, "/bookings/{bookingId}/payment"),
+            (Method::POST, "/tickets/{ticketId}/transfer"),
+            (Method::POST, "/events/{eventId}/queue"),
+            (Method::PATCH, "/events/{eventId}"),
+            (Method::PATCH, "/users/me"),
+            (Method::GET, "/bookings/{bookingId}"),
+            (Method::GET, "/events/{eventId}/bookings"),
+            (Method::GET, "/events/{eventId}/door-list"),
+            (Method::GET, "/something/new"),
         ] {
-            assert!(needs(Method::POST, route), "{route}");
+            assert_eq!(session_check(&method, route), SessionCheck::Fresh, "{method} {route}");
         }
-        // Changing the buyer changes who gets the tickets.
-        for method in [Method::PUT, Method::DELETE] {
-            assert!(needs(method, "/bookings/{bookingId}/buyer"));
-        }
-        // Holds need no session check: there are thousands of them, and they expire by themselves.
-        for route in ["/bookings", "/events/{eventId}/queue/place", "/tickets/redeem"] {
-            assert!(!needs(Method::POST, route), "{route}");
-        }
-        for route in ["/tickets/{ticketId}", "/bookings/{bookingId}/download", "/users/me/bookings"]
-        {
-            assert!(needs(Method::GET, route), "{route}");
-        }
-        for route in ["/events/{eventId}/terms", "/events/{eventId}", "/users/me"] {
-            assert!(!needs(Method::GET, route), "{route}");
+        for (method, route) in [
+            (Method::POST, "/bookings"),
+            (Method::POST, "/events/{eventId}/queue/place"),
+            (Method::POST, "/tickets/redeem"),
+            (Method::GET, "/events/{eventId}/seats"),
+            (Method::GET, "/events/search"),
+        ] {
+            assert_eq!(session_check(&method, route), SessionCheck::Cached, "{method} {route}");
         }
     }
 
