@@ -34,6 +34,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v1-waitlist.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v1-webhooks.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v1-zones.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v2-buyer-rules.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-grace-period.txt"),
 ];
 
