@@ -45,6 +45,8 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Name of the search index's folder in the data directory.
 const SEARCH_DIR: &str = "search";
+/// Name of the folder with the emails that wait for a retry.
+const EMAIL_QUEUE_DIR: &str = "email-queue";
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Limit of open connections to the monitoring address.
@@ -115,11 +117,14 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             "clients behind the proxy are not limited by address; set --trusted-proxies"
         );
     }
+    let email_queue_dir = config.data.as_ref().filter(|_| mailer.is_configured());
     let options = Options {
         rate_limit: config.rate_limit.then_some(config.trusted_proxies),
         verified_buyers: config.verified_buyers,
         proof_of_work_from: config.proof_of_work_from,
         mailer,
+        email_queue_dir: email_queue_dir.map(|dir| dir.join(EMAIL_QUEUE_DIR)),
+        organiser_emails_max: config.organiser_emails_per_day,
         sms_sender,
         public_url,
         link_prefix: links,
@@ -153,6 +158,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         None => Index::in_memory(identity)?,
     };
     let app = App::new(client, provider, index, tokens, tickets, options);
+    app.email_queue.resume().await.context("open the queue of emails in --data")?;
 
     let background = stop.child_token();
     let reconciler = Reconciler::default();
@@ -217,6 +223,10 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     }
     if let Some(traces) = &app.traces {
         traces.stop(TRACES_TIME_MAX).await;
+    }
+    let emails = app.email_queue.unsaved();
+    if emails > 0 {
+        tracing::warn!(emails, "queued emails are lost; set --data to keep them over a restart");
     }
     tracing::info!("stopped");
     Ok(())

@@ -245,6 +245,35 @@ tests:
       - eval_time: 15m
         alertname: EventsMissed
 
+  - name: a mail server fails once at a, and for half an hour at b
+    interval: 1m
+    input_series:
+      - series: 'rowlock_emails_total{instance="a", outcome="failed"}'
+        values: "0x5 1x55"
+      - series: 'rowlock_emails_total{instance="b", outcome="failed"}'
+        values: "0+2x30 60x30"
+      - series: 'rowlock_emails_total{instance="a", outcome="deferred"}'
+        values: "0+5x60"
+      - series: 'rowlock_emails_total{instance="a", outcome="rejected"}'
+        values: "0x20 2x20 50x20"
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: EmailsNotAccepted
+      - eval_time: 20m
+        alertname: EmailsNotAccepted
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b, outcome: failed }
+            exp_annotations: { summary: "The mail server does not accept the emails of b" }
+      - eval_time: 40m
+        alertname: EmailsNotAccepted
+      - eval_time: 30m
+        alertname: EmailsDropped
+      - eval_time: 50m
+        alertname: EmailsDropped
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, outcome: rejected }
+            exp_annotations: { summary: "a has given up many emails because of their recipients" }
+
   - name: somebody tries passwords, while few sign in
     interval: 1m
     input_series:

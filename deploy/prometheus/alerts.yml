@@ -368,6 +368,24 @@ groups:
         annotations:
           summary: "The payment provider could not carry out refunds that it had accepted"
 
+      # A server retries at least twice a minute, so failures continue for as long as an email waits.
+      - alert: EmailsNotAccepted
+        expr: |
+          increase(rowlock_emails_total{outcome="failed"}[3m]) > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The mail server does not accept the emails of {{ $labels.instance }}"
+
+      - alert: EmailsDropped
+        expr: |
+          increase(rowlock_emails_total{outcome=~"rejected|dropped"}[1h]) > 20
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has given up many emails because of their recipients"
+
       # People who have forgotten their password are fewer than those who get in.
       - alert: SignInsRefused
         expr: |

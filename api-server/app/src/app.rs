@@ -1,6 +1,7 @@
 //! State that all routes share.
 
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +23,8 @@ use crate::caches::members::OrganisationCache;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
+use crate::email_budget::{self, EmailBudget};
+use crate::email_queue::EmailQueue;
 use crate::expiry_tracker::ExpiryTracker;
 use crate::http::address::Network;
 use crate::http::idempotency::RecentRequests;
@@ -43,8 +46,8 @@ use crate::webhook_sender::Sender;
 /// Limit of concurrent requests, most of which wait for other servers. Further requests get a 503 at once. If the CPUs
 /// are saturated, `overload` refuses requests before this limit is reached.
 const IN_FLIGHT_MAX: usize = 4_096;
-/// Limit of emails that are sent at once. Beyond it, requests that would send an email get 503.
-const EMAILS_MAX: usize = 64;
+/// Limit of emails that are being written and queued at once. Beyond it, requests that would send an email get 503.
+const EMAILS_MAX: usize = 1_024;
 
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
@@ -60,6 +63,10 @@ pub struct Options {
     /// Number of waiting room entries per minute above which each entry needs a proof of work; `None` means never.
     pub proof_of_work_from: Option<u32>,
     pub mailer: Arc<dyn Mailer>,
+    /// Directory for the emails that wait for a retry; with `None` they are only in memory.
+    pub email_queue_dir: Option<PathBuf>,
+    /// Number of emails a day that one organisation may have sent to its ticket holders.
+    pub organiser_emails_max: u32,
     /// The SMS sender; `None` if this server sends no SMS.
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
@@ -92,6 +99,8 @@ impl Default for Options {
             verified_buyers: false,
             proof_of_work_from: None,
             mailer: Arc::new(NullMailer),
+            email_queue_dir: None,
+            organiser_emails_max: email_budget::SELLER_EMAILS_MAX,
             sms_sender: None,
             public_url,
             link_prefix: String::new(),
@@ -146,12 +155,15 @@ pub struct Parts {
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
+    /// Send through `email_queue`, which retries.
     pub mailer: Arc<dyn Mailer>,
+    pub email_queue: Arc<EmailQueue>,
+    pub email_budget: EmailBudget,
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     /// Base address of links in emails, without a slash at its end.
     pub public_url: String,
     link_prefix: String,
-    /// One permit for each email that is being sent.
+    /// One permit for each email that is being written and queued.
     pub email_permits: Arc<Semaphore>,
     /// One permit for each unsigned webhook that is being handled.
     pub unsigned_webhook_permits: Semaphore,
@@ -176,7 +188,11 @@ impl App {
         tickets: Signer,
         options: Options,
     ) -> Self {
+        let (metrics, mailer) = (Metrics::default(), Arc::clone(&options.mailer));
+        let email_queue = EmailQueue::new(mailer, metrics.email.clone(), options.email_queue_dir);
         Self(Arc::new(Parts {
+            email_queue: Arc::new(email_queue),
+            email_budget: EmailBudget::new(inventory.clone(), options.organiser_emails_max),
             replicas: inventory.from_replicas(Duration::ZERO),
             inventory,
             provider,
@@ -215,7 +231,7 @@ impl App {
             link_prefix: options.link_prefix,
             email_permits: Arc::new(Semaphore::new(EMAILS_MAX)),
             unsigned_webhook_permits: Semaphore::new(UNSIGNED_WEBHOOKS_MAX),
-            metrics: Metrics::default(),
+            metrics,
             has_metrics_listener: options.has_metrics_listener,
             traces: options.traces,
             webhooks: options.webhooks,

@@ -25,6 +25,8 @@ pub mod bearer;
 pub mod bill;
 pub mod broadcasters;
 pub mod caches;
+pub mod email_budget;
+pub mod email_queue;
 mod expiry_tracker;
 pub mod find;
 pub mod http;

@@ -94,6 +94,7 @@ pub struct Metrics {
     webhooks: Family<OutcomeLabels, Counter>,
     certificates: Family<CertificateLabels, Gauge>,
     search: SearchMetrics,
+    pub(crate) email: EmailMetrics,
 }
 
 impl Default for Metrics {
@@ -173,6 +174,7 @@ impl Default for Metrics {
             build_info.clone(),
         );
         let search = SearchMetrics::new(&mut registry);
+        let email = EmailMetrics::new(&mut registry);
         Self {
             registry,
             build_info,
@@ -193,6 +195,7 @@ impl Default for Metrics {
             webhooks,
             certificates,
             search,
+            email,
         }
     }
 }
@@ -288,6 +291,41 @@ impl Metrics {
             tracing::error!(%error, "encoding metrics failed");
         }
         text
+    }
+}
+
+/// Metrics of outgoing emails. Clones share their values.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct EmailMetrics {
+    emails: Family<OutcomeLabels, Counter>,
+    queued: Gauge,
+}
+
+impl EmailMetrics {
+    fn new(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        // The counters start at 0, so that the first failure shows as an increase.
+        for outcome in ["sent", "failed", "deferred", "rejected", "dropped"] {
+            metrics.emails.get_or_create(&OutcomeLabels { outcome }).inc_by(0);
+        }
+        let what = "Attempts to send an email by outcome, and deferred emails that were dropped";
+        registry.register("rowlock_emails", what, metrics.emails.clone());
+        let what =
+            "Emails in this server's queue; those that wait in the change feed are not counted";
+        registry.register("rowlock_emails_queued", what, metrics.queued.clone());
+        metrics
+    }
+
+    pub(crate) fn count(&self, outcome: &'static str) {
+        self.emails.get_or_create(&OutcomeLabels { outcome }).inc();
+    }
+
+    pub(crate) fn add_queued(&self, emails: i64) {
+        self.queued.inc_by(emails);
+    }
+
+    pub(crate) fn queued(&self) -> i64 {
+        self.queued.get()
     }
 }
 

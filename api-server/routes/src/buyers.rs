@@ -188,7 +188,8 @@ pub(crate) async fn set(
 
 /// Send the tickets of a booking again.
 ///
-/// Sends the buyer a link to the tickets. The caller doesn't need to know the address.
+/// Sends the buyer a link to the tickets. The caller doesn't need to know the address. Sellers can do this five
+/// times a day for a booking, within their organisation's budget of emails.
 #[utoipa::path(post, path = "/bookings/{bookingId}/resend", tag = "bookings", security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
     responses((status = 202, description = "The email is on its way"),
@@ -209,6 +210,10 @@ pub(crate) async fn resend(
         let user = found.value.user.to_string();
         let to = orders::buyer_email(&found.value).unwrap_or(&user);
         rate_limit::check_account(&app.limiter, Policy::MailAccount, to)?;
+    }
+    if is_staff && found.value.state == BookingState::Confirmed {
+        let event = app.events.get(&app.inventory, found.value.event).await?;
+        app.email_budget.spend_on_booking(&event, found.value.id).await?;
     }
     emails::send_tickets(&app, &found.value).await?;
     Ok(StatusCode::ACCEPTED)

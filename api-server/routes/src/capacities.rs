@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
+use crate::fields::{check_name, parse_list};
 use crate::managed_event::ManagedEvent;
 
 endpoints![set];
@@ -42,7 +42,7 @@ struct NewCapacity {
 
 impl NewCapacity {
     fn validate(&self, field: &str, zone: &str) -> Result<Capacity, Problem> {
-        check_text(&format!("{field}.name"), &self.name, NAME_BYTES_MAX)?;
+        check_name(&format!("{field}.name"), &self.name)?;
         let types = format!("{field}.ticketTypes");
         if self.ticket_types.is_empty() {
             return Err(Problem::field(&types, "must name a ticket type"));

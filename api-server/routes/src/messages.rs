@@ -3,6 +3,9 @@
 //! Each request handles one batch of bookings and returns a cursor, so the sender sees progress. Each booking stores a
 //! hash of every message that was sent to it. Each holder therefore receives a given text only once, even after a
 //! server crash or a second submission.
+//!
+//! The text is the organiser's, but the sender is the shop's. So each email begins with a line that names the organiser,
+//! replies go to them, and `email_budget` limits how much they send.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +13,11 @@ use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::auth::emails::require_mailer;
 use api_app::auth::orders;
+use api_app::email_queue::Priority;
+use api_app::find;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::language::email_language;
-use api_base::email::{self, Email};
+use api_base::email::Email;
 use api_base::i18n::{Language, t};
 use api_base::places::{places, ticket_item};
 use api_base::problem::Problem;
@@ -20,11 +25,12 @@ use api_base::time;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use rowlock_client::Error;
 use rowlock_client::money::Paper;
-use rowlock_client::types::{Booking, Event};
-use rowlock_proto::ErrorCode;
+use rowlock_client::organisations::MemberRole;
+use rowlock_client::types::{Booking, BookingId, Event, UserId};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -51,7 +57,8 @@ const FIRST_SLOT: u32 = 1 << 31;
 pub(crate) struct NewMessage {
     #[schema(min_length = 1, max_length = 200)]
     subject: String,
-    /// Body of the email. The event's name and date and a link to the tickets are appended.
+    /// Body of the email. A line that names the organiser comes before it. The event's name and date and a link to the
+    /// tickets are appended.
     #[schema(min_length = 1, max_length = 10000)]
     text: String,
     /// `nextCursor` of the previous answer.
@@ -73,6 +80,10 @@ struct ProgressView {
     /// The email as recipients will see it.
     #[serde(skip_serializing_if = "Option::is_none")]
     preview: Option<String>,
+    /// Address to which replies go: the organisation's `email`, or else that of the caller or of an owner. It comes
+    /// with `preview`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reply_to: Option<String>,
     /// Send this value as `cursor` to continue. Missing once all bookings have been processed.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
@@ -101,24 +112,122 @@ impl NewMessage {
         Sha256::digest(format!("{}\n{}", self.subject.trim(), self.text.trim())).into()
     }
 
-    fn email_text(&self, event: &Event, link: &str) -> String {
-        let spec = &event.spec;
-        let date = time::display_long(spec.date_ms, &spec.time_zone);
-        let tickets = t!("Your tickets, to print or to show:");
-        format!(
-            "{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n",
-            self.text.trim(),
-            spec.name,
-            spec.venue_name,
-            spec.city
-        )
+    /// Returns the slot of the document that marks a booking as having received this message.
+    fn slot(&self) -> u32 {
+        let [a, b, c, d, ..] = self.hash();
+        FIRST_SLOT | u32::from_be_bytes([a, b, c, d])
     }
 }
 
-/// Returns the email addresses of a booking's ticket holders, each with the link to their tickets.
-async fn recipients(app: &App, booking: &Booking) -> Result<BTreeMap<String, String>, Problem> {
-    let mut recipients = BTreeMap::new();
-    let is_desk = booking.extras.money.as_ref().is_some_and(|money| money.direct);
+/// The organiser, as the recipients of a message see them.
+struct Author {
+    name: Option<String>,
+    reply_to: Option<String>,
+}
+
+impl Author {
+    async fn of(app: &App, event: &Event, caller: &Caller) -> Result<Self, Problem> {
+        let mut users = vec![caller.user];
+        let (name, mut reply_to) = match event.spec.organisation {
+            Some(id) => {
+                let found = find::organisation(app, id).await?.value;
+                let owners = found.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
+                users.extend(owners.map(|(user, _)| *user));
+                let (name, legal) = (found.name, found.legal);
+                let is_same = legal.name.is_empty() || legal.name == name;
+                let name = if is_same { name } else { format!("{name} ({})", legal.name) };
+                (Some(name), Some(legal.email).filter(|email| !email.is_empty()))
+            }
+            None => (app.seller.lines().next().map(|name| name.trim().to_owned()), None),
+        };
+        for user in users {
+            if reply_to.is_none() {
+                reply_to = address_of(app, user).await?;
+            }
+        }
+        Ok(Self { name, reply_to })
+    }
+}
+
+/// A message, with everything that its emails have in common.
+struct Mailing<'a> {
+    message: &'a NewMessage,
+    event: &'a Event,
+    author: Author,
+    language: Language,
+}
+
+impl Mailing<'_> {
+    fn text(&self, link: &str) -> String {
+        let spec = &self.event.spec;
+        self.language.sync_scope(|| {
+            let author = self.author.name.as_deref().unwrap_or_else(|| t!("the organiser"));
+            let origin = t!("From {0}, because you have tickets for {1}:", author, spec.name);
+            let date = time::display_long(spec.date_ms, &spec.time_zone);
+            let tickets = t!("Your tickets, to print or to show:");
+            let objection = self.author.reply_to.as_ref().map(|address| {
+                t!("\nTo answer, or to object to such messages, write to {0}.\n", address)
+            });
+            format!(
+                "{origin}\n\n{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n{}",
+                self.message.text.trim(),
+                spec.name,
+                spec.venue_name,
+                spec.city,
+                objection.unwrap_or_default()
+            )
+        })
+    }
+
+    /// Queues the emails to the ticket holders of a booking, and marks the booking.
+    async fn send(
+        &self,
+        app: &App,
+        booking: BookingId,
+        recipients: Recipients,
+    ) -> Result<(), Problem> {
+        let (hash, subject) = (hex::encode(self.message.hash()), self.message.subject.trim());
+        let emails = recipients.into_iter().map(|(to, link)| {
+            // Mail clients detect duplicates by this id. It includes the booking, because each booking
+            // has its own link.
+            let id = hex::encode(&Sha256::digest(format!("{hash} {booking} {to}"))[..16]);
+            let email = Email {
+                dedup_key: Some(format!("message-{id}")),
+                to,
+                reply_to: self.author.reply_to.clone(),
+                subject: subject.to_owned(),
+                text: self.text(&link),
+            };
+            app.email_queue.submit(email, Priority::Bulk)
+        });
+        try_join_all(emails).await?;
+        let content = json!({"message": subject, "issuedMs": time::now_ms()}).to_string();
+        let document = Paper { place: self.message.slot(), content: content.into_bytes() };
+        app.inventory.keep_paper(booking, document).await?;
+        Ok(())
+    }
+}
+
+/// Email addresses, each with the link to its tickets.
+type Recipients = BTreeMap<String, String>;
+
+async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> {
+    match app.inventory.user(user).await {
+        Ok(found) => Ok(Some(found.value.user.email)),
+        // Users of an external identity provider have no stored address.
+        Err(Error::Refused(_)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the ticket holders of a booking who have an address, or nobody if the booking has the mark `slot`.
+async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipients, Problem> {
+    let mut recipients = Recipients::new();
+    let documents = app.inventory.papers(booking.id).await?.value;
+    if documents.iter().any(|document| document.place == slot) {
+        return Ok(recipients);
+    }
+    let is_desk = app.inventory.order(booking.id).await?.value.desk;
     for place in places(booking) {
         let holder = place.holder(booking);
         let is_buyer = holder == booking.user;
@@ -126,7 +235,7 @@ async fn recipients(app: &App, booking: &Booking) -> Result<BTreeMap<String, Str
             recipients.insert(orders::buyer_email(booking).unwrap_or_default().to_owned(), link);
             continue;
         }
-        // A desk sale without a named buyer is owned by the clerk, who must not get the email.
+        // The user of a desk sale is the clerk, who must not get the email.
         if is_buyer && is_desk {
             continue;
         }
@@ -135,63 +244,21 @@ async fn recipients(app: &App, booking: &Booking) -> Result<BTreeMap<String, Str
         } else {
             format!("tickets/{}", booking.id.ticket(ticket_item(place.number)))
         };
-        match app.inventory.user(holder).await {
-            Ok(found) => {
-                let link = format!("{}/{page}", app.public_url);
-                recipients.entry(found.value.user.email).or_insert(link);
-            }
-            // Users of an external identity provider have no stored address.
-            Err(Error::Refused(_)) => {}
-            Err(error) => return Err(error.into()),
+        if let Some(address) = address_of(app, holder).await? {
+            recipients.entry(address).or_insert_with(|| format!("{}/{page}", app.public_url));
         }
     }
     Ok(recipients)
-}
-
-/// Emails the ticket holders of a booking. Returns false if they already got the message or have no
-/// address.
-async fn send_to_booking(
-    app: &App,
-    message: &NewMessage,
-    (event, language): (&Event, Language),
-    booking: &Booking,
-) -> Result<bool, Problem> {
-    let hash = message.hash();
-    let slot = FIRST_SLOT | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
-    let documents = app.inventory.papers(booking.id).await?.value;
-    if documents.iter().any(|document| document.place == slot) {
-        return Ok(false);
-    }
-    let recipients = recipients(app, booking).await?;
-    if message.dry_run || recipients.is_empty() {
-        return Ok(!recipients.is_empty());
-    }
-    for (to, link) in recipients {
-        // Mail clients detect duplicates by this id. It includes the booking, because each booking
-        // has its own link.
-        let id = format!("{} {} {to}", hex::encode(hash), booking.id);
-        let id = hex::encode(&Sha256::digest(id)[..16]);
-        let text = language.sync_scope(|| message.email_text(event, &link));
-        let (name, subject) = (Some(format!("message-{id}")), message.subject.trim().to_owned());
-        match app.mailer.send(Email { dedup_key: name, to, subject, text }).await {
-            Err(error) if !email::is_permanent(&error) => {
-                tracing::warn!(booking = %booking.id, %error, "failed to email ticket holders");
-                let detail = "email can't be sent now; send this again to go on where it stopped";
-                return Err(Problem::new(ErrorCode::Unavailable, detail));
-            }
-            Ok(()) | Err(_) => {}
-        }
-    }
-    let content = json!({"message": message.subject.trim(), "issuedMs": time::now_ms()});
-    let document = Paper { place: slot, content: content.to_string().into_bytes() };
-    app.inventory.keep_paper(booking.id, document).await?;
-    Ok(true)
 }
 
 /// Email all ticket holders of an event.
 ///
 /// Each request emails the holders of up to 50 bookings. Repeat it with `cursor` until the response has no
 /// `nextCursor`. Each booking receives a given message only once, however often it is submitted.
+///
+/// The email names the organiser, and replies go to them. In one day (UTC), an event can have 5 different messages and
+/// an organisation 20, with 50,000 emails unless the operator sets another limit. Emails that the mail server does not
+/// accept at once are retried.
 #[utoipa::path(post, path = "/events/{eventId}/messages", tag = "events", security(("bearer" = [])),
     request_body = NewMessage,
     params(("eventId" = String, Path)),
@@ -199,7 +266,8 @@ async fn send_to_booking(
         (status = 403, description = "not-allowed"),
         (status = 404, description = "event-not-found"),
         (status = 422, description = "invalid"),
-        (status = 503, description = "unavailable: this server sends no email, or can't now")))]
+        (status = 429, description = "rate-limited: today's budget of the event or the organisation is used up"),
+        (status = 503, description = "unavailable: this server sends no email, or too many wait for the mail server")))]
 pub(crate) async fn send(
     State(app): State<App>,
     caller: Caller,
@@ -215,18 +283,29 @@ pub(crate) async fn send(
     require_mailer(&app)?;
     let max = if message.dry_run { DRY_RUN_BATCH } else { SEND_BATCH };
     let page = read_page(&app, event.id, Some("CONFIRMED"), after, max).await?;
-    let (app, all) = (&app, page.bookings.len());
-    let language = email_language(app, event).await;
-    let results = stream::iter(page.bookings).map(|booking| async move {
-        send_to_booking(app, message, (event, language), &booking).await
+    let (app, all, slot) = (&app, page.bookings.len(), message.slot());
+    let (author, language) =
+        (Author::of(app, event, &caller).await?, email_language(app, event).await);
+    let mailing = &Mailing { message, event, author, language };
+    let reads = stream::iter(page.bookings).map(|booking| async move {
+        recipients(app, &booking, slot).await.map(|recipients| (booking.id, recipients))
     });
-    let results: Vec<bool> = results.buffered(CONCURRENT_SENDS_MAX).try_collect().await?;
-    let sent = results.into_iter().filter(|sent| *sent).count();
-    let preview = (message.dry_run && after == 0).then(|| {
-        let link = format!("{}/orders/…", app.public_url);
-        language.sync_scope(|| message.email_text(event, &link))
-    });
+    let mut due: Vec<(BookingId, Recipients)> =
+        reads.buffered(CONCURRENT_SENDS_MAX).try_collect().await?;
+    due.retain(|(_, recipients)| !recipients.is_empty());
+    let sent = due.len();
+    if !message.dry_run && sent > 0 {
+        let part: Vec<u8> = due.iter().flat_map(|(booking, _)| booking.to_bytes()).collect();
+        let emails = due.iter().map(|(_, recipients)| recipients.len()).sum();
+        app.email_budget.spend_on_message(event, &message.hash(), &part, emails).await?;
+        let sends = stream::iter(due).map(|(booking, to)| mailing.send(app, booking, to));
+        let queued = sends.buffer_unordered(CONCURRENT_SENDS_MAX).try_collect::<()>().await;
+        queued.map_err(Problem::after_side_effect)?;
+    }
+    let has_preview = message.dry_run && after == 0;
+    let preview = has_preview.then(|| mailing.text(&format!("{}/orders/…", app.public_url)));
+    let reply_to = mailing.author.reply_to.clone().filter(|_| has_preview);
     let next_cursor = page.next.map(|next| next.to_string());
-    let view = ProgressView { sent, skipped: all - sent, preview, next_cursor };
+    let view = ProgressView { sent, skipped: all - sent, preview, reply_to, next_cursor };
     Ok(reply::json(StatusCode::OK, &view))
 }

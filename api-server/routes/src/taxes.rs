@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
+use crate::fields::{check_name, parse_list};
 use crate::managed_event::ManagedEvent;
 
 endpoints![set];
@@ -152,7 +152,7 @@ pub(crate) async fn set(
     let known = app.inventory.terms(managed.event.id, 0, 0).await?.value.fees;
     let tax = |field: &str, new: &NewTax| {
         let named = |name: &str| format!("{field}.{name}");
-        check_text(&named("name"), &new.name, NAME_BYTES_MAX)?;
+        check_name(&named("name"), &new.name)?;
         let rate = new.percent.rate();
         let rate = rate.map_err(|error| Problem::field(&named("percent"), error))?;
         let is_known = |name: &String| known.iter().any(|fee| fee.name == *name);

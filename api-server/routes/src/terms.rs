@@ -19,7 +19,7 @@ use crate::capacities::CapacityView;
 use crate::channels::ChannelView;
 use crate::endpoint::endpoints;
 use crate::events;
-use crate::fields::{NAME_BYTES_MAX, check_text, parse_list};
+use crate::fields::{check_name, parse_list};
 use crate::managed_event::ManagedEvent;
 use crate::promotions::PromotionView;
 use crate::refund_policy::RefundPolicyView;
@@ -143,7 +143,7 @@ pub(crate) async fn set_fees(
 ) -> Result<Response, Problem> {
     let managed = ManagedEvent::find(&app, &id, &caller).await?;
     let fee = |field: &str, new: &NewFee| {
-        check_text(&format!("{field}.name"), &new.name, NAME_BYTES_MAX)?;
+        check_name(&format!("{field}.name"), &new.name)?;
         let currency = &managed.event.spec.currency;
         let (per_place, per_booking) = (new.per_place.as_ref(), new.per_booking.as_ref());
         let sum = parse_sum(field, per_place, per_booking, new.percent.as_ref(), currency)?;

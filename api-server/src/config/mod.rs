@@ -130,8 +130,8 @@ pub struct Config {
     /// Address of PayPal's API.
     #[arg(long, env = "ROWLOCK_API_PAYPAL_URL", default_value = PAYPAL_URL)]
     pub paypal_url: String,
-    /// Directory for the search index, a separate one for each server, so that a restart need
-    /// not read all events again. Without it the index is in memory.
+    /// Directory for the search index and for emails that wait for a retry, a separate one for each server. Without it
+    /// both are in memory: a restart reads all events again, and loses those emails.
     #[arg(long, env = "ROWLOCK_API_DATA")]
     pub data: Option<PathBuf>,
     /// Limit each user, and each address that is not signed in, to 100 requests a minute, and sign-ins to fewer. With
@@ -188,6 +188,11 @@ pub struct Config {
     /// Sender of emails.
     #[arg(long, env = "ROWLOCK_API_MAIL_FROM", default_value = "Rowlock <noreply@localhost>")]
     pub mail_from: String,
+    /// Most emails a day that one organisation may send to its ticket holders, as messages or as tickets that are sent
+    /// again.
+    #[arg(long, env = "ROWLOCK_API_ORGANISER_EMAILS_PER_DAY",
+        default_value_t = api_app::email_budget::SELLER_EMAILS_MAX)]
+    pub organiser_emails_per_day: u32,
     /// Twilio account that sends text messages to users who want them. Without it none are
     /// sent.
     #[arg(long, env = "ROWLOCK_API_SMS_ACCOUNT", requires_all = ["sms_token_file", "sms_from"])]

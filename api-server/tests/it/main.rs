@@ -40,6 +40,7 @@ mod localstripe;
 mod logs;
 mod manual_refunds;
 mod members;
+mod messages;
 mod metrics;
 mod multi_day_events;
 mod notify;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use api_app::notify::{Notifier, Transport};
-use api_base::email::{Email, Mailer};
+use api_base::email::{Email, Failure, Mailer};
 use axum::http::Method;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -18,7 +18,6 @@ use rowlock_client::{CLUSTER, key, subject};
 use serde_json::json;
 
 use crate::harness::{Reply, Server};
-use crate::smtp::Post;
 use crate::twilio::{Fault, Phones};
 use crate::waitlist::{give_back, sold_out};
 
@@ -330,26 +329,6 @@ async fn late_payer_is_notified_of_refund() {
     assert!(emails["ann"].contains("$80.00 was paid back"), "{emails:?}");
 }
 
-#[tokio::test]
-async fn failing_address_does_not_delay_other_emails() {
-    let (post, smtp) = Post::start(&[]).await;
-    let server = Server::with(|options| options.mailer = Arc::new(smtp));
-    let event = server.event_with(&server.venue().await, json!({"name": "Tosca"})).await;
-    for (seat, address) in
-        (0..).zip(["x@no-such-domain.example", "jörg@example.org", "ann@example.org"])
-    {
-        let body = json!({"email": address, "password": "correct horse"});
-        let made = server.post("/auth/register", "", body).await;
-        assert_eq!(made.status, 201, "{}", made.text);
-        buys(&server, &event, made.text_at("/accessToken"), seat).await;
-    }
-    let changes = feed(&server).await;
-    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
-    notifier.changes(ShardId(0), &changes).await.unwrap();
-    let taken = post.until_taken(2).await;
-    assert!(taken.iter().any(|message| message.contains("Your tickets")), "{taken:?}");
-}
-
 /// Panics on Bob's first ticket, and accepts everything else.
 #[derive(Debug, Default)]
 struct Odd {
@@ -358,7 +337,7 @@ struct Odd {
 }
 
 impl Mailer for Odd {
-    fn send(&self, message: Email) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, message: Email) -> BoxFuture<'_, Result<(), Failure>> {
         if message.subject.starts_with("Your tickets") {
             let is_odd = message.to.starts_with("bob@");
             assert!(!is_odd || self.has_panicked.swap(true, Ordering::SeqCst), "an odd letter");

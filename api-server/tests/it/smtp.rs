@@ -1,169 +1,287 @@
-//! Email by SMTP, against a fake mail server.
+//! Email by SMTP, against a mail server on loopback that has the usual troubles.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use api_app::email_queue::Priority;
+use api_app::notify::{self, Transport};
 use api_base::email::smtp::Smtp;
-use api_base::email::{self, Email, Mailer};
+use api_base::email::{Email, Fault, Mailer};
+use axum::http::Method;
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio_util::sync::CancellationToken;
 
-use crate::harness::TIMEOUT;
+use crate::harness::{Server, TIMEOUT};
 
-/// Mail server with its replies to emails, one after the other; then it accepts all.
-#[derive(Clone, Default)]
-pub(crate) struct Post {
-    answers: Arc<Mutex<Vec<&'static str>>>,
-    taken: Arc<Mutex<Vec<String>>>,
+/// Instead of a reply: the server stays silent on this connection, or closes it.
+const HANG: &str = "hang";
+const CLOSE: &str = "close";
+const QUOTA: &str = "550 5.4.5 Daily user sending quota exceeded";
+/// The line that ends the content of an email.
+const END: &str = ".";
+/// Replies to `RCPT` by the recipient's domain.
+const ODD_DOMAINS: [(&str, &str); 3] = [
+    ("@no-such-domain.example", "450 4.1.2 Recipient address rejected: Domain not found"),
+    ("@blocked.example", "554 5.7.1 Access denied"),
+    ("@unknown.example", "550 5.1.1 User unknown"),
+];
+
+#[derive(Default)]
+struct Mailbox {
+    /// The start of a line, and the reply to it. The greeting answers the empty line.
+    trouble: Option<(&'static str, &'static str)>,
+    connections: usize,
+    /// The last recipient or sender of each dialogue that ran into the current trouble.
+    troubled: Vec<String>,
+    taken: Vec<String>,
 }
 
-/// Reply to an address whose domain has no name server, as Postfix gives it.
-const NO_DOMAIN: &str = "450 4.1.2 <x@no-such-domain.example>: Recipient address rejected: Domain \
-                         not found";
-/// Reply while there is no room.
-const FULL: &str = "452 4.3.1 Insufficient system storage";
+#[derive(Clone, Default)]
+struct Post(Arc<Mutex<Mailbox>>);
 
 impl Post {
-    pub(crate) async fn start(answers: &[&'static str]) -> (Self, Smtp) {
+    async fn start() -> (Self, Smtp) {
         let post = Self::default();
-        post.answers.lock().unwrap().extend(answers.iter().rev());
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("smtp://{}", listener.local_addr().unwrap());
         let server = post.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                server.talk(stream).await.unwrap();
+                server.0.lock().unwrap().connections += 1;
+                tokio::spawn(server.clone().talk(stream));
             }
         });
-        (post, Smtp::new(&url, None, "Shop <shop@example.org>").unwrap().without_pauses())
+        (post, Smtp::new(&url, None, "Shop <shop@example.org>").unwrap())
     }
 
-    async fn talk(&self, mut stream: TcpStream) -> std::io::Result<()> {
+    fn set(&self, trouble: Option<(&'static str, &'static str)>) {
+        let mut mailbox = self.0.lock().unwrap();
+        mailbox.trouble = trouble;
+        mailbox.troubled.clear();
+    }
+
+    fn reply(&self, line: &str, envelope: &str, message: &str) -> &'static str {
+        let (mut mailbox, verb) = (self.0.lock().unwrap(), line.split(' ').next().unwrap());
+        if let Some((_, reply)) = mailbox.trouble.filter(|(at, _)| *at == verb) {
+            mailbox.troubled.push(envelope.to_owned());
+            return reply;
+        }
+        let odd = ODD_DOMAINS.iter().find(|(domain, _)| line.contains(domain));
+        match verb {
+            "" => "220 post",
+            "RCPT" => odd.map_or("250 ok", |(_, reply)| reply),
+            "DATA" => "354 go on",
+            "QUIT" => "221 bye",
+            END => {
+                mailbox.taken.push(message.replace("=\n", ""));
+                "250 taken"
+            }
+            _ => "250 ok",
+        }
+    }
+
+    async fn talk(self, mut stream: TcpStream) -> std::io::Result<()> {
         let (read, mut write) = stream.split();
         let mut lines = BufReader::new(read).lines();
-        write.write_all(b"220 post\r\n").await?;
-        while let Some(line) = lines.next_line().await? {
-            let answer = match line.split(' ').next().unwrap() {
-                "EHLO" => "250 post",
-                "DATA" => {
-                    write.write_all(b"354 go on\r\n").await?;
-                    let mut message = String::new();
-                    while let Some(line) = lines.next_line().await? {
-                        if line == "." {
-                            break;
-                        }
-                        message.push_str(&line);
-                        message.push('\n');
-                    }
-                    let answer = self.answers.lock().unwrap().pop().unwrap_or("250 taken");
-                    if answer.starts_with("250") {
-                        self.taken.lock().unwrap().push(message);
-                    }
-                    answer
-                }
-                "QUIT" => "221 bye",
-                "RCPT" if line.contains("@no-such-domain.example") => NO_DOMAIN,
-                _ => "250 ok",
-            };
-            write.write_all(format!("{answer}\r\n").as_bytes()).await?;
+        let (mut envelope, mut message) = (String::new(), String::new());
+        let mut next = Some(String::new());
+        while let Some(line) = next {
+            if line.contains('@') {
+                envelope.clone_from(&line);
+            }
+            let reply = self.reply(&line, &envelope, &std::mem::take(&mut message));
+            match reply {
+                HANG => return std::future::pending().await,
+                CLOSE => return Ok(()),
+                _ => write.write_all(format!("{reply}\r\n").as_bytes()).await?,
+            }
+            next = lines.next_line().await?;
+            while reply.starts_with("354") && next.as_ref().is_some_and(|line| line != END) {
+                message += &format!("{}\n", next.unwrap());
+                next = lines.next_line().await?;
+            }
         }
         Ok(())
     }
 
-    /// Waits until there are `count` emails.
-    pub(crate) async fn until_taken(&self, count: usize) -> Vec<String> {
+    async fn until(&self, is_done: impl Fn(&Mailbox) -> bool) {
         let waiting = async {
-            loop {
-                let taken = self.taken.lock().unwrap().clone();
-                if taken.len() >= count {
-                    return taken;
-                }
+            while !is_done(&self.0.lock().unwrap()) {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(TIMEOUT, waiting).await.expect("letters")
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("the mail server's state");
+    }
+
+    /// Waits until an email to `to` has a subject that begins with `subject`, and returns it.
+    async fn until_arrived(&self, to: &str, subject: &str) -> String {
+        let parts = [format!("\nTo: <{to}>\n"), format!("\nSubject: {subject}")];
+        let is_it = |email: &&String| parts.iter().all(|part| email.contains(part));
+        self.until(|mailbox| mailbox.taken.iter().any(|email| is_it(&email))).await;
+        self.0.lock().unwrap().taken.iter().find(is_it).unwrap().clone()
     }
 }
 
 fn message(to: &str) -> Email {
     Email {
-        dedup_key: None,
         to: to.to_owned(),
         subject: "Bestätigung\nX-Evil: yes".to_owned(),
         text: "Follow this link:\n.hidden\nhttps://shop.example/x".to_owned(),
+        ..Email::default()
     }
 }
 
-#[tokio::test]
-async fn email_arrives_intact_with_its_headers() {
-    let (post, smtp) = Post::start(&[]).await;
-    smtp.send(message("ann@example.org")).await.unwrap();
-    let taken = post.taken.lock().unwrap().concat();
-    let (head, body) = taken.split_once("\n\n").unwrap();
-    assert!(head.contains("To: ann@example.org"), "{head}");
-    assert!(head.contains("From: Shop <shop@example.org>"), "{head}");
-    assert!(!head.lines().any(|line| line.starts_with("X-Evil")), "{head}");
-    assert!(body.contains("https://shop.example/x"), "{body}");
+/// A server that sends through `smtp` and follows its feed, with an event on sale.
+async fn shop(smtp: Smtp) -> (Server, String, tokio::task::JoinSet<()>) {
+    let server = Server::with(|options| options.mailer = Arc::new(smtp));
+    let loops = notify::start(&server.app, &[Transport::Email], &CancellationToken::new());
+    let registered = async {
+        let shard = rowlock_client::types::ShardId(0);
+        while server.cluster.consumers(shard).await.unwrap().value.is_empty() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, registered).await.expect("the consumer of emails");
+    let event = server.event_with(&server.venue().await, json!({"name": "Tosca"})).await;
+    (server, event, loops)
+}
+
+/// Buys a seat as a guest.
+async fn buy(server: &Server, event: &str, seat: usize, email: &str) {
+    let seats = server.seats(event).await;
+    let body = json!({"eventId": event, "seatIds": [seats[seat]], "buyer": {"email": email}});
+    let held = server.post("/bookings", "", body).await;
+    let path = format!("/bookings/{}/payment", held.text_at("/bookingId"));
+    let body = json!({"paymentMethodId": "pm_card_visa", "amount": held.at("/totalAmount")});
+    let token = held.text_at("/orderToken");
+    let paid = server.call_with(Method::POST, &path, token, "", Some(body)).await;
+    assert_eq!(paid.status, 200, "{} {}", held.text, paid.text);
 }
 
 #[tokio::test]
-async fn temporary_failure_is_retried_and_permanent_one_is_not() {
-    let (post, smtp) = Post::start(&["451 not now", "451 not now"]).await;
-    smtp.send(message("ann@example.org")).await.unwrap();
-    assert_eq!(post.until_taken(1).await.len(), 1);
-    let (post, smtp) = Post::start(&["550 never"]).await;
-    assert!(email::is_permanent(&smtp.send(message("ann@example.org")).await.unwrap_err()));
-    assert_eq!(post.taken.lock().unwrap().len(), 0);
-    let (post, smtp) = Post::start(&[FULL; 9]).await;
-    assert!(!email::is_permanent(&smtp.send(message("ann@example.org")).await.unwrap_err()));
-    assert_eq!(post.answers.lock().unwrap().len(), 4, "five tries");
-}
-
-#[tokio::test]
-async fn failing_recipient_does_not_delay_others() {
-    let (post, smtp) = Post::start(&[]).await;
-    // The second needs what this server lacks (SMTPUTF8).
-    for odd in ["x@no-such-domain.example", "jörg@example.org"] {
-        let sent = smtp.send(message(odd)).await;
-        assert!(sent.as_ref().err().is_none_or(email::is_permanent), "{sent:?}");
-    }
-    smtp.send(message("ann@example.org")).await.unwrap();
-    assert_eq!(post.until_taken(1).await.len(), 1);
-}
-
-#[tokio::test]
-async fn wrong_password_or_sender_loses_no_email() {
-    for refusal in [
-        "535 5.7.8 Error: authentication failed",
-        "530 5.7.0 Authentication required",
-        "450 4.1.8 <shop@example.org>: Sender address rejected: Domain not found",
-        "553 5.1.8 <shop@example.org>: Domain of sender address does not exist",
-    ] {
-        let (_, smtp) = Post::start(&[refusal; 5]).await;
-        let error = smtp.send(message("ann@example.org")).await.unwrap_err();
-        assert!(!email::is_permanent(&error), "{error}");
+async fn emails_share_a_connection_and_have_their_headers() {
+    let (post, smtp) = Post::start().await;
+    for _ in 0..3 {
         smtp.send(message("ann@example.org")).await.unwrap();
     }
+    let email = post.until_arrived("ann@example.org", "=?utf-8?").await;
+    let (head, body) = email.split_once("\n\n").unwrap();
+    let value = |name: &str| head.lines().find_map(|line| line.strip_prefix(name));
+    assert_eq!(value("From: "), Some("Shop <shop@example.org>"));
+    assert_eq!((value("MIME-Version: "), value("X-Evil")), (Some("1.0"), None));
+    assert!(value("Message-ID: <").unwrap().ends_with("@example.org>"), "{head}");
+    assert!(body.contains("\n..hidden\nhttps://shop.example/x"), "{body}");
+    assert_eq!(post.0.lock().unwrap().connections, 1);
+    // A connection that the server closed is replaced within the attempt.
+    post.set(Some(("MAIL", CLOSE)));
+    smtp.send(message("ann@example.org")).await.unwrap_err();
+    assert_eq!(post.0.lock().unwrap().connections, 2);
 }
 
-/// Errors are logged, so they must not contain addresses.
 #[tokio::test]
-async fn error_does_not_reveal_recipient() {
-    for answer in [
-        "550 5.1.1 <ann@example.org>: unknown",
-        "452 4.3.1 <ann@example.org>: full",
-        "535 5.7.8 ann@example.org: authentication failed",
-    ] {
-        let (_, smtp) = Post::start(&[answer; 5]).await;
-        let error = smtp.send(message("ann@example.org")).await.unwrap_err();
-        let shown = format!("{error} {error:?}");
-        assert!(shown.contains(&answer[..3]) && !shown.contains("ann"), "{shown}");
+async fn silence_at_any_step_times_out_and_its_connection_is_not_used_again() {
+    let check = async |step| {
+        let (post, smtp) = Post::start().await;
+        let smtp = smtp.with_timeout(Duration::from_millis(500));
+        post.set(Some((step, HANG)));
+        let failure = smtp.send(message("ann@example.org")).await.unwrap_err();
+        assert!(failure.to_string().contains("no answer in time"), "{step}: {failure}");
+        post.set(None);
+        smtp.with_timeout(TIMEOUT).send(message("ann@example.org")).await.unwrap();
+    };
+    futures_util::future::join_all(["", "EHLO", "MAIL", "RCPT", "DATA", END].map(check)).await;
+}
+
+#[tokio::test]
+async fn only_errors_about_the_recipient_reject_an_email() {
+    let (post, smtp) = Post::start().await;
+    // The server lacks SMTPUTF8.
+    for to in ["x@unknown.example", "jörg@example.org", "a@example.org>\r\nBcc: <all@example.org"]
+    {
+        assert_eq!(smtp.send(message(to)).await.unwrap_err().fault, Fault::Rejected, "{to}");
+    }
+    for step in ["", "EHLO", "MAIL", "RCPT", "DATA", END] {
+        for reply in [QUOTA, "554 Message rejected: ann@example.org is not verified", CLOSE] {
+            post.set(Some((step, reply)));
+            let failure = smtp.send(message("ann@example.org")).await.unwrap_err();
+            assert!(matches!(failure.fault, Fault::Unavailable | Fault::Unclear), "{failure}");
+            assert!(!format!("{failure:?}").contains("ann@"), "{failure:?}");
+        }
     }
 }
 
 #[tokio::test]
-async fn address_cannot_inject_another_recipient() {
-    let (post, smtp) = Post::start(&[]).await;
-    let odd = "ann@example.org>\r\nBcc: <all@example.org";
-    smtp.send(message(odd)).await.unwrap_err();
-    assert_eq!(post.taken.lock().unwrap().len(), 0);
+async fn every_email_arrives_after_the_server_hangs_and_then_reports_its_quota() {
+    let (post, smtp) = Post::start().await;
+    let (server, event, _loops) = shop(smtp.with_timeout(Duration::from_millis(500))).await;
+    post.set(Some(("DATA", HANG)));
+    buy(&server, &event, 0, "ann@example.org").await;
+    let account = json!({"email": "bob@example.org", "password": "correct horse"});
+    assert_eq!(server.post("/auth/register", "", account).await.status, 201);
+    let reset = server.post("/auth/password-reset", "", json!({"email": "bob@example.org"})).await;
+    assert_eq!(reset.status, 202, "{}", reset.text);
+    let news = json!({"subject": "North entrance", "text": "The other one is closed."});
+    let sent = server.post(&format!("/events/{event}/messages"), "organiser", news).await;
+    assert_eq!(sent.at("/sent"), 1, "{}", sent.text);
+    let have_met_it = |names: &'static [&str]| {
+        move |mailbox: &Mailbox| {
+            names.iter().all(|name| mailbox.troubled.iter().any(|line| line.contains(name)))
+        }
+    };
+    post.until(have_met_it(&["ann@", "bob@"])).await;
+    post.set(Some((END, QUOTA)));
+    buy(&server, &event, 1, "cleo@example.org").await;
+    post.until(have_met_it(&["ann@", "bob@", "cleo@"])).await;
+    let metrics = server.until_metrics("rowlock_emails_queued 3").await;
+    assert!(!metrics.contains("rowlock_emails_total{outcome=\"failed\"} 0"), "{metrics}");
+    post.set(None);
+    for (to, subject) in [
+        ("ann@example.org", "Your tickets"),
+        ("ann@example.org", "North entrance"),
+        ("bob@example.org", "Confirm your email address"),
+        ("bob@example.org", "A new password"),
+        ("cleo@example.org", "Your tickets"),
+    ] {
+        post.until_arrived(to, subject).await;
+    }
+    server.until_metrics("rowlock_emails_queued 0").await;
+}
+
+#[tokio::test]
+async fn recipients_that_always_fail_hold_up_no_other_email() {
+    let (post, smtp) = Post::start().await;
+    let (server, event, _loops) = shop(smtp).await;
+    for (seat, (domain, _)) in ODD_DOMAINS.iter().enumerate() {
+        buy(&server, &event, seat, &format!("x{domain}")).await;
+    }
+    server.until_metrics("rowlock_emails_total{outcome=\"rejected\"} 1").await;
+    buy(&server, &event, 3, "ann@example.org").await;
+    post.until_arrived("ann@example.org", "Your tickets").await;
+    // The deferred and the blocked recipient have left the feed, and are still retried.
+    server.until_metrics("rowlock_emails_queued 2").await;
+}
+
+#[tokio::test]
+async fn queued_email_is_sent_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = async |smtp: Smtp| {
+        let server = Server::with(|options| {
+            options.mailer = Arc::new(smtp);
+            options.email_queue_dir = Some(dir.path().join("queue"));
+        });
+        server.app.email_queue.resume().await.unwrap();
+        server
+    };
+    let (down, smtp) = Post::start().await;
+    down.set(Some(("", "421 busy")));
+    let first = start(smtp).await;
+    first.app.email_queue.submit(message("ann@example.org"), Priority::Personal).await.unwrap();
+    std::fs::write(dir.path().join("queue/torn.json"), "{\"email\":").unwrap();
+    let (post, smtp) = Post::start().await;
+    let second = start(smtp).await;
+    post.until_arrived("ann@example.org", "=?utf-8?").await;
+    second.until_metrics("rowlock_emails_queued 0").await;
+    assert_eq!(std::fs::read_dir(dir.path().join("queue")).unwrap().count(), 0);
 }

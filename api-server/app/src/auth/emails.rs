@@ -17,6 +17,7 @@ use rowlock_proto::ErrorCode;
 use super::secrets::{EmailToken, hash};
 use super::{orders, sessions};
 use crate::app::App;
+use crate::email_queue::Priority;
 use crate::http::Caller;
 use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
@@ -340,11 +341,8 @@ pub(crate) async fn send_invitation(
 }
 
 async fn send_email(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
-    let message = Email { dedup_key: None, to, subject: subject.to_owned(), text };
-    app.mailer.send(message).await.map_err(|error| {
-        tracing::warn!(%error, "the mailer did not accept an email");
-        Problem::new(ErrorCode::Unavailable, "email can't be sent now")
-    })
+    let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
+    app.email_queue.submit(email, Priority::Personal).await
 }
 
 fn invalid_link_problem() -> Problem {

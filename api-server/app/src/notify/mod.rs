@@ -13,8 +13,8 @@
 //! - A server dies between sending and acknowledging: the last changes are delivered again. An SMS is first looked up
 //!   at its provider; an email has a stable Message-ID, by which mail programs drop the duplicate.
 //! - A transport is down: the feed is retained, and notifications that still apply are sent once it is back.
-//! - An address or number is refused permanently: it is skipped. The mailer retries temporary failures without delaying
-//!   other users.
+//! - An address or number is refused permanently: it is skipped. `email_queue` retries deferred emails without
+//!   delaying other users.
 //! - An event with 20,000 ticket holders is rescheduled: they are notified a page at a time. That is one change in the
 //!   feed, so a server that takes over starts again at the first page. A cancellation has one change per refund, so it
 //!   resumes where it stopped.
@@ -28,7 +28,7 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use api_base::email::{self, Email};
+use api_base::email::{Email, Fault};
 use api_base::sms::{self, SmsSender, to_e164};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
@@ -44,6 +44,7 @@ use self::templates::Notification;
 use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
 use crate::app::App;
 use crate::auth::orders;
+use crate::email_queue::Priority;
 use crate::language::email_language;
 use crate::supervisor::supervise;
 use crate::{bill, find, receipts};
@@ -87,6 +88,8 @@ pub struct Notifier {
     app: App,
     transport: Transport,
     sent: Arc<Mutex<SentKeys>>,
+    /// False if a request causes the notification: no feed delivers it again after a failure.
+    follows_feed: bool,
 }
 
 /// Deduplication keys of sent notifications. A batch is delivered again after a failure, and a sale of both seats and
@@ -106,7 +109,7 @@ impl SentKeys {
 
 impl Notifier {
     pub fn new(app: App, transport: Transport) -> Self {
-        Self { app, transport, sent: Arc::default() }
+        Self { app, transport, sent: Arc::default(), follows_feed: true }
     }
 
     fn lock_sent_keys(&self) -> std::sync::MutexGuard<'_, SentKeys> {
@@ -176,7 +179,7 @@ impl Notifier {
         let Some(event) = none_if_missing(self.app.inventory.event(id).await)? else {
             return Ok(());
         };
-        let mut after = 0;
+        let (mut after, mut outcome, mut last_failed) = (0, Ok(()), false);
         loop {
             let began = Instant::now();
             let page = self.app.inventory.bookings(id, after, PAGE_BOOKINGS).await?.value;
@@ -185,10 +188,13 @@ impl Notifier {
             let notify = |booking: Booking| {
                 async move { self.notify_recipients(&booking, event, trigger).await }.boxed()
             };
-            run_all(page.items.into_iter().map(notify).collect()).await?;
+            let sent = run_all(page.items.into_iter().map(notify).collect()).await;
+            // One page may fail because of a single recipient, for whom the next page must not wait.
+            let is_outage = std::mem::replace(&mut last_failed, sent.is_err()) && last_failed;
+            outcome = outcome.and(sent);
             match last {
-                Some(last) if page.more => after = last,
-                Some(_) | None => return Ok(()),
+                Some(last) if page.more && !is_outage => after = last,
+                Some(_) | None => return outcome,
             }
             pause_after_batch(began).await;
         }
@@ -232,8 +238,12 @@ impl Notifier {
 
     /// Sends an email. `about` describes it in logs, which never name the recipient.
     async fn send_email(&self, message: Email, about: impl Display) -> Result<(), Error> {
-        match self.app.mailer.send(message).await {
-            Err(error) if email::is_permanent(&error) => {
+        if !self.follows_feed {
+            let queued = self.app.email_queue.submit(message, Priority::Personal).await;
+            return queued.map_err(|problem| unavailable(problem.code().as_str()));
+        }
+        match self.app.email_queue.try_send(message).await {
+            Err(error) if error.fault == Fault::Rejected => {
                 tracing::warn!(%about, %error, "an email was refused");
                 Ok(())
             }
@@ -347,7 +357,8 @@ pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), 
     if !app.mailer.is_configured() {
         return Ok(());
     }
-    Notifier::new(app.clone(), Transport::Email).notify(booking, Trigger::Sold).await
+    let notifier = Notifier { follows_feed: false, ..Notifier::new(app.clone(), Transport::Email) };
+    notifier.notify(booking, Trigger::Sold).await
 }
 
 /// Starts one consumer loop for each shard and transport. Each loop releases its lease when `stop` is cancelled.

@@ -139,6 +139,7 @@ impl Notification<'_> {
         Email {
             dedup_key: Some(self.trigger.dedup_key(booking, self.recipient)),
             to: to.to_owned(),
+            reply_to: None,
             subject: format!("{subject}: {name}"),
             text: format!(
                 "{name}\n{date}\n{venue}, {city}\n\n{before}{places}\n\n{after}\n{link}\n{receipt}"
@@ -279,6 +280,7 @@ pub(super) fn passed_over(skipped: PassedOver, event: &Event, to: &str, public_u
     Email {
         dedup_key: Some(skipped.dedup_key()),
         to: to.to_owned(),
+        reply_to: None,
         subject: t!("Places that you can't have: {0}", name),
         text: format!(
             "{name}\n{date}\n{venue}, {city}\n\n{}\n{public_url}/events/{id}\n",

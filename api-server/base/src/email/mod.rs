@@ -1,18 +1,28 @@
-//! Emails to users, and the mailers that send them. Mailers must not log emails, which contain secrets.
+//! Emails to users, and the mailers that send them. A mailer makes one attempt; its caller retries. Mailers must not
+//! log emails, which contain secrets.
 
+mod failure;
+mod mime;
 pub mod smtp;
 
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
 use futures_util::future::BoxFuture;
+use lettre::message::Mailbox;
+use serde::{Deserialize, Serialize};
+
+pub use self::failure::{Failure, Fault};
+use self::mime::Encoding;
 
 /// An email in plain text.
-#[derive(Clone)]
+#[derive(Clone, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Email {
     /// Stable Message-ID of an email that may be sent twice, so that mail programs drop the duplicate.
     pub dedup_key: Option<String>,
     pub to: String,
+    pub reply_to: Option<String>,
     pub subject: String,
     pub text: String,
 }
@@ -23,16 +33,14 @@ impl std::fmt::Debug for Email {
     }
 }
 
-/// Returns true if a mailer's error means that the email can never be sent.
-pub fn is_permanent(error: &std::io::Error) -> bool {
-    error.kind() == std::io::ErrorKind::InvalidInput
+/// Returns a name that no other email has. It sorts by time.
+pub fn unique_name() -> String {
+    format!("{}-{:016x}", crate::time::now_ms(), rand::random::<u64>())
 }
 
 pub trait Mailer: Send + Sync + std::fmt::Debug {
-    /// Accepts an email for delivery, which does not guarantee that it arrives. If the email can never be sent,
-    /// [`is_permanent`] is true for the error; any other error means that the mailer is unavailable. Errors are
-    /// logged, so they must not name the recipient.
-    fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>>;
+    /// Hands an email over for delivery, which does not guarantee that it arrives.
+    fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>>;
 
     /// Returns true if this mailer can send anything at all.
     fn is_configured(&self) -> bool {
@@ -45,8 +53,8 @@ pub trait Mailer: Send + Sync + std::fmt::Debug {
 pub struct NullMailer;
 
 impl Mailer for NullMailer {
-    fn send(&self, _email: Email) -> BoxFuture<'_, std::io::Result<()>> {
-        Box::pin(async { Err(std::io::Error::other("no mailer is configured")) })
+    fn send(&self, _email: Email) -> BoxFuture<'_, Result<(), Failure>> {
+        Box::pin(async { Err(Fault::Unavailable.because("no mailer is configured")) })
     }
 
     fn is_configured(&self) -> bool {
@@ -58,48 +66,37 @@ impl Mailer for NullMailer {
 #[derive(Debug)]
 pub struct Spool {
     directory: PathBuf,
-    from: String,
+    from: Mailbox,
 }
 
 impl Spool {
-    /// Creates the directory if it is missing, readable for this user alone: emails contain secrets.
+    /// Creates the directory if it is missing, readable for this user alone: emails contain secrets. A sender without
+    /// an address is taken as a name, since the program that sends the files may set the address.
     pub fn open(directory: PathBuf, from: String) -> std::io::Result<Self> {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
+        let from = match from.parse() {
+            Ok(from) => from,
+            Err(_) => {
+                let address = "noreply@localhost".parse().map_err(std::io::Error::other)?;
+                Mailbox::new(Some(mime::one_line(&from)), address)
+            }
+        };
         Ok(Self { directory, from })
     }
-
-    fn render(&self, email: &Email, id: &str) -> String {
-        let date = jiff::fmt::rfc2822::DateTimePrinter::new()
-            .timestamp_to_string(&jiff::Timestamp::now())
-            .unwrap_or_default();
-        let text = email.text.replace("\r\n", "\n").replace('\n', "\r\n");
-        format!(
-            "From: {}\r\nTo: <{}>\r\nSubject: {}\r\nDate: {date}\r\nMessage-ID: <{id}@rowlock>\r\n\
-             MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n\
-             Content-Transfer-Encoding: 8bit\r\n\r\n{text}",
-            sanitise_header(&self.from),
-            sanitise_header(&email.to),
-            sanitise_header(&email.subject),
-        )
-    }
-}
-
-/// Removes control characters, so that a value can't inject further header lines.
-fn sanitise_header(text: &str) -> String {
-    text.chars().filter(|character| !character.is_control()).collect()
 }
 
 impl Mailer for Spool {
-    fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, mut email: Email) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async move {
-            let fresh = || format!("{}-{:016x}", crate::time::now_ms(), rand::random::<u64>());
-            let id = email.dedup_key.clone().unwrap_or_else(fresh);
-            let text = self.render(&email, &id);
-            let (part, whole) = (format!("{id}.part"), self.directory.join(format!("{id}.eml")));
-            let part = self.directory.join(part);
+            let id = email.dedup_key.get_or_insert_with(unique_name).clone();
+            let (_, bytes) = mime::encode(&self.from, &email, Encoding::EightBit)?;
+            let [part, whole] = ["part", "eml"].map(|it| self.directory.join(format!("{id}.{it}")));
             // Renamed when complete, so that the program that sends the emails never finds a partial file.
-            tokio::fs::write(&part, text).await?;
-            tokio::fs::rename(&part, &whole).await
+            let written = async {
+                tokio::fs::write(&part, bytes).await?;
+                tokio::fs::rename(&part, &whole).await
+            };
+            written.await.map_err(|error| Fault::Unavailable.because(error))
         })
     }
 }
@@ -108,35 +105,44 @@ impl Mailer for Spool {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn spooled_email_is_one_file_without_injected_headers() {
+    async fn spooled(subject: &str, text: &str) -> String {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::open(dir.path().join("out"), "Shop <shop@example.org>".to_owned());
-        let email = Email {
-            dedup_key: None,
-            to: "ann@example.org>\r\nBcc: <all@example.org".to_owned(),
-            subject: "Hello\nX-Evil: yes".to_owned(),
-            text: "One\nTwo".to_owned(),
-        };
+        let (subject, text) = (subject.to_owned(), text.to_owned());
+        let email = Email { to: "ann@example.org".to_owned(), subject, text, ..Email::default() };
         spool.unwrap().send(email).await.unwrap();
         let files: Vec<_> = std::fs::read_dir(dir.path().join("out")).unwrap().collect();
         assert_eq!(files.len(), 1);
         let path = files[0].as_ref().unwrap().path();
         assert_eq!(path.extension().unwrap(), "eml");
-        let text = std::fs::read_to_string(path).unwrap();
-        let (head, body) = text.split_once("\r\n\r\n").unwrap();
-        assert_eq!(body, "One\r\nTwo");
+        std::fs::read_to_string(path).unwrap()
+    }
+
+    #[tokio::test]
+    async fn spooled_email_is_one_file_without_injected_headers() {
+        let file = spooled("Hello\nX-Evil: yes", "One\nZwölf").await;
+        let (head, body) = file.split_once("\r\n\r\n").unwrap();
+        assert_eq!(body, "One\r\nZwölf");
         let names: Vec<_> = head.lines().map(|it| it.split(':').next().unwrap()).collect();
         let expected = [
             "From",
             "To",
             "Subject",
-            "Date",
             "Message-ID",
             "MIME-Version",
             "Content-Type",
             "Content-Transfer-Encoding",
+            "Date",
         ];
         assert_eq!(names, expected);
+    }
+
+    #[tokio::test]
+    async fn spooled_email_has_no_raw_subject_control_character_or_long_line() {
+        let file = spooled("Grüße\0", &format!("a\0b\rc\u{1b}\n{}", "ä".repeat(1_506))).await;
+        assert!(file.is_ascii() && file.contains("Subject: =?utf-8?"), "{file}");
+        for line in file.split("\r\n") {
+            assert!(line.len() <= 998 && !line.contains(char::is_control), "{line:?}");
+        }
     }
 }

@@ -1,67 +1,71 @@
-//! Emails by SMTP.
+//! Emails by SMTP, over a pool of connections.
+//!
+//! lettre speaks the protocol, but its transport and pool are not used. The transport's timeout covers only the TCP
+//! connect, its pool takes back a connection whose dialogue was cancelled, and its errors don't say which command failed.
 //!
 //! The code handles these failures:
-//! - The server accepts no email (it is down, full, or rejects our password): the email is retried for a few minutes.
-//!   Then the error goes to the caller, which may send it again.
-//! - The server defers one email (unknown domain, full mailbox): it is retried in the background for an hour, the
-//!   lifetime of its links, and delays no other email.
-//! - Too many emails are deferred: that counts as a server failure, as above.
-//! - The server rejects an email permanently: it is dropped.
+//! - The server falls silent at any point: the attempt times out.
+//! - An attempt fails or is cancelled: its connection is closed, since a late reply would be read as the next email's.
+//! - The server has closed an idle connection, or allows only so many emails on one: a new connection is tried at once.
 
 use std::error::Error as _;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use lettre::message::header::ContentType;
-use lettre::message::{Mailbox, Message};
+use lettre::Address;
+use lettre::message::Mailbox;
 use lettre::transport::smtp;
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::client::{AsyncSmtpConnection, Tls, TlsParameters};
+use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
+use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
 use percent_encoding::percent_decode_str;
+use reqwest::Url;
 use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
 
-use super::{Email, Mailer};
+use super::failure::Stage;
+use super::mime::{self, Encoding};
+use super::{Email, Failure, Fault, Mailer};
 use crate::secret::Secret;
 
-/// Timeout of one attempt, which covers the whole SMTP dialogue.
+/// Timeout of one attempt, from the connect to the reply that accepts the email.
 const TRY_TIME_MAX: Duration = Duration::from_secs(20);
-/// Pauses between tries while the server accepts no email.
-const PAUSES: [Duration; 4] = [
-    Duration::from_secs(1),
-    Duration::from_secs(5),
-    Duration::from_secs(30),
-    Duration::from_secs(120),
-];
-/// Pauses before each try of an email that was deferred.
-const DEFERRED_PAUSES: [Duration; 6] = [
-    Duration::from_secs(5),
-    Duration::from_secs(60),
-    Duration::from_secs(5 * 60),
-    Duration::from_secs(10 * 60),
-    Duration::from_secs(20 * 60),
-    Duration::from_secs(25 * 60),
-];
-/// Largest number of emails that may be deferred at the same time.
-const DEFERRED_MAX: usize = 1_024;
+const CONNECTIONS_MAX: usize = 10;
+/// A connection is closed after it was unused for this long.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
+const QUIT_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{0:?} is no sender such as `Shop <shop@example.org>`")]
     From(String),
-    #[error("the address of the mail server can't be read")]
-    Address(#[from] smtp::Error),
+    #[error(
+        "the mail server's address must be smtps://host, smtp://host?tls=required or smtp://host"
+    )]
+    Address,
+    #[error("TLS can't be set up for the mail server")]
+    Tls(#[from] smtp::Error),
     #[error("a password would go over the network as it is: use smtps:// or ?tls=required")]
     PlaintextPassword,
 }
 
+/// Unused connections, each with the time of its last use. The newest is last.
+type Idle = Mutex<Vec<(AsyncSmtpConnection, Instant)>>;
+
 /// A mail server.
 pub struct Smtp {
-    transport: AsyncSmtpTransport<Tokio1Executor>,
+    host: String,
+    port: u16,
+    tls: Tls,
+    hello: ClientId,
+    credentials: Option<Credentials>,
     from: Mailbox,
-    pauses: &'static [Duration],
-    deferred_pauses: &'static [Duration],
-    deferred: Arc<Semaphore>,
+    try_time_max: Duration,
+    /// One permit for each attempt that is under way.
+    attempts: Semaphore,
+    idle: Arc<Idle>,
 }
 
 impl std::fmt::Debug for Smtp {
@@ -70,204 +74,178 @@ impl std::fmt::Debug for Smtp {
     }
 }
 
-/// Reason why an email was not accepted. The server's reply text is not kept: it repeats the address, and errors end up
-/// in logs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum Failure {
-    #[error("the mail server rejected this email ({0})")]
-    Permanent(Cause),
-    #[error("the mail server deferred this email ({0})")]
-    Temporary(Cause),
-    #[error("the mail server accepts no email now ({0})")]
-    Server(Cause),
-}
-
-/// Outcome of an attempt, without the server's reply text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum Cause {
-    #[error("status {0}")]
-    Status(u16),
-    #[error("no answer in time")]
-    Timeout,
-    #[error("no secure connection")]
-    Tls,
-    #[error("a required SMTP extension is missing")]
-    Unsupported,
-    #[error("malformed reply")]
-    Unreadable,
-    #[error("no connection")]
-    Unreachable,
-}
-
-impl Cause {
-    fn of(error: &smtp::Error) -> Self {
-        if let Some(status) = error.status() {
-            Self::Status(status.into())
-        } else if error.is_client() {
-            Self::Unsupported
-        } else if error.is_timeout() {
-            Self::Timeout
-        } else if error.is_tls() {
-            Self::Tls
-        } else if error.is_response() {
-            Self::Unreadable
-        } else {
-            Self::Unreachable
-        }
-    }
-}
-
-impl Failure {
-    fn of(error: &smtp::Error, address: &str) -> Self {
-        let cause = Cause::of(error);
-        let Cause::Status(status) = cause else {
-            // Few servers accept non-ASCII addresses (RFC 6531), so that failure is permanent. Other failures without a
-            // status are retried: the email may have been accepted, but a duplicate does no harm.
-            let odd = cause == Cause::Unsupported && !address.is_ascii();
-            return if odd { Self::Permanent(cause) } else { Self::Server(cause) };
-        };
-        let reply_text = error.source().map(ToString::to_string).unwrap_or_default();
-        match (status, status_subject(&reply_text)) {
-            // The server rejects our login or our sender address.
-            (530 | 534 | 535 | 538, _) => Self::Server(cause),
-            _ if is_about_sender(&reply_text) => Self::Server(cause),
-            // A policy rejection, which an operator on either side may still fix.
-            (500.., Some(7)) => Self::Temporary(cause),
-            (500.., _) => Self::Permanent(cause),
-            // An enhanced status code, if present, shows whether the problem is with the recipient or with the server.
-            (_, Some(1 | 2)) => Self::Temporary(cause),
-            (_, Some(3)) | (421 | 432 | 452 | 454, _) => Self::Server(cause),
-            (_, _) => Self::Temporary(cause),
-        }
-    }
-}
-
-/// Returns the second number of an enhanced status code such as 4.1.2 (RFC 3463), which names the subject of the
-/// failure: 1 an address, 2 a mailbox, 3 the mail system, 7 security or policy.
-fn status_subject(reply_text: &str) -> Option<u8> {
-    let (class, rest) = reply_text.split_once('.')?;
-    let (subject, _) = rest.split_once('.')?;
-    if matches!(class, "4" | "5") { subject.parse().ok() } else { None }
-}
-
-/// Returns true if the reply's enhanced status code is about the sender address.
-fn is_about_sender(reply_text: &str) -> bool {
-    let status = reply_text.split_whitespace().next();
-    matches!(status, Some("4.1.7" | "4.1.8" | "5.1.7" | "5.1.8"))
-}
-
 impl Smtp {
     /// Creates a mailer. `url` is `smtps://host`, or `smtp://host?tls=required` for STARTTLS, or `smtp://host` for a
-    /// server on this machine. If the URL names a user, `password` is needed.
+    /// server on this machine. If the URL names a user, `password` is needed. A path is the name in `EHLO`.
     pub fn new(url: &str, password: Option<&Secret>, from: &str) -> Result<Self, Error> {
         let from = from.parse().map_err(|_| Error::From(from.to_owned()))?;
-        let mut builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(url)?;
-        if let Some(password) = password {
-            if url.starts_with("smtp://") && !url.contains("tls=required") {
+        let url = Url::parse(url).map_err(|_| Error::Address)?;
+        let host = url.host_str().ok_or(Error::Address)?.trim_matches(['[', ']']).to_owned();
+        let mode = url.query_pairs().find(|(name, _)| name == "tls").map(|(_, value)| value);
+        let parameters = || TlsParameters::new(host.clone());
+        let (tls, port) = match (url.scheme(), mode.as_deref()) {
+            ("smtps", _) => (Tls::Wrapper(parameters()?), smtp::SUBMISSIONS_PORT),
+            ("smtp", Some("required")) => (Tls::Required(parameters()?), smtp::SUBMISSION_PORT),
+            ("smtp", Some("opportunistic") | None) if password.is_some() => {
                 return Err(Error::PlaintextPassword);
             }
-            builder = builder
-                .credentials(Credentials::new(user_in_url(url), password.reveal().to_owned()));
-        }
-        let transport = builder.timeout(Some(TRY_TIME_MAX)).build();
-        let deferred = Arc::new(Semaphore::new(DEFERRED_MAX));
-        Ok(Self { transport, from, pauses: &PAUSES, deferred_pauses: &DEFERRED_PAUSES, deferred })
-    }
-
-    /// Removes the pauses between tries.
-    #[doc(hidden)]
-    pub fn without_pauses(self) -> Self {
-        Self { pauses: &[Duration::ZERO; 4], deferred_pauses: &[Duration::ZERO; 6], ..self }
-    }
-
-    fn build_message(&self, email: &Email, to: &Address) -> std::io::Result<Message> {
-        let to = Mailbox::new(None, to.clone());
-        let message = Message::builder().from(self.from.clone()).to(to).subject(&email.subject);
-        let message = match &email.dedup_key {
-            Some(name) => message.message_id(Some(format!("<{name}@rowlock>"))),
-            None => message,
-        };
-        let message = message.header(ContentType::TEXT_PLAIN);
-        message.body(email.text.clone()).map_err(|_| permanent_error("the email can't be encoded"))
-    }
-
-    /// Retries a deferred email in the background. Returns false if too many emails are deferred already.
-    fn defer(&self, message: &Message, address: &str) -> bool {
-        let Ok(permit) = Arc::clone(&self.deferred).try_acquire_owned() else { return false };
-        let (transport, pauses) = (self.transport.clone(), self.deferred_pauses);
-        let (message, address) = (message.clone(), address.to_owned());
-        tokio::spawn(async move {
-            for pause in pauses {
-                tokio::time::sleep(*pause).await;
-                match try_once(&transport, &message, &address).await {
-                    Ok(()) => return drop(permit),
-                    Err(Failure::Permanent(_)) => break,
-                    Err(Failure::Temporary(_) | Failure::Server(_)) => {}
-                }
+            ("smtp", Some("opportunistic")) => {
+                (Tls::Opportunistic(parameters()?), smtp::SUBMISSION_PORT)
             }
-            // Never log the recipient.
-            tracing::warn!("a deferred email was dropped");
-            drop(permit);
+            ("smtp", None) => (Tls::None, smtp::SMTP_PORT),
+            _ => return Err(Error::Address),
+        };
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        let password = password.map(|it| it.reveal().to_owned());
+        let password = password.or_else(|| url.password().map(decode));
+        Ok(Self {
+            port: url.port().unwrap_or(port),
+            host,
+            tls,
+            hello: match url.path().trim_matches('/') {
+                "" => ClientId::default(),
+                name => ClientId::Domain(name.to_owned()),
+            },
+            credentials: password.map(|it| Credentials::new(decode(url.username()), it)),
+            from,
+            try_time_max: TRY_TIME_MAX,
+            attempts: Semaphore::new(CONNECTIONS_MAX),
+            idle: Arc::default(),
+        })
+    }
+
+    /// Changes the timeout of an attempt.
+    #[doc(hidden)]
+    pub fn with_timeout(self, try_time_max: Duration) -> Self {
+        Self { try_time_max, ..self }
+    }
+
+    async fn connect(&self) -> Result<AsyncSmtpConnection, smtp::Error> {
+        let wrapper = if let Tls::Wrapper(tls) = &self.tls { Some(tls.clone()) } else { None };
+        // Each address of the host gets a part of the time, so that an unreachable one doesn't hide the others.
+        let (server, time_max) = ((self.host.as_str(), self.port), Some(self.try_time_max / 3));
+        let mut connection =
+            AsyncSmtpConnection::connect_tokio1(server, time_max, &self.hello, wrapper, None)
+                .await?;
+        match &self.tls {
+            Tls::Opportunistic(_) if !connection.can_starttls() => {}
+            Tls::Opportunistic(tls) | Tls::Required(tls) => {
+                connection.starttls(tls.clone(), &self.hello).await?;
+            }
+            Tls::Wrapper(_) | Tls::None => {}
+        }
+        if let Some(credentials) = &self.credentials {
+            connection.auth(DEFAULT_MECHANISMS, credentials).await?;
+        }
+        Ok(connection)
+    }
+
+    /// Returns a connection on which the server has accepted the sender.
+    async fn begin(&self, to: &Address) -> Result<AsyncSmtpConnection, Failure> {
+        let used = lock(&self.idle).pop();
+        if let Some((mut connection, _)) = used
+            && self.name_sender(&mut connection, to).await.is_ok()
+        {
+            return Ok(connection);
+        }
+        let mut connection =
+            self.connect().await.map_err(|error| failure(Stage::Sender, &error))?;
+        self.name_sender(&mut connection, to).await?;
+        Ok(connection)
+    }
+
+    async fn name_sender(
+        &self,
+        connection: &mut AsyncSmtpConnection,
+        to: &Address,
+    ) -> Result<(), Failure> {
+        let is_ascii = |address: &Address| address.to_string().is_ascii();
+        let mut options = Vec::new();
+        if !is_ascii(to) || !is_ascii(&self.from.email) {
+            // Few servers accept non-ASCII addresses (RFC 6531).
+            let server = connection.server_info();
+            if !server.supports_feature(Extension::SmtpUtfEight) {
+                let fault = if is_ascii(to) { Fault::Unavailable } else { Fault::Rejected };
+                return Err(fault.because("the address needs SMTPUTF8, which the server lacks"));
+            }
+            options.push(MailParameter::SmtpUtfEight);
+            if server.supports_feature(Extension::EightBitMime) {
+                options.push(MailParameter::Body(MailBodyParameter::EightBitMime));
+            }
+        }
+        let reply = connection.command(Mail::new(Some(self.from.email.clone()), options)).await;
+        reply.map(drop).map_err(|error| failure(Stage::Sender, &error))
+    }
+
+    /// Sends a message, and returns its connection. `stage` is kept current, for a caller that times out.
+    async fn deliver(
+        &self,
+        to: Address,
+        message: &[u8],
+        stage: &mut Stage,
+    ) -> Result<AsyncSmtpConnection, Failure> {
+        let mut connection = self.begin(&to).await?;
+        let dialogue = async {
+            *stage = Stage::Recipient;
+            connection.command(Rcpt::new(to, Vec::new())).await?;
+            *stage = Stage::Content;
+            connection.command(Data).await?;
+            connection.message(message).await
+        };
+        let reply = dialogue.await;
+        reply.map(|_| connection).map_err(|error| failure(*stage, &error))
+    }
+
+    /// Keeps a connection for the next email, and closes it if none comes.
+    fn keep(&self, connection: AsyncSmtpConnection) {
+        lock(&self.idle).push((connection, Instant::now()));
+        let idle = Arc::downgrade(&self.idle);
+        tokio::spawn(async move {
+            tokio::time::sleep(IDLE_TIME_MAX).await;
+            let Some(idle) = idle.upgrade() else { return };
+            let is_old = |(_, used): &mut (_, Instant)| used.elapsed() >= IDLE_TIME_MAX;
+            let old: Vec<_> = lock(&idle).extract_if(.., is_old).collect();
+            for (mut connection, _) in old {
+                // The connection is closed whether or not the server answers.
+                timeout(QUIT_TIME_MAX, connection.abort()).await.unwrap_or_default();
+            }
         });
-        true
     }
 }
 
-/// Parses an address without a display name, as accounts have them. The domain is written in ASCII, which every mail
-/// server accepts.
-fn parse_address(text: &str) -> Option<Address> {
-    // Older accounts may have angle brackets around their address.
-    let bare = text.strip_prefix('<').and_then(|rest| rest.strip_suffix('>')).unwrap_or(text);
-    let address: Address = bare.parse().ok()?;
-    let domain = idna::domain_to_ascii(address.domain()).ok()?;
-    Address::new(address.user(), domain).ok()
+fn lock(idle: &Idle) -> MutexGuard<'_, Vec<(AsyncSmtpConnection, Instant)>> {
+    idle.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn try_once(
-    transport: &AsyncSmtpTransport<Tokio1Executor>,
-    message: &Message,
-    address: &str,
-) -> Result<(), Failure> {
-    let sent = transport.send(message.clone()).await;
-    sent.map(drop).map_err(|error| Failure::of(&error, address))
-}
-
-fn permanent_error(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> std::io::Error {
-    std::io::Error::new(std::io::ErrorKind::InvalidInput, error)
-}
-
-/// Returns the user in the mail server's URL, decoded.
-fn user_in_url(url: &str) -> String {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let user = rest.split_once('@').map_or("", |(user, _)| user);
-    let user = user.split(':').next().unwrap_or("");
-    percent_decode_str(user).decode_utf8_lossy().into_owned()
+fn failure(stage: Stage, error: &smtp::Error) -> Failure {
+    if let Some(status) = error.status() {
+        let text = error.source().map(ToString::to_string).unwrap_or_default();
+        return stage.failure(status.into(), &text);
+    }
+    stage.fault().because(if error.is_client() {
+        "the server offers no STARTTLS, or no login by password"
+    } else if error.is_timeout() {
+        "no answer in time"
+    } else if error.is_tls() {
+        "no secure connection"
+    } else if error.is_response() {
+        "incomplete or malformed reply"
+    } else {
+        "no connection"
+    })
 }
 
 impl Mailer for Smtp {
-    fn send(&self, email: Email) -> BoxFuture<'_, std::io::Result<()>> {
+    fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async move {
-            let to = parse_address(&email.to)
-                .ok_or_else(|| permanent_error("invalid recipient address"))?;
-            let message = self.build_message(&email, &to)?;
-            let mut pauses = self.pauses.iter();
-            loop {
-                let failure = match try_once(&self.transport, &message, to.as_ref()).await {
-                    Ok(()) => return Ok(()),
-                    Err(failure) => failure,
-                };
-                match failure {
-                    Failure::Permanent(_) => return Err(permanent_error(failure)),
-                    Failure::Temporary(_) if self.defer(&message, to.as_ref()) => {
-                        tracing::info!(%failure, "an email was deferred");
-                        return Ok(());
-                    }
-                    Failure::Temporary(_) | Failure::Server(_) => {}
-                }
-                let Some(pause) = pauses.next() else { return Err(std::io::Error::other(failure)) };
-                tracing::debug!(%failure, "retrying an email");
-                tokio::time::sleep(*pause).await;
-            }
+            let (to, message) = mime::encode(&self.from, &email, Encoding::SevenBit)?;
+            let _permit = self.attempts.acquire().await;
+            let mut stage = Stage::Sender;
+            let attempt = Box::pin(self.deliver(to, &message, &mut stage));
+            let sent = timeout(self.try_time_max, attempt).await;
+            let connection = sent.map_err(|_| stage.fault().because("no answer in time"))??;
+            self.keep(connection);
+            Ok(())
         })
     }
 }
@@ -280,36 +258,16 @@ mod tests {
     fn password_requires_tls() {
         let secret = Secret::new("hidden");
         let with = |url: &str| Smtp::new(url, Some(&secret), "Shop <shop@example.org>");
-        assert!(matches!(with("smtp://shop@mail.example").unwrap_err(), Error::PlaintextPassword));
-        assert!(with("smtps://shop@mail.example").is_ok());
-        assert!(with("smtp://shop@mail.example?tls=required").is_ok());
+        for plain in ["", "?tls=opportunistic", "?x=tls=required"] {
+            let error = with(&format!("smtp://shop@mail.example{plain}")).unwrap_err();
+            assert!(matches!(error, Error::PlaintextPassword));
+        }
+        assert_eq!(with("smtp://shop@mail.example?tls=required").unwrap().port, 587);
+        let smtp = with("smtps://shop%40example.org@mail.example").unwrap();
+        let login = Credentials::new("shop@example.org".to_owned(), "hidden".to_owned());
+        assert_eq!((smtp.port, smtp.credentials), (465, Some(login)));
         assert!(Smtp::new("smtp://127.0.0.1", None, "Shop <shop@example.org>").is_ok());
         assert!(matches!(Smtp::new("smtp://h", None, "nobody").unwrap_err(), Error::From(_)));
-        assert!(matches!(
-            Smtp::new("http://h", None, "a@b.example").unwrap_err(),
-            Error::Address(_)
-        ));
-        assert_eq!(user_in_url("smtps://shop%40example.org@mail.example:465"), "shop@example.org");
-        assert_eq!(user_in_url("smtps://shop+a=b@mail.example"), "shop+a=b");
-        assert_eq!(user_in_url("smtps://mail.example"), "");
-    }
-
-    #[test]
-    fn recipient_is_parsed_as_a_bare_ascii_address() {
-        let read = |text| parse_address(text).map(|address| address.to_string());
-        assert_eq!(read("ann@example.org").as_deref(), Some("ann@example.org"));
-        assert_eq!(read("<ann@example.org>").as_deref(), Some("ann@example.org"));
-        assert_eq!(read("ann@bücher.example").as_deref(), Some("ann@xn--bcher-kva.example"));
-        assert_eq!(read("x<bea@example.org>"), None);
-        assert_eq!(read("Bea <bea@example.org>"), None);
-    }
-
-    #[test]
-    fn subject_is_parsed_from_an_enhanced_status_code() {
-        assert_eq!(status_subject("4.1.2 <x@y.example>: Domain not found"), Some(1));
-        assert_eq!(status_subject("5.7.8 Error: authentication failed"), Some(7));
-        for plain in ["not now", "", "mail.example.org says no", "4.x.2", "4. no"] {
-            assert_eq!(status_subject(plain), None, "{plain}");
-        }
+        assert!(matches!(Smtp::new("http://h", None, "a@b.example").unwrap_err(), Error::Address));
     }
 }

@@ -15,7 +15,7 @@ export default async function write({ event: id, me, signal }) {
   const before = JSON.parse(localStorage.getItem(kept) ?? "{}");
   const side = el("section.card.stack", { "aria-live": "polite" });
   const about = () =>
-    fill(side, el("h2", t("How it works")), el("p.soft", t("You see the email and the number of recipients before anything is sent. Replies go to the address that this server sends from.")));
+    fill(side, el("h2", t("How it works")), el("p.soft", t("You see the email and the number of recipients before anything is sent. It names your organisation, and replies go to its email address, or else to yours. An event can have five messages a day.")));
 
   /** Asks the server for one page after the other, and calls `step` with each. Stops when the user leaves the page. */
   async function all(message, step) {

@@ -1,0 +1,140 @@
+//! Daily budgets of the emails that organisers trigger: messages to all ticket holders, and tickets that are sent again.
+//! They keep one organisation from spoiling the sender's reputation, or using up the mail provider's quota, for all.
+//!
+//! The cluster counts, so the budgets hold across API servers and restarts. Until an upgrade to cluster version 2 is
+//! finalised, each server counts for itself.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+
+use api_base::problem::Problem;
+use api_base::time;
+use rowlock_client::budgets::{Charge, Counter, DAY_MS};
+use rowlock_client::types::{BookingId, Event, OrganisationId};
+use rowlock_client::{Client, Error};
+use rowlock_proto::ErrorCode;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+/// Limits of different texts.
+const EVENT_MESSAGES_MAX: u32 = 5;
+const SELLER_MESSAGES_MAX: u32 = 20;
+const BOOKING_EMAILS_MAX: u32 = 5;
+/// Default limit of a seller's emails.
+pub const SELLER_EMAILS_MAX: u32 = 50_000;
+
+/// One of a seller's budgets, and a charge to it.
+struct Cost {
+    /// Clients see the name in `violatedPolicies`. The cluster stores its hash.
+    policy: &'static str,
+    /// The unit and scope of the limit, for the refusal.
+    unit: &'static str,
+    charge: Charge,
+}
+
+impl Cost {
+    /// Charges for `item`, which counts once, to the counter that `policy` has for `subject`.
+    fn new(
+        (policy, unit): (&'static str, &'static str),
+        (subject, item): (&[u8], &[u8]),
+        amount: u32,
+        limit: u32,
+    ) -> Self {
+        let counter = hash(&[policy.as_bytes(), subject].concat());
+        Self { policy, unit, charge: Charge { counter, item: hash(item), amount, limit } }
+    }
+}
+
+fn hash(bytes: &[u8]) -> u64 {
+    Sha256::digest(bytes).first_chunk().map_or(0, |first| u64::from_be_bytes(*first))
+}
+
+#[derive(Debug)]
+pub struct EmailBudget {
+    inventory: Client,
+    emails_max: u32,
+    /// Today's counters, by day, seller and id, while the cluster can't keep them.
+    local: Mutex<HashMap<(u64, OrganisationId, u64), Counter>>,
+}
+
+impl EmailBudget {
+    pub(crate) fn new(inventory: Client, emails_max: u32) -> Self {
+        Self { inventory, emails_max, local: Mutex::default() }
+    }
+
+    /// Charges for a part of a message. `text` identifies the message, and `part` these `emails` recipients of it, so
+    /// that a repeated request is free.
+    pub async fn spend_on_message(
+        &self,
+        event: &Event,
+        text: &[u8],
+        part: &[u8],
+        emails: usize,
+    ) -> Result<(), Problem> {
+        let of_event = ("event-messages", "messages for an event");
+        let of_seller = ("organisation-messages", "different messages for an organisation");
+        let costs = [
+            Cost::new(of_event, (&event.id.to_bytes(), text), 1, EVENT_MESSAGES_MAX),
+            Cost::new(of_seller, (&[], text), 1, SELLER_MESSAGES_MAX),
+            self.emails(&[text, part].concat(), u32::try_from(emails).unwrap_or(u32::MAX)),
+        ];
+        self.spend(event, &costs).await
+    }
+
+    /// Charges for an email that staff have sent to the buyer of a booking.
+    pub async fn spend_on_booking(&self, event: &Event, booking: BookingId) -> Result<(), Problem> {
+        let (policy, item) =
+            (("booking-emails", "emails for a booking"), rand::random::<[u8; 8]>());
+        let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, BOOKING_EMAILS_MAX);
+        self.spend(event, &[cost, self.emails(&item, 1)]).await
+    }
+
+    fn emails(&self, item: &[u8], count: u32) -> Cost {
+        let policy = ("organisation-emails", "emails for an organisation");
+        Cost::new(policy, (&[], item), count, self.emails_max)
+    }
+
+    async fn spend(&self, event: &Event, costs: &[Cost]) -> Result<(), Problem> {
+        let seller = event.spec.organisation.unwrap_or(OrganisationId(0));
+        let charges: Vec<Charge> = costs.iter().map(|cost| cost.charge).collect();
+        let over = match self.inventory.spend_budget(seller, &charges).await {
+            Ok(_) => None,
+            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => {
+                usize::try_from(refusal.limit).ok()
+            }
+            // Nodes of version 1 can't decode the command.
+            Err(Error::Refused(refusal))
+                if matches!(
+                    refusal.code,
+                    ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed
+                ) =>
+            {
+                self.spend_locally(seller, &charges)
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let Some(Cost { policy, unit, charge }) = over.and_then(|at| costs.get(at)) else {
+            return Ok(());
+        };
+        let detail = format!(
+            "the limit is {} {unit} a day; send this again after midnight UTC",
+            charge.limit
+        );
+        Err(Problem::new(ErrorCode::RateLimited, detail)
+            .with("violatedPolicies", json!([policy]))
+            .retry_after((DAY_MS - time::now_ms() % DAY_MS).div_ceil(1_000)))
+    }
+
+    /// Counts all charges, or returns the position of the first that is over its limit.
+    fn spend_locally(&self, seller: OrganisationId, charges: &[Charge]) -> Option<usize> {
+        let today = time::now_ms() / DAY_MS;
+        let mut counters = self.local.lock().unwrap_or_else(PoisonError::into_inner);
+        counters.retain(|(day, ..), _| *day == today);
+        let key = |charge: &Charge| (today, seller, charge.counter);
+        let over = charges.iter().position(|it| !counters.entry(key(it)).or_default().allows(it));
+        if over.is_none() {
+            charges.iter().for_each(|it| counters.entry(key(it)).or_default().add(it));
+        }
+        over
+    }
+}
