@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 
 use icu_normalizer::ComposingNormalizerBorrowed;
 
-/// The first three letters of month names in several languages, as spreadsheets abbreviate them.
-const MONTHS: &str = "jan|feb|fév|fev|mar|mär|apr|avr|abr|mai|may|mag|maj|jun|jui|giu|jul|lug|aug|aoû|ago|sep|set|\
-    oct|okt|ott|out|nov|dec|dez|déc|dic";
+use crate::dates;
+
+/// Maximum number of bytes of a cell that a message quotes.
+const SHOWN_BYTES_MAX: usize = 60;
 /// Placeholders that programs write for a missing value.
-const NOTHING: &str = "n/a|nan|null|none|undefined|inf|infinity|-inf|#n/a|#n/d|#nv|#n/v";
+const NOTHING: &str = "n/a|nan|null|none|undefined|inf|infinity|-inf";
 
 /// Normalises a cell's text to NFC, collapses whitespace and removes invisible characters. Line breaks are preserved,
 /// because a line break in a label reveals a missing quote.
@@ -40,14 +41,37 @@ pub(super) fn clean(text: &str) -> Cow<'_, str> {
     Cow::Owned(clean)
 }
 
+/// Shortens a text for a message, so that messages stay small whatever the file contains.
+pub fn shown(text: &str) -> Cow<'_, str> {
+    cut(text, SHOWN_BYTES_MAX)
+}
+
+pub(super) fn cut(text: &str, bytes_max: usize) -> Cow<'_, str> {
+    if text.len() <= bytes_max {
+        return Cow::Borrowed(text);
+    }
+    Cow::Owned(format!("{}…", &text[..text.floor_char_boundary(bytes_max)]))
+}
+
+/// Returns true for the text that spreadsheets show for a formula that failed, such as `#DIV/0!` or `Err:502`.
+pub(super) fn is_formula_error(text: &str) -> bool {
+    let Some(name) = text.strip_prefix('#') else {
+        return text.strip_prefix("Err:").is_some_and(is_digits);
+    };
+    let is_code =
+        name.ends_with(['!', '?']) && !name.contains(|it: char| it.is_lowercase() || it == ' ');
+    let is_too_wide = !name.is_empty() && name.bytes().all(|byte| byte == b'#');
+    is_code || is_too_wide || matches!(name, "N/A" | "N/D" | "NV" | "N/V")
+}
+
 /// Returns the reason if a label looks corrupted by a spreadsheet or an export, and `None` if it looks intact.
-pub(super) fn corruption_reason(text: &str) -> Option<&'static str> {
+pub fn corruption_reason(text: &str) -> Option<&'static str> {
     let small = text.to_lowercase();
-    let is_error = text.starts_with('#')
-        && text.len() > 1
-        && (text.ends_with(['!', '?']) || text.bytes().all(|byte| byte == b'#'));
-    if is_error || NOTHING.split('|').any(|nothing| nothing == small) {
-        return Some("is no label: a formula or an export failed there");
+    if is_formula_error(&text.to_uppercase())
+        || is_formula_error(text)
+        || NOTHING.split('|').any(|nothing| nothing == small)
+    {
+        return Some("is no label: a formula or an export failed there; repair it");
     }
     if is_scientific(&small) {
         return Some("is a number that a spreadsheet has shortened: format the column as text");
@@ -63,7 +87,7 @@ fn is_scientific(small: &str) -> bool {
     is_number(number) && is_digits(power)
 }
 
-fn is_digits(text: &str) -> bool {
+pub(super) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
@@ -85,8 +109,7 @@ pub(super) fn is_date(text: &str) -> bool {
     };
     let is_day = |part: &str| part.len() <= 2 && is_digits(part);
     let is_month = |part: &str| {
-        let start: String = part.to_lowercase().chars().take(3).collect();
-        part.chars().count() <= 5 && MONTHS.split('|').any(|month| month == start)
+        part.chars().count() <= 5 && dates::months_named(&part.to_lowercase()).next().is_some()
     };
     (is_day(first) && is_month(second)) || (is_month(first) && is_day(second))
 }

@@ -6,6 +6,7 @@ use std::fmt;
 use rowlock_proto::seat_map::{SeatMap, TEXT_MAX};
 
 use super::PlanErrors;
+use super::cell::shown;
 
 /// Maximum number of duplicate values that an error message lists.
 const REPEATS_SHOWN_MAX: usize = 5;
@@ -19,7 +20,7 @@ pub(super) fn check_text(text: &str, what: &str, place: &str, errors: &mut PlanE
         );
     }
     if text.chars().any(char::is_control) {
-        errors.push(place, format!("{what} {text:?} has control characters"));
+        errors.push(place, format!("{what} {:?} has control characters", shown(text)));
     }
 }
 

@@ -1,7 +1,8 @@
 //! Parses seating plans from text into a validated [`SeatMap`].
 //!
 //! Owns the formats ([`pretix`] JSON with its [`companion`], [`csv`] seat lists) and the [`layout`] of zones that have
-//! no coordinates. It does no I/O beyond the reader it is given, and holds no state.
+//! no coordinates. It also reads a [`season`]'s events from a [`table`], and has the one parser for [`money`] and for
+//! [`dates`] that all imports use. It does no I/O beyond the reader it is given, and holds no state.
 //!
 //! Invariants:
 //! - A plan is either accepted or refused as a whole. A refusal lists every problem ([`PlanErrors`]). Anything that is
@@ -11,8 +12,11 @@
 
 pub mod companion;
 pub mod csv;
+pub mod dates;
 pub mod layout;
+pub mod money;
 pub mod pretix;
+pub mod prices;
 pub mod season;
 pub mod table;
 pub mod text;
@@ -22,6 +26,7 @@ mod cell;
 mod errors;
 mod focus;
 mod labels;
+mod mapping;
 mod words;
 
 pub use best::{BestRow, best_rows};

@@ -2,16 +2,29 @@
 //!
 //! Real files may start with a title or an empty line, use commas, semicolons or tabs as delimiters, and end with lines
 //! of bare commas. The header line is therefore the first line that the caller's parser accepts as one.
+//!
+//! Lines are read one at a time, and their length is limited, so memory does not depend on the table's shape.
 
 use std::borrow::Cow;
+use std::io::{Read as _, Take};
 
 use csv::{Reader, ReaderBuilder, StringRecord};
 
 use super::PlanErrors;
-use super::cell::clean;
+use super::cell::{clean, cut};
+pub use super::cell::{corruption_reason, shown};
+pub use super::mapping::Mapping;
 
 /// Maximum number of lines that are searched for the header line.
 const HEADERS_WITHIN: usize = 30;
+/// Maximum number of columns that have a header.
+const COLUMNS_MAX: usize = 512;
+/// Longer headers are cut. The limit leaves room for `price` and the longest name of a category.
+const HEADER_BYTES_MAX: usize = 300;
+/// Approximate maximum of a line's bytes. The reader needs eight bytes more for each cell.
+const LINE_BYTES_MAX: u64 = 1 << 20;
+/// Maximum number of names that a message lists.
+const LISTED_MAX: usize = 20;
 /// The delimiters to try. If several fit equally well, the first one wins.
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
@@ -47,33 +60,28 @@ impl<'a> Table<'a> {
         understand: impl Fn(&StringRecord) -> Result<T, PlanErrors>,
     ) -> Result<(Self, T), PlanErrors> {
         let mut found: Option<(Self, T)> = None;
-        let mut longest = StringRecord::new();
+        let understand = |headers: &StringRecord| {
+            if headers.len() > COLUMNS_MAX {
+                let what = format!("the table has more than {COLUMNS_MAX} columns; remove some");
+                return Err(PlanErrors::one("", what));
+            }
+            understand(headers)
+        };
         for delimiter in DELIMITERS {
-            let lines = Lines::of(text, delimiter).take(HEADERS_WITHIN);
-            for line in lines {
-                let headers: StringRecord = line.cells.iter().map(clean_header).collect();
-                if let Ok(meaning) = understand(&headers) {
-                    let better = found.as_ref().is_none_or(|(table, _)| {
-                        (line.number, table.headers.len()) < (table.headers_line, headers.len())
-                    });
-                    if better {
-                        let headers_line = line.number;
-                        found = Some((Self { text, delimiter, headers, headers_line }, meaning));
-                    }
-                    break;
-                }
-                let filled =
-                    |cells: &StringRecord| cells.iter().filter(|it| !it.is_empty()).count();
-                if filled(&headers) > filled(&longest) {
-                    longest = headers;
-                }
+            let first = header_candidates(text, delimiter)
+                .find_map(|(number, headers)| Some((understand(&headers).ok()?, number, headers)));
+            if let Some((meaning, headers_line, headers)) = first
+                && found.as_ref().is_none_or(|(table, _)| {
+                    (headers_line, table.headers.len()) < (table.headers_line, headers.len())
+                })
+            {
+                found = Some((Self { text, delimiter, headers, headers_line }, meaning));
             }
         }
         match found {
             Some(found) => Ok(found),
-            None => {
-                understand(&longest).and_then(|_| Err(PlanErrors::one("", "there are no headers")))
-            }
+            None => understand(&likely_headers(text))
+                .and_then(|_| Err(PlanErrors::one("", "there are no headers"))),
         }
     }
 
@@ -82,31 +90,97 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the lines below the header line. A line with more non-empty cells than there are headers yields an
-    /// error.
+    /// error, and so does one that is too long or lacks a closing quote.
     pub fn lines(&self) -> impl Iterator<Item = Result<Line, PlanErrors>> {
+        let error = |(number, what): Unreadable| PlanErrors::one(format!("line {number}"), what);
+        self.checked_lines().map(move |line| line.map_err(error))
+    }
+
+    pub(crate) fn checked_lines(&self) -> impl Iterator<Item = Result<Line, Unreadable>> {
+        // Paginated exports repeat the header line on every page.
+        let is_header = |line: &Line| {
+            let cells = line.cells.iter().map(clean_header).take(self.headers.len());
+            cells.eq(self.headers.iter().map(Cow::Borrowed))
+        };
         let below = Lines::of(self.text, self.delimiter)
-            .skip_while(|line| line.number <= self.headers_line)
-            // Skip repeated header lines, which paginated exports have on every page.
-            .filter(|line| {
-                !line.cells.iter().map(clean_header).eq(self.headers.iter().map(Cow::Borrowed))
-            });
-        below.map(|line| match line.cells.iter().skip(self.headers.len()).find(|it| !it.trim().is_empty()) {
-            None => Ok(line),
-            Some(cell) => Err(PlanErrors::one(
-                format!("line {}", line.number),
-                format!(
-                    "'{}' stands behind the last of {} headers: a cell with a comma in it needs quotes",
-                    cell.trim(),
-                    self.headers.len()
-                ),
-            )),
+            .skip_while(|line| {
+                line.as_ref().map_or_else(|it| it.0, |it| it.number) <= self.headers_line
+            })
+            .filter(move |line| !line.as_ref().is_ok_and(is_header));
+        below.map(|line| {
+            let (line, count) = (line?, self.headers.len());
+            let Some(at) = line.cells.iter().skip(count).position(|it| !it.trim().is_empty())
+            else {
+                return Ok(line);
+            };
+            let what = format!(
+                "'{}' stands behind the last of {count} headers, in column {}: a cell with a comma \
+                 in it needs quotes",
+                shown(&line.cell(count + at)),
+                column_letters(count + at)
+            );
+            Err((line.number, what))
         })
     }
+
+    /// Returns the place of a cell for a message, such as `line 3, column D (Price)`.
+    pub fn place(&self, line: &Line, column: usize) -> String {
+        let header = shown(self.headers.get(column).unwrap_or_default());
+        format!("line {}, column {} ({header})", line.number, column_letters(column))
+    }
+}
+
+/// The number of a line that can't be split into the table's cells, and the reason.
+type Unreadable = (u64, String);
+
+/// Returns a column's name in spreadsheets: A to Z, then AA.
+fn column_letters(column: usize) -> String {
+    let last = ('A'..='Z').nth(column % 26).unwrap_or('A');
+    let before = (column / 26).checked_sub(1).map(column_letters).unwrap_or_default();
+    format!("{before}{last}")
+}
+
+/// Returns the first lines of `text` as headers, each with its number.
+fn header_candidates(text: &str, delimiter: u8) -> impl Iterator<Item = (u64, StringRecord)> {
+    Lines::of(text, delimiter).take(HEADERS_WITHIN).flatten().map(|line| {
+        // Spreadsheets may export thousands of empty columns. One beyond the limit is kept if they are not empty.
+        let is_wide = line.cells.iter().skip(COLUMNS_MAX).any(|cell| !cell.is_empty());
+        let cells = line.cells.iter().take(COLUMNS_MAX + usize::from(is_wide));
+        (line.number, cells.map(clean_header).collect())
+    })
+}
+
+/// Returns the line that most likely has the headers, if none is understood: the first with the most non-empty cells.
+pub fn likely_headers(text: &str) -> StringRecord {
+    let filled = |cells: &StringRecord| cells.iter().filter(|it| !it.is_empty()).count();
+    let lines = DELIMITERS.into_iter().flat_map(|delimiter| header_candidates(text, delimiter));
+    let fuller = |best: StringRecord, (_, line): (u64, StringRecord)| {
+        if filled(&line) > filled(&best) { line } else { best }
+    };
+    lines.fold(StringRecord::new(), fuller)
+}
+
+/// Lists names in quotes for a message. Long lists and long names are cut.
+pub(crate) fn list<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
+    let first = names.by_ref().take(LISTED_MAX).map(|name| format!("'{}'", shown(name)));
+    let first = first.collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+pub(crate) fn list_headers(headers: &StringRecord) -> String {
+    if headers.is_empty() {
+        return "the list is empty".to_owned();
+    }
+    format!("the columns are {}", list(headers.iter()))
 }
 
 /// Normalises a header's text, and joins its lines into one.
 fn clean_header(text: &str) -> Cow<'_, str> {
     match clean(text) {
+        text if text.len() > HEADER_BYTES_MAX => cut(&text, HEADER_BYTES_MAX).into_owned().into(),
         text if text.contains(['\n', '\r']) => {
             Cow::Owned(text.split_whitespace().collect::<Vec<_>>().join(" "))
         }
@@ -130,7 +204,8 @@ pub fn is_among(words: &str, word: &str) -> bool {
 /// An iterator over the lines of CSV text that are not blank.
 struct Lines<'a> {
     text: &'a str,
-    reader: Reader<&'a [u8]>,
+    /// The limit is set anew for each line. Once a line reaches it, the reader has seen its end.
+    reader: Reader<Take<&'a [u8]>>,
 }
 
 impl<'a> Lines<'a> {
@@ -139,31 +214,47 @@ impl<'a> Lines<'a> {
             .delimiter(delimiter)
             .has_headers(false)
             .flexible(true)
-            .from_reader(text.as_bytes());
+            .from_reader(text.as_bytes().take(0));
         Self { text, reader }
     }
 }
 
 impl Iterator for Lines<'_> {
-    type Item = Line;
+    type Item = Result<Line, Unreadable>;
 
-    fn next(&mut self) -> Option<Line> {
+    fn next(&mut self) -> Option<Self::Item> {
         let mut cells = StringRecord::new();
-        // Reading can't fail: the text is valid UTF-8 in memory, and lines may have any number of cells.
-        while self.reader.read_record(&mut cells).unwrap_or(false) {
-            if cells.iter().all(|cell| clean(cell).is_empty()) {
+        loop {
+            let start = self.reader.position().clone();
+            self.reader.get_mut().set_limit(LINE_BYTES_MAX);
+            // The text is valid UTF-8 in memory, so reading only fails if the limit cuts a character in two.
+            let has_line = self.reader.read_record(&mut cells).unwrap_or(false);
+            let is_cut = self.reader.get_ref().limit() == 0;
+            if !has_line && !is_cut {
+                return None;
+            }
+            if !is_cut && cells.iter().all(|cell| clean(cell).is_empty()) {
                 continue;
             }
+            let offset = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
+            let bytes = offset(start.byte())..offset(self.reader.position().byte());
+            let bytes = self.text.as_bytes().get(bytes).unwrap_or_default();
             // The reader's position is before any empty lines that it skipped, so add those to get the line number.
-            let at = cells.position().map_or((0, 0), |at| (at.byte(), at.line()));
-            let before =
-                usize::try_from(at.0).ok().and_then(|byte| self.text.as_bytes().get(byte..));
-            let empty =
-                before.into_iter().flatten().take_while(|byte| matches!(byte, b'\r' | b'\n'));
-            let number = at.1 + empty.filter(|&&byte| byte == b'\n').count() as u64;
-            return Some(Line { number, cells });
+            let empty = bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
+            let number = start.line() + empty.filter(|&&byte| byte == b'\n').count() as u64;
+            if is_cut {
+                *self.reader.get_mut().get_mut() = &[];
+                let what = "the line is longer than 1 MiB, and nothing below it was read; shorten it, or close its quote";
+                return Some(Err((number, what.to_owned())));
+            }
+            let quotes = || bytes.iter().filter(|&&byte| byte == b'"').count();
+            if cells.as_slice().trim_end().contains('\n') && quotes() % 2 == 1 {
+                let what =
+                    "a quote is not closed, so a cell has swallowed the lines below; close it";
+                return Some(Err((number, what.to_owned())));
+            }
+            return Some(Ok(Line { number, cells }));
         }
-        None
     }
 }
 
@@ -196,5 +287,26 @@ mod tests {
         let (table, _) = Table::find("name,x\nA,1,5\n", with_name).expect("a table");
         let error = table.lines().next().expect("a line").expect_err("too long").to_string();
         assert!(error.starts_with("line 2: '5' stands behind the last of 2 headers"), "{error}");
+    }
+
+    #[test]
+    fn overlong_line_ends_the_reading_at_its_limit() {
+        for filler in [",", "é"] {
+            let text = format!("name\nA\nB{}\nC\n", filler.repeat(1_100_000));
+            let table = Table {
+                text: &text,
+                delimiter: b',',
+                headers: StringRecord::from(vec!["name"]),
+                headers_line: 1,
+            };
+            let lines: Vec<_> = table.checked_lines().map(|it| it.map(|it| it.number)).collect();
+            let [Ok(2), Err((3, what))] = lines.as_slice() else { panic!("{lines:?}") };
+            assert!(what.starts_with("the line is longer than 1 MiB"), "{what}");
+        }
+    }
+
+    #[test]
+    fn columns_are_named_as_in_spreadsheets() {
+        assert_eq!([0, 25, 26, 701, 702].map(column_letters), ["A", "Z", "AA", "ZZ", "AAA"]);
     }
 }

@@ -13,6 +13,8 @@ use super::PlanErrors;
 const SAMPLE_BYTES: usize = 4_096;
 /// Maximum number of bytes that an error message shows on each side of an invalid byte.
 const SHOWN_BYTES: usize = 24;
+/// The first bytes of zip archives, such as xlsx and ods files, and of Excel's older format.
+const WORKBOOK_MARKS: [&[u8]; 2] = [b"PK\x03\x04", b"\xd0\xcf\x11\xe0\xa1\xb1"];
 
 /// A text encoding, parsed from its WHATWG label, such as `windows-1252`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +36,10 @@ impl FromStr for Encoding {
 
 /// Decodes `bytes`. A byte order mark takes precedence over `encoding`; without either, the text is UTF-8 or UTF-16.
 pub fn decode(bytes: &[u8], encoding: Option<Encoding>) -> Result<String, PlanErrors> {
+    if WORKBOOK_MARKS.iter().any(|mark| bytes.starts_with(mark)) {
+        let what = "this is a workbook or an archive, not text; save the sheet as CSV in UTF-8";
+        return Err(PlanErrors::one("", what));
+    }
     let marked = encoding_rs::Encoding::for_bom(bytes);
     let found = marked.map(|(found, _)| found).or_else(|| detect_utf16(bytes));
     let chosen = found.or(encoding.map(|Encoding(named)| named)).unwrap_or(UTF_8);
@@ -79,7 +85,7 @@ fn invalid_utf8_error(bytes: &[u8]) -> PlanErrors {
         format!("{:?} in {}", text.trim(), encoding.name())
     });
     let what = format!(
-        "the text is not UTF-8. It says {}: --encoding NAME takes one, or save the file as UTF-8",
+        "the text is not UTF-8. It says {}: name one with --encoding NAME (over HTTP: encoding=NAME), or save the file as UTF-8",
         readings.join(", ")
     );
     PlanErrors::one(format!("line {line}"), what)

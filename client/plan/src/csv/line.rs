@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_proto::seat_map::{TEXT_MAX, flag};
+use rowlock_proto::seat_map::{SEATS_MAX, TEXT_MAX, flag};
 
 use super::RUN_SEATS_MAX;
 use super::mapping::{CategoryRule, ColumnMapping, Columns, SeatCells};
 use crate::companion::CAPACITY_MAX;
-use crate::table::{Line, Table, is_among, plain};
+use crate::table::{Line, Table, is_among, plain, shown};
 use crate::words;
 use crate::{PlanErrors, cell, labels, to_mm};
 
 /// Largest row or column number in a zone's grid.
 const GRID_MAX: u32 = 10_000;
+/// Maximum number of unknown kinds of places that a note names.
+const KINDS_SHOWN_MAX: usize = 5;
 /// Name of the default category, for a list that specifies no categories.
 const ONLY_CATEGORY: &str = "Standard";
 
@@ -48,6 +50,7 @@ pub(super) enum Place {
 /// Parses the lines of a list according to the meaning of each column.
 #[derive(Debug)]
 pub(super) struct Reading<'a> {
+    table: &'a Table<'a>,
     columns: &'a Columns,
     mapping: &'a ColumnMapping,
     /// Columns that contain fractional numbers. In these columns `2.0` is a label like `2.1`, and is not shortened to
@@ -65,7 +68,11 @@ pub(super) struct Reading<'a> {
 
 impl<'a> Reading<'a> {
     /// Scans all lines first, to infer conventions of the list that a single line doesn't reveal.
-    pub(super) fn new(table: &Table<'_>, columns: &'a Columns, mapping: &'a ColumnMapping) -> Self {
+    pub(super) fn new(
+        table: &'a Table<'a>,
+        columns: &'a Columns,
+        mapping: &'a ColumnMapping,
+    ) -> Self {
         let mut fractions = BTreeSet::new();
         let mut firsts = BTreeSet::new();
         let mut decimal_signs = BTreeSet::new();
@@ -85,13 +92,16 @@ impl<'a> Reading<'a> {
                     [x, y].into_iter().filter_map(|it| cell::decimal_separator(&line.cell(it)));
                 decimal_signs.extend(signs);
             }
-            if let Some((first, _)) = cell::parse_range(&line.cell(columns.seat)) {
+            if firsts.len() < SEATS_MAX
+                && let Some((first, _)) = cell::parse_range(&line.cell(columns.seat))
+            {
                 let row =
                     (line.cell(columns.section).into_owned(), line.cell(columns.row).into_owned());
                 runs_are_labels |= !firsts.insert((row, first));
             }
         }
         Self {
+            table,
             columns,
             mapping,
             fractions,
@@ -104,7 +114,6 @@ impl<'a> Reading<'a> {
     /// Parses a line. If it is invalid, adds its problems to `errors` and returns `None`.
     pub(super) fn parse_entry(&mut self, line: &Line, errors: &mut PlanErrors) -> Option<Entry> {
         let before = errors.total();
-        let place = format!("line {}", line.number);
         let kind = self.parse_kind(line);
         if kind == Kind::NoPlace {
             let (section, row) = (self.columns.section, self.columns.row);
@@ -113,9 +122,9 @@ impl<'a> Reading<'a> {
                 row: self.cell_text(line, row),
             });
         }
-        let section = self.parse_label(line, self.columns.section, "section", &place, errors);
+        let section = self.parse_label(line, self.columns.section, "section", errors);
         let category = match (&self.mapping.categories, self.columns.category) {
-            (_, Some(column)) => self.parse_label(line, column, "category", &place, errors),
+            (_, Some(column)) => self.parse_label(line, column, "category", errors),
             (CategoryRule::Section, None) => section.clone(),
             (CategoryRule::SectionPrefix(length), None) => section.chars().take(*length).collect(),
             (CategoryRule::Guess | CategoryRule::Column(_) | CategoryRule::Single, None) => {
@@ -123,17 +132,17 @@ impl<'a> Reading<'a> {
             }
         };
         if kind == Kind::Standing || self.is_area(line) {
-            let capacity = self.parse_capacity(line, &place, errors);
+            let capacity = self.parse_capacity(line, errors);
             return (errors.total() == before).then_some(Entry::Standing {
                 section,
                 category,
                 capacity,
             });
         }
-        let row = self.parse_label(line, self.columns.row, "row", &place, errors);
-        let labels = self.parse_seat_labels(line, &place, errors);
-        let flags = kind.flags() | self.parse_flags(line, &place, errors);
-        let place = self.parse_position(line, &place, errors);
+        let row = self.parse_label(line, self.columns.row, "row", errors);
+        let labels = self.parse_seat_labels(line, errors);
+        let flags = kind.flags() | self.parse_flags(line, errors);
+        let place = self.parse_position(line, errors);
         (errors.total() == before).then_some(Entry::Seats {
             section,
             row,
@@ -146,8 +155,7 @@ impl<'a> Reading<'a> {
 
     /// Returns a note that names the unknown kinds of places, if there are any.
     pub(super) fn unknown_kinds_note(&self) -> Option<String> {
-        let kinds: Vec<_> =
-            self.unknown_kinds.iter().take(5).map(|kind| format!("'{kind}'")).collect();
+        let kinds: Vec<_> = self.unknown_kinds.iter().map(|kind| format!("'{kind}'")).collect();
         (!kinds.is_empty()).then(|| {
             format!("places of kinds that are not known were taken as seats: {}", kinds.join(", "))
         })
@@ -167,7 +175,10 @@ impl<'a> Reading<'a> {
         ];
         known.into_iter().find(|(words, _)| is_among(words, &word)).map_or_else(
             || {
-                self.unknown_kinds.insert(text.into_owned());
+                self.unknown_kinds.insert(shown(&text).into_owned());
+                if self.unknown_kinds.len() > KINDS_SHOWN_MAX {
+                    self.unknown_kinds.pop_last();
+                }
                 Kind::Seat
             },
             |(_, kind)| kind,
@@ -183,17 +194,17 @@ impl<'a> Reading<'a> {
     }
 
     /// Returns the line's number of standing places, which defaults to 1.
-    fn parse_capacity(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u32 {
-        let text = self.columns.capacity.map(|column| line.cell(column)).unwrap_or_default();
-        if text.is_empty() {
+    fn parse_capacity(&self, line: &Line, errors: &mut PlanErrors) -> u32 {
+        let Some(column) = self.columns.capacity.filter(|&it| !line.cell(it).is_empty()) else {
             return 1;
-        }
+        };
+        let text = line.cell(column);
         let number = cell::strip_zero_fraction(&text).unwrap_or(&text).parse().ok();
         number.filter(|capacity| (1..=CAPACITY_MAX).contains(capacity)).unwrap_or_else(|| {
-            errors.push(
-                place,
-                format!("the capacity '{text}' is not a whole number from 1 to {CAPACITY_MAX}"),
-            );
+            let text = shown(&text);
+            let what =
+                format!("the capacity '{text}' is not a whole number from 1 to {CAPACITY_MAX}");
+            errors.push(self.table.place(line, column), what);
             0
         })
     }
@@ -203,17 +214,20 @@ impl<'a> Reading<'a> {
         line: &Line,
         column: usize,
         what: &str,
-        place: &str,
         errors: &mut PlanErrors,
     ) -> String {
         let text = line.cell(column);
+        let place = || self.table.place(line, column);
         if text.is_empty() {
-            errors.push(place, format!("the {what} is empty"));
+            errors.push(place(), format!("the {what} is empty; write it in every line"));
         }
         if let Some(reason) = cell::corruption_reason(&text) {
-            errors.push(place, format!("the {what} '{text}' {reason}"));
+            errors.push(place(), format!("the {what} '{}' {reason}", shown(&text)));
         }
-        labels::check_text(&text, &format!("the {what}"), place, errors);
+        if text.len() > TEXT_MAX || text.contains(char::is_control) {
+            labels::check_text(&text, &format!("the {what}"), &place(), errors);
+            return shown(&text).into_owned();
+        }
         self.cell_text(line, column)
     }
 
@@ -226,33 +240,35 @@ impl<'a> Reading<'a> {
     }
 
     /// Returns the labels of the line's seats.
-    fn parse_seat_labels(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Vec<String> {
-        let first = self.parse_label(line, self.columns.seat, "seat", place, errors);
+    fn parse_seat_labels(&self, line: &Line, errors: &mut PlanErrors) -> Vec<String> {
+        let first = self.parse_label(line, self.columns.seat, "seat", errors);
+        let place = || self.table.place(line, self.columns.seat);
         if cell::is_date(&first) {
             let what = "is a date, which spreadsheets make of cells such as '1-12': format the column as text";
-            errors.push(place, format!("the seat '{first}' {what}"));
+            errors.push(place(), format!("the seat '{first}' {what}"));
         }
         let last = match self.columns.last_seat {
             Some(column) if !line.cell(column).is_empty() => {
-                self.parse_label(line, column, "last seat", place, errors)
+                self.parse_label(line, column, "last seat", errors)
             }
             _ => String::new(),
         };
         if last.is_empty() || last == first {
-            return self.expand_seat_cell(first, place, errors);
+            return self.expand_seat_cell(line, first, errors);
         }
         let run = first.parse().ok().zip(last.parse().ok());
         run.and_then(expand_range).unwrap_or_else(|| {
             let what = format!(
                 "'{first}' to '{last}' is not a rising run of at most {RUN_SEATS_MAX} whole numbers"
             );
-            errors.push(place, what);
+            errors.push(place(), what);
             Vec::new()
         })
     }
 
     /// Returns the seat labels in a cell, and expands ranges such as `1-12` if the column may have them.
-    fn expand_seat_cell(&self, text: String, place: &str, errors: &mut PlanErrors) -> Vec<String> {
+    fn expand_seat_cell(&self, line: &Line, text: String, errors: &mut PlanErrors) -> Vec<String> {
+        let place = || self.table.place(line, self.columns.seat);
         match (self.columns.seat_cells, cell::parse_range(&text)) {
             (SeatCells::Unknown, Some((first, last))) if !self.runs_are_labels => {
                 let seats = (last - first).saturating_add(1);
@@ -260,13 +276,10 @@ impl<'a> Reading<'a> {
                     "'{text}' may be {seats} seats or the label of one; say seats=HEADER for runs, \
                      or seat=HEADER for labels"
                 );
-                errors.push(place, what);
+                errors.push(place(), what);
                 Vec::new()
             }
             (SeatCells::Unknown | SeatCells::Labels, _) => vec![text],
-            // An overlong cell has already been reported as an invalid label. Don't expand it, because megabytes of
-            // ranges would yield billions of seats.
-            (SeatCells::Runs, _) if text.len() > TEXT_MAX => Vec::new(),
             (SeatCells::Runs, _) => {
                 let mut seats = Vec::new();
                 for part in
@@ -277,7 +290,7 @@ impl<'a> Reading<'a> {
                         Some(run) => match expand_range(run) {
                             Some(run) => seats.extend(run),
                             None => errors.push(
-                                place,
+                                place(),
                                 format!("'{part}' has more than {RUN_SEATS_MAX} seats"),
                             ),
                         },
@@ -288,7 +301,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    fn parse_flags(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> u8 {
+    fn parse_flags(&self, line: &Line, errors: &mut PlanErrors) -> u8 {
         let mut flags = 0;
         for &(column, flag) in &self.columns.marks {
             let text = line.cell(column);
@@ -296,21 +309,45 @@ impl<'a> Reading<'a> {
             if is_among(words::YES, cell::strip_zero_fraction(&text).unwrap_or(&word)) {
                 flags |= flag;
             } else if !is_among(words::NO, cell::strip_zero_fraction(&text).unwrap_or(&word)) {
-                errors.push(place, format!("'{text}' is neither yes nor no"));
+                let what = format!("'{}' is neither yes nor no; write one of them", shown(&text));
+                errors.push(self.table.place(line, column), what);
             }
         }
         flags
     }
 
-    fn parse_position(&self, line: &Line, place: &str, errors: &mut PlanErrors) -> Place {
+    fn parse_position(&self, line: &Line, errors: &mut PlanErrors) -> Place {
         if let Some((x, y)) = self.columns.position {
-            let mut mm = |column| parse_mm(line, column, &self.decimal_signs, place, errors);
+            let mut mm = |column| self.parse_mm(line, column, errors);
             return Place::Mm { x: mm(x), y: mm(y) };
         }
         let mut grid = |column: Option<usize>| {
-            column.map(|column| parse_grid_index(line, column, place, errors))
+            column.map(|column| self.parse_grid_index(line, column, errors))
         };
         Place::Grid { column: grid(self.columns.grid_column), row: grid(self.columns.grid_row) }
+    }
+
+    fn parse_mm(&self, line: &Line, column: usize, errors: &mut PlanErrors) -> i32 {
+        let text = line.cell(column);
+        let wrong = "is not a position in millimetres";
+        let mm =
+            cell::parse_decimal(&text, &self.decimal_signs).and_then(|mm| to_mm(mm).ok_or(wrong));
+        mm.unwrap_or_else(|reason| {
+            errors.push(self.table.place(line, column), format!("'{}' {reason}", shown(&text)));
+            0
+        })
+    }
+
+    fn parse_grid_index(&self, line: &Line, column: usize, errors: &mut PlanErrors) -> u32 {
+        let text = line.cell(column);
+        let number = cell::strip_zero_fraction(&text).unwrap_or(&text).parse().ok();
+        number.filter(|&place| place <= GRID_MAX).unwrap_or_else(|| {
+            let text = shown(&text);
+            let what =
+                format!("'{text}' is not a place in a grid: a whole number up to {GRID_MAX}");
+            errors.push(self.table.place(line, column), what);
+            0
+        })
     }
 }
 
@@ -339,32 +376,6 @@ impl Kind {
 fn expand_range((first, last): (u64, u64)) -> Option<Vec<String>> {
     let fits = first < last && last - first < RUN_SEATS_MAX;
     fits.then(|| (first..=last).map(|number| number.to_string()).collect())
-}
-
-fn parse_mm(
-    line: &Line,
-    column: usize,
-    signs: &BTreeSet<char>,
-    place: &str,
-    errors: &mut PlanErrors,
-) -> i32 {
-    let text = line.cell(column);
-    let wrong = "is not a position in millimetres";
-    let mm = cell::parse_decimal(&text, signs).and_then(|mm| to_mm(mm).ok_or(wrong));
-    mm.unwrap_or_else(|reason| {
-        errors.push(place, format!("'{text}' {reason}"));
-        0
-    })
-}
-
-fn parse_grid_index(line: &Line, column: usize, place: &str, errors: &mut PlanErrors) -> u32 {
-    let text = line.cell(column);
-    let number = cell::strip_zero_fraction(&text).unwrap_or(&text).parse().ok();
-    number.filter(|&place| place <= GRID_MAX).unwrap_or_else(|| {
-        let what = format!("'{text}' is not a place in a grid: a whole number up to {GRID_MAX}");
-        errors.push(place, what);
-        0
-    })
 }
 
 /// The names seen so far, keyed by their normalised form, each with the line on which it first appeared.

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use rowlock_proto::seat_map::{TEXT_MAX, flag};
 
-use crate::table::{is_among, plain};
+use crate::table::{is_among, list_headers, plain};
 use crate::words::{self, Headers};
 use crate::{PlanErrors, layout::Arrangement};
 
@@ -337,10 +337,6 @@ impl Search<'_> {
     }
 
     fn message_with_headers(&self, what: &str) -> String {
-        let headers: Vec<_> = self.headers.iter().map(|header| format!("'{header}'")).collect();
-        match headers.as_slice() {
-            [] => format!("{what} (the list is empty)"),
-            headers => format!("{what} (the columns are {})", headers.join(", ")),
-        }
+        format!("{what} ({})", list_headers(self.headers))
     }
 }

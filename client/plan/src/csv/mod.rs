@@ -4,7 +4,7 @@
 //! an ambiguous guess is an error. Seats can have coordinates, positions in their zone's grid, or neither. In the last
 //! case they are placed in the order of the file, and [`layout`](super::layout) computes their positions.
 //!
-//! A cell that is ambiguous, or that a spreadsheet has corrupted, is refused with its line number. A wrong guess would
+//! A cell that is ambiguous, or that a spreadsheet has corrupted, is refused with its line and column. A wrong guess would
 //! go unnoticed, because nobody compares ten thousand seats with their list.
 
 mod line;
@@ -26,6 +26,8 @@ pub use mapping::{CategoryRule, ColumnMapping};
 pub const CSV_BYTES_MAX: u64 = 64 << 20;
 /// Maximum number of seats in one range.
 pub const RUN_SEATS_MAX: u64 = 1_000;
+/// Reading stops after this many problems, because the names in refused lines take memory too.
+const PROBLEMS_COUNTED_MAX: usize = 10_000;
 
 /// Parses a seat list and returns its seat map.
 pub fn parse(reader: impl Read, mapping: &ColumnMapping) -> Result<SeatMap, PlanErrors> {
@@ -34,8 +36,16 @@ pub fn parse(reader: impl Read, mapping: &ColumnMapping) -> Result<SeatMap, Plan
 
 /// Parses a seat list and returns its seat map, with notes on what was ignored.
 pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, PlanErrors> {
-    let text = read_text(reader)?;
-    let (table, columns) = Table::find(&text, |headers| Columns::from_headers(headers, mapping))?;
+    parse_text(&read_text(reader)?, mapping).map(|(plan, _)| plan)
+}
+
+/// Like [`parse_plan`] and [`known_columns`] together, for a list that is already decoded. It does not copy the text.
+pub fn parse_text(
+    text: &str,
+    mapping: &ColumnMapping,
+) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
+    check_length(text.len())?;
+    let (table, columns) = Table::find(text, |headers| Columns::from_headers(headers, mapping))?;
     let mut reading = Reading::new(&table, &columns, mapping);
     let mut list = seats::SeatList::default();
     let mut errors = PlanErrors::default();
@@ -52,6 +62,9 @@ pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, Pl
             errors.push("", "the list has more seats than one map may have");
             break;
         }
+        if errors.total() >= PROBLEMS_COUNTED_MAX {
+            break;
+        }
     }
     errors.or(())?;
     let mut map = list.into_map(mapping.arrangement)?;
@@ -64,7 +77,7 @@ pub fn parse_plan(reader: impl Read, mapping: &ColumnMapping) -> Result<Plan, Pl
         ));
     }
     notes.extend(focus::set(&mut map));
-    Ok(Plan { name: String::new(), map, notes })
+    Ok((Plan { name: String::new(), map, notes }, name_columns(&table, &columns)))
 }
 
 /// A column that the parser uses.
@@ -82,9 +95,13 @@ pub fn known_columns(
 ) -> Result<Vec<KnownColumn>, PlanErrors> {
     let text = read_text(reader)?;
     let (table, columns) = Table::find(&text, |headers| Columns::from_headers(headers, mapping))?;
+    Ok(name_columns(&table, &columns))
+}
+
+fn name_columns(table: &Table<'_>, columns: &Columns) -> Vec<KnownColumn> {
     let header = |column: usize| table.headers().get(column).unwrap_or_default().to_owned();
     let known = columns.meanings().into_iter();
-    Ok(known.map(|(meaning, column)| KnownColumn { meaning, header: header(column) }).collect())
+    known.map(|(meaning, column)| KnownColumn { meaning, header: header(column) }).collect()
 }
 
 fn read_text(reader: impl Read) -> Result<String, PlanErrors> {
@@ -93,11 +110,16 @@ fn read_text(reader: impl Read) -> Result<String, PlanErrors> {
         .take(CSV_BYTES_MAX + 1)
         .read_to_end(&mut bytes)
         .map_err(|error| PlanErrors::one("", format!("can't read the list: {error}")))?;
-    if bytes.len() as u64 > CSV_BYTES_MAX {
+    check_length(bytes.len())?;
+    text::decode(&bytes, None)
+}
+
+fn check_length(bytes: usize) -> Result<(), PlanErrors> {
+    if bytes as u64 > CSV_BYTES_MAX {
         let what = format!("the list is longer than {} MiB", CSV_BYTES_MAX >> 20);
         return Err(PlanErrors::one("", what));
     }
-    text::decode(&bytes, None)
+    Ok(())
 }
 
 #[cfg(test)]

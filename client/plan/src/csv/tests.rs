@@ -70,12 +70,12 @@ fn a_line_may_stand_for_a_run_of_seats() {
     check_refused(
         &text.replace(";1;3;", ";3;1;"),
         &guess(),
-        "line 2: '3' to '1' is not a rising run",
+        "line 2, column C (first seat): '3' to '1' is not a rising run",
     );
     check_refused(
         &text.replace(";1;3;", ";1;x;"),
         &guess(),
-        "line 2: '1' to 'x' is not a rising run",
+        "line 2, column C (first seat): '1' to 'x' is not a rising run",
     );
     check_refused(
         &text.replace(";1;3;", ";1;1001;"),
@@ -90,7 +90,7 @@ fn coordinates_are_taken_as_they_are() {
     let map = parse(text.as_bytes(), &guess()).expect("a good list");
     let at: Vec<_> = map.sections[0].rows[0].seats.iter().map(|s| (s.x_mm, s.y_mm)).collect();
     assert_eq!(at, [(2_000, 2_000), (2_500, 2_001)]);
-    check_refused(&text.replace("400", "inf"), &guess(), "line 3: 'inf' is not a position");
+    check_refused(&text.replace("400", "inf"), &guess(), "(x): 'inf' is not a position");
     check_refused("section,row,seat,x\nA,1,1,0\n", &guess(), "one of x and y has a column");
 }
 
@@ -136,13 +136,13 @@ fn repeats_and_gaps_in_the_list_are_named() {
     check_refused(
         "zone,row,seat\nA,,1\n,2,2\n",
         &guess(),
-        "line 2: the row is empty; line 3: the section is empty",
+        "line 2, column B (row): the row is empty; write it in every line; line 3, column A (zone)",
     );
-    check_refused("zone,row,seat\nA,1\n", &guess(), "line 2: the seat is empty");
+    check_refused("zone,row,seat\nA,1\n", &guess(), "line 2, column C (seat): the seat is empty");
     check_refused(
         "zone,row,seat,grid row\nA,1,1,-1\n",
         &guess(),
-        "line 2: '-1' is not a place in a grid",
+        "line 2, column D (grid row): '-1' is not a place in a grid",
     );
     check_refused("zone,row,seat\n", &guess(), "the list has no seats");
     check_refused("", &guess(), "no column is known to be the section");
@@ -238,12 +238,15 @@ fn lists_are_read_as_people_and_spreadsheets_save_them() {
 fn cells_that_a_spreadsheet_spoiled_are_named() {
     let list = |seat: &str| format!("section,row,seat\nA,1,1\nA,1,{seat}\n");
     for (seat, expected) in [
-        ("1E+01", "line 3: the seat '1E+01' is a number that a spreadsheet has shortened"),
-        ("#DIV/0!", "line 3: the seat '#DIV/0!' is no label"),
-        ("n/a", "line 3: the seat 'n/a' is no label"),
-        ("12-Jan", "line 3: the seat '12-Jan' is a date"),
+        (
+            "1E+01",
+            "line 3, column C (seat): the seat '1E+01' is a number that a spreadsheet has shortened",
+        ),
+        ("#DIV/0!", "line 3, column C (seat): the seat '#DIV/0!' is no label"),
+        ("n/a", "line 3, column C (seat): the seat 'n/a' is no label"),
+        ("12-Jan", "line 3, column C (seat): the seat '12-Jan' is a date"),
         ("2,5", "line 3: '5' stands behind the last of 3 headers"),
-        ("\"2\nA,1,3", "line 3: the seat \"2\\nA,1,3\" has control characters"),
+        ("\"2\nA,1,3", "line 3: a quote is not closed"),
     ] {
         check_refused(&list(seat), &guess(), expected);
     }
@@ -251,7 +254,7 @@ fn cells_that_a_spreadsheet_spoiled_are_named() {
     check_refused(list, &guess(), "line 3: the section 'PARKETT' is written 'Parkett' in line 2");
     check_refused(list, &guess(), "line 4: the category 'gold' is written 'Gold' in line 2");
     let list = "section,row,seat,x,y\nA,1,1,\"1,234\",0\n";
-    check_refused(list, &guess(), "line 2: '1,234' may have thousands or decimals");
+    check_refused(list, &guess(), "line 2, column D (x): '1,234' may have thousands or decimals");
     let map = parse(list.replace("1,234", "1,5").as_bytes(), &guess()).expect("a good list");
     assert_eq!(map.seat_count(), 1);
 }
@@ -259,12 +262,20 @@ fn cells_that_a_spreadsheet_spoiled_are_named() {
 #[test]
 fn a_cell_may_hold_a_run_once_it_is_said_to() {
     let list = "section,row,seat\nA,1,1-3\nA,2,\"1–2, 5\"\n";
-    check_refused(list, &guess(), "line 2: '1-3' may be 3 seats or the label of one; say seats=");
+    check_refused(
+        list,
+        &guess(),
+        "line 2, column C (seat): '1-3' may be 3 seats or the label of one; say seats=",
+    );
     let mapping = "seats=seat".parse().expect("a mapping");
     let map = parse(list.as_bytes(), &mapping).expect("a good list");
     assert_eq!(seats(&map), ["A/1/1", "A/1/2", "A/1/3", "A/2/1", "A/2/2", "A/2/5"]);
     let endless = format!("section,row,seat\nA,1,\"{}\"\n", "1-1000,".repeat(100_000));
-    check_refused(&endless, &mapping, "line 2: the seat is 700000 bytes long, and 255 are allowed");
+    check_refused(
+        &endless,
+        &mapping,
+        "line 2, column C (seat): the seat is 700000 bytes long, and 255 are allowed",
+    );
     let mapping = "seat=seat".parse().expect("a mapping");
     assert_eq!(parse(list.as_bytes(), &mapping).expect("a good list").seat_count(), 2);
     // Seats that are called by row and number.
@@ -290,12 +301,8 @@ fn marks_gaps_and_standing_places_are_kept() {
     assert!(plan.map.areas.iter().all(|area| area.y_mm > row[0].y_mm));
     assert!(plan.notes[0].contains("taken as seats: 'VIP'"), "{:?}", plan.notes);
     assert!(plan.notes[1].starts_with("2 standing area(s)"), "{:?}", plan.notes);
-    check_refused(
-        &list.replace(",yes,", ",maybe,"),
-        &guess(),
-        "line 2: 'maybe' is neither yes nor no",
-    );
-    check_refused(&list.replace(",250", ",many"), &guess(), "line 7: the capacity 'many'");
+    check_refused(&list.replace(",yes,", ",maybe,"), &guess(), "): 'maybe' is neither yes nor no");
+    check_refused(&list.replace(",250", ",many"), &guess(), "): the capacity 'many'");
     let only = "section,row,seat,capacity\nField,,,5000\n";
     assert_eq!(parse(only.as_bytes(), &guess()).expect("standing room").areas[0].capacity, 5_000);
 }

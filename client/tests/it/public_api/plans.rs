@@ -183,3 +183,103 @@ functions! { seat_map::SeatMap:
 functions! { seat_map:
     fn index_of(map: &seat_map::SeatMap, section: &str, row: &str, number: &str) -> Option<u32>;
 }
+
+enums! {
+    plan::dates::Order: [Data, Copy, Default, FromStr<Err = String>] {
+        Unknown,
+        DayFirst,
+        MonthFirst,
+    }
+}
+
+implements! {
+    plan::prices::PriceRule: [Data, FromStr<Err = String>];
+    plan::season::Event: [Data];
+    plan::season::Hall: [Plain, Clone];
+    plan::season::Import: [Plain, Clone];
+    plan::season::Options: [Data];
+    plan::season::Refusal: [Data, Display];
+    plan::table::Mapping: [Data, Default];
+}
+
+public_fields! {
+    plan::season::Event {
+        line: u64, name: String, hall: String, day: jiff::civil::Date, time: jiff::civil::Time,
+        zone: jiff::tz::TimeZone, begins: jiff::Timestamp, prices: Vec<u64>,
+    }
+    plan::season::Import {
+        events: Vec<Result<plan::season::Event, plan::season::Refusal>>, left_out: usize,
+        headers: Vec<String>, columns: Vec<String>, notes: Vec<String>,
+    }
+    plan::season::Options {
+        currency: String, columns: plan::table::Mapping, date_order: plan::dates::Order,
+        prices: Option<plan::prices::PriceRule>, venue: Option<String>, hall: Option<String>,
+        lines_max: usize,
+    }
+    plan::season::Refusal { line: u64, column: Option<String>, place: String, reason: String }
+}
+
+functions! { plan::csv:
+    fn parse_text(
+        text: &str, mapping: &plan::csv::ColumnMapping,
+    ) -> Result<(plan::Plan, Vec<plan::csv::KnownColumn>), plan::PlanErrors>;
+}
+
+functions! { plan::dates:
+    fn parse_date(text: &str, order: plan::dates::Order) -> Result<jiff::civil::Date, String>;
+    fn parse_time(text: &str) -> Result<jiff::civil::Time, String>;
+}
+
+functions! { plan::money:
+    fn parse(text: &str, currency: &str) -> Result<u64, String>;
+    fn format(minor: u64, currency: &str) -> String;
+}
+
+functions! { plan::prices::PriceRule:
+    fn prices(
+        it: &plan::prices::PriceRule, categories: &[map::Category], currency: &str,
+    ) -> Result<Vec<u64>, String>;
+    fn names(it: &plan::prices::PriceRule) -> impl Iterator<Item = &str>;
+}
+
+functions! { plan::season:
+    fn import(
+        text: &str, options: &plan::season::Options,
+        hall_of: impl FnMut(&str) -> Result<plan::season::Hall, String>,
+    ) -> Result<plan::season::Import, plan::PlanErrors>;
+    fn parse_columns(text: &str) -> Result<plan::table::Mapping, String>;
+}
+
+functions! { plan::season::Event:
+    fn id(
+        it: &plan::season::Event, venue: VenueId, organisation: Option<OrganisationId>,
+    ) -> EventId;
+}
+
+functions! { plan::season::Hall:
+    fn new(map: &seat_map::SeatMap, zone: jiff::tz::TimeZone) -> plan::season::Hall;
+}
+
+functions! { plan::season::Options:
+    fn new(currency: &str) -> plan::season::Options;
+}
+
+functions! { plan::table::Mapping:
+    fn parse(text: &str, meanings: &[&str]) -> Result<plan::table::Mapping, String>;
+    fn column(
+        it: &plan::table::Mapping, headers: &csv::StringRecord, meaning: &str, known: &[&str],
+    ) -> Result<Option<usize>, plan::PlanErrors>;
+    fn required(
+        it: &plan::table::Mapping, headers: &csv::StringRecord, meaning: &str, known: &[&str],
+    ) -> Result<usize, plan::PlanErrors>;
+}
+
+functions! { plan::table::Table:
+    fn place(it: &plan::table::Table<'_>, line: &plan::table::Line, column: usize) -> String;
+}
+
+functions! { plan::table:
+    fn corruption_reason(text: &str) -> Option<&'static str>;
+    fn likely_headers(text: &str) -> csv::StringRecord;
+    fn shown(text: &str) -> Cow<'_, str>;
+}

@@ -1,0 +1,140 @@
+//! Finds the column for a meaning: by a mapping that the user gave, or by well-known headers.
+
+use csv::{ReaderBuilder, StringRecord};
+
+use crate::PlanErrors;
+use crate::cell::{clean, shown};
+use crate::table::{is_among, list_headers, plain};
+
+/// The meaning of columns that are not to be read.
+const IGNORE: &str = "ignore";
+/// Stands in place of a header to say that a meaning has no column.
+const NO_COLUMN: &str = "-";
+
+/// Columns that the user has named, as in `date=Spieltag,time=#3,hall=-,ignore=Price 2026`.
+///
+/// `#3` is the third column, `-` is none, and `ignore` can be repeated. A rule with a comma is put in double quotes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Mapping(Vec<(String, String)>);
+
+impl Mapping {
+    /// Parses a mapping. One of the `meanings` that ends in `*` stands for all that begin like it.
+    pub fn parse(text: &str, meanings: &[&str]) -> Result<Self, String> {
+        let mut reader = ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes());
+        let rules = match reader.records().collect::<Vec<_>>().as_slice() {
+            [Ok(rules)] => rules.clone(),
+            _ => return Err("a mapping is one line of the form MEANING=HEADER,…".to_owned()),
+        };
+        let mut mapping = Self::default();
+        for rule in &rules {
+            let (meaning, header) = rule
+                .split_once('=')
+                .map(|(meaning, header)| (clean(meaning), clean(header)))
+                .filter(|(_, header)| !header.is_empty())
+                .ok_or_else(|| format!("'{}' is not of the form MEANING=HEADER", shown(rule)))?;
+            let fits = |known: &&str| match known.strip_suffix('*') {
+                Some(start) => meaning.starts_with(start),
+                None => *known == meaning,
+            };
+            if meaning != IGNORE && !meanings.iter().any(fits) {
+                let known = meanings.join(", ");
+                return Err(format!("'{}' is not one of {known}, {IGNORE}", shown(&meaning)));
+            }
+            if meaning != IGNORE && mapping.has(&meaning) {
+                return Err(format!("'{}' is given twice", shown(&meaning)));
+            }
+            mapping.0.push((meaning.into_owned(), header.into_owned()));
+        }
+        Ok(mapping)
+    }
+
+    /// Returns the column for `meaning`. Unless the mapping names it, it is the one whose [`plain`] header is in the
+    /// first list of `known` that has any. Several such columns are an error.
+    pub fn column(
+        &self,
+        headers: &StringRecord,
+        meaning: &str,
+        known: &[&str],
+    ) -> Result<Option<usize>, PlanErrors> {
+        let named = self.columns(headers)?;
+        if self.has(meaning) {
+            return Ok(named.iter().find(|(of, _)| *of == meaning).map(|&(_, column)| column));
+        }
+        let is_free = |(column, _): &(usize, &str)| named.iter().all(|(_, it)| it != column);
+        let free = headers.iter().enumerate().filter(is_free);
+        let free: Vec<_> = free.map(|(column, header)| (column, plain(header))).collect();
+        for words in known {
+            let mut found = free.iter().filter(|(_, it)| !it.is_empty() && is_among(words, it));
+            match (found.next(), found.next()) {
+                (None, _) => {}
+                (Some((column, _)), None) => return Ok(Some(*column)),
+                (Some((one, _)), Some((other, _))) => {
+                    let what = format!(
+                        "'{}' and '{}' could each be the {meaning}; say which with the columns \
+                         {meaning}=HEADER or {meaning}=#{}",
+                        shown(&headers[*one]),
+                        shown(&headers[*other]),
+                        one + 1
+                    );
+                    return Err(PlanErrors::one("", what));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Like [`column`](Self::column), for a meaning that must have one.
+    pub fn required(
+        &self,
+        headers: &StringRecord,
+        meaning: &str,
+        known: &[&str],
+    ) -> Result<usize, PlanErrors> {
+        self.column(headers, meaning, known)?.ok_or_else(|| missing(headers, meaning))
+    }
+
+    pub(crate) fn has(&self, meaning: &str) -> bool {
+        self.0.iter().any(|(of, _)| of == meaning)
+    }
+
+    /// Returns each column that the mapping names, with its meaning.
+    pub(crate) fn columns(&self, headers: &StringRecord) -> Result<Vec<(&str, usize)>, PlanErrors> {
+        let named = self.0.iter().filter(|(_, header)| header != NO_COLUMN);
+        named.map(|(of, header)| Ok((of.as_str(), find(headers, of, header)?))).collect()
+    }
+}
+
+/// Returns the error for a meaning that needs a column and has none.
+pub(crate) fn missing(headers: &StringRecord, meaning: &str) -> PlanErrors {
+    let what = format!(
+        "no column is known to be the {meaning}; call it '{meaning}', or say which with the columns \
+         {meaning}=HEADER ({})",
+        list_headers(headers)
+    );
+    PlanErrors::one("", what)
+}
+
+fn find(headers: &StringRecord, meaning: &str, wanted: &str) -> Result<usize, PlanErrors> {
+    let number = wanted.strip_prefix('#').and_then(|number| number.parse::<usize>().ok());
+    let matching = |is_meant: &dyn Fn(usize, &str) -> bool| -> Vec<usize> {
+        let all = headers.iter().enumerate();
+        all.filter(|&(column, it)| !it.is_empty() && is_meant(column, it)).map(|it| it.0).collect()
+    };
+    let mut found = matching(&|_, header| header == wanted);
+    if found.is_empty() {
+        let small = wanted.to_lowercase();
+        found = matching(&|at, header| number == Some(at + 1) || header.to_lowercase() == small);
+    }
+    let (wanted, meaning) = (shown(wanted), shown(meaning));
+    let what = match found.as_slice() {
+        [column] => return Ok(*column),
+        [] => format!("there is no column '{wanted}' for {meaning} ({})", list_headers(headers)),
+        [first, ..] => {
+            format!(
+                "several columns are called '{wanted}'; count them, as in {meaning}=#{}",
+                first + 1
+            )
+        }
+    };
+    Err(PlanErrors::one("", what))
+}

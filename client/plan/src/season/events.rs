@@ -1,0 +1,201 @@
+//! Turns the lines of a season into events of their halls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use jiff::civil::{Date, Time};
+use jiff::tz::TimeZone;
+use rowlock_proto::ids::{EventId, OrganisationId, VenueId};
+use sha2::{Digest as _, Sha256};
+
+use super::Options;
+use super::hall::{Hall, Pricing};
+use super::lines::{Reading, Refusal};
+use crate::cell::shown;
+use crate::mapping::missing;
+use crate::table::{Line, list, plain};
+use crate::{PlanErrors, dates};
+
+/// Maximum number of halls in one table.
+const HALLS_MAX: usize = 1_000;
+
+/// A table as it was understood.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Import {
+    /// The outcome of each line that was not left out, in the table's order.
+    pub events: Vec<Result<Event, Refusal>>,
+    /// Number of lines that name another hall than [`Options::hall`].
+    pub left_out: usize,
+    /// All headers, also those of unused columns.
+    pub headers: Vec<String>,
+    /// Meaning of each column that is used, as `date=Datum`.
+    pub columns: Vec<String>,
+    /// Notes on parts of the table that were not used, one sentence each.
+    pub notes: Vec<String>,
+}
+
+/// An event that is ready to be created.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Event {
+    pub line: u64,
+    pub name: String,
+    /// The hall as the table names it. Empty if it names none.
+    pub hall: String,
+    /// The day and time of the start, by the hall's clock.
+    pub day: Date,
+    pub time: Time,
+    pub zone: TimeZone,
+    pub begins: Timestamp,
+    /// A price for each category of the hall's seat map, in minor units.
+    pub prices: Vec<u64>,
+}
+
+impl Event {
+    /// Returns an id that depends only on the name, the start, the venue and the owner, so that no repeated import
+    /// creates the event twice. Released programs derive the same id: the hashed parts must never change.
+    pub fn id(&self, venue: VenueId, organisation: Option<OrganisationId>) -> EventId {
+        let source = format!("season {} {} {}", self.day, self.time, self.name);
+        let (venue, organisation) = (venue.to_bytes(), organisation.map(|id| id.to_bytes()));
+        let parts: [&[u8]; 5] = [b"rowlock event", b"nyphil", source.as_bytes(), &[0; 8], &venue];
+        let mut hash = Sha256::new();
+        for part in parts.into_iter().chain(organisation.as_ref().map(|id| id.as_slice())) {
+            hash.update((part.len() as u64).to_le_bytes());
+            hash.update(part);
+        }
+        let mut id = [0; 16];
+        id.copy_from_slice(&hash.finalize()[..16]);
+        EventId::from_bytes(id)
+    }
+}
+
+/// Reads a table of events. `hall_of` is called once for each name in the hall column, or with an empty name; its error
+/// becomes the refusal of that hall's lines. Fails if the table as a whole, or an option, can't be used.
+pub fn import(
+    text: &str,
+    options: &Options,
+    mut hall_of: impl FnMut(&str) -> Result<Hall, String>,
+) -> Result<Import, PlanErrors> {
+    let reading = Reading::new(text, options)?;
+    if options.hall.is_some() && reading.columns.hall.is_none() {
+        return Err(missing(reading.table.headers(), "hall"));
+    }
+    let clubs = travelling_clubs(&reading, options);
+    let mut halls = BTreeMap::new();
+    let mut first_lines = BTreeMap::new();
+    let mut event = |line: &Line| {
+        check_at_home(&reading, line, options, &clubs)?;
+        let (name, day, time) = reading.parse(line)?;
+        let hall = reading.hall(line).into_owned();
+        let in_hall = |reason: String| match reading.columns.hall {
+            Some(column) => reading.refuse(line, column, reason),
+            None => Refusal::of_line(line.number, reason),
+        };
+        // All spellings of a single venue's name are the same hall.
+        let key = if options.venue.is_some() { String::new() } else { hall.clone() };
+        if halls.len() == HALLS_MAX && !halls.contains_key(&key) {
+            return Err(in_hall(format!("a table may name {HALLS_MAX} halls; import it in parts")));
+        }
+        let pricing: &Result<Pricing, String> = halls
+            .entry(key.clone())
+            .or_insert_with(|| hall_of(&hall).map(|it| Pricing::new(it, &reading, options)));
+        let pricing = pricing.as_ref().map_err(|reason| in_hall(reason.clone()))?;
+        let zone = pricing.hall.zone.clone();
+        let time_column = reading.columns.time.unwrap_or(reading.columns.date);
+        let begins = dates::to_instant(day, time, &zone)
+            .map_err(|reason| reading.refuse(line, time_column, reason))?;
+        let prices = pricing.prices(&reading, line, options)?;
+        let first = *first_lines.entry((key, begins, name.to_lowercase())).or_insert(line.number);
+        if first != line.number {
+            let reason = format!("the same event stands in an earlier line ({first}); remove one");
+            return Err(Refusal::of_line(line.number, reason));
+        }
+        Ok(Event { line: line.number, name, hall, day, time, zone, begins, prices })
+    };
+    let (mut events, mut left_out) = (Vec::new(), 0);
+    for line in reading.lines() {
+        match (&line, &options.hall) {
+            (Ok(line), Some(hall)) if names_another(&reading.hall(line), hall) => left_out += 1,
+            _ => events.push(line.and_then(|line| event(&line))),
+        }
+    }
+    let known: Vec<_> = halls.values().flatten().collect();
+    let mut priced = options.prices.iter().flat_map(|rule| rule.names());
+    if !known.is_empty()
+        && let Some(name) = priced.find(|name| !known.iter().any(|hall| hall.has_category(name)))
+    {
+        let what = format!("no seat map has a category '{}'; correct the prices", shown(name));
+        return Err(PlanErrors::one("", what));
+    }
+    let unknown = &reading.columns.unknown;
+    let notes = (!unknown.is_empty()).then(|| {
+        let headers = list(unknown.iter().map(|&column| reading.header(column)));
+        format!("columns without a meaning were left out: {headers}")
+    });
+    Ok(Import {
+        events,
+        left_out,
+        headers: reading.table.headers().iter().map(str::to_owned).collect(),
+        columns: reading.meanings(),
+        notes: notes.into_iter().collect(),
+    })
+}
+
+fn names_another(cell: &str, hall: &str) -> bool {
+    !cell.is_empty() && plain(cell) != plain(hall)
+}
+
+/// Refuses a line whose event takes place elsewhere, such as an away game.
+fn check_at_home(
+    reading: &Reading<'_>,
+    line: &Line,
+    options: &Options,
+    clubs: &BTreeSet<String>,
+) -> Result<(), Refusal> {
+    let hall = reading.hall(line);
+    if let (Some(column), Some(venue), None) = (reading.columns.hall, &options.venue, &options.hall)
+        && names_another(&hall, venue)
+    {
+        let reason = format!(
+            "it is at '{}', and the venue is '{venue}'; give the hall's name as the table writes it \
+             to leave out the others, or use the columns hall=- if all are here",
+            shown(&hall)
+        );
+        return Err(reading.refuse(line, column, reason));
+    }
+    if let Some((_, away)) = reading.columns.teams
+        && hall.is_empty()
+        && clubs.contains(&plain(&line.cell(away)))
+    {
+        let reason = format!(
+            "this seems to be an away game of '{}'; remove it, or use the columns hall=- if all are \
+             here",
+            shown(&line.cell(away))
+        );
+        return Err(reading.refuse(line, away, reason));
+    }
+    Ok(())
+}
+
+/// Returns the teams whose list of fixtures this is: they play in every game, and at home in some.
+fn travelling_clubs(reading: &Reading<'_>, options: &Options) -> BTreeSet<String> {
+    let Some((home, away)) = reading.columns.teams.filter(|_| !options.columns.has("hall")) else {
+        return BTreeSet::new();
+    };
+    let mut clubs: Option<BTreeMap<String, bool>> = None;
+    for line in reading.lines().flatten() {
+        let (home, away) = (plain(&line.cell(home)), plain(&line.cell(away)));
+        if home.is_empty() || away.is_empty() {
+            continue;
+        }
+        let clubs =
+            clubs.get_or_insert_with(|| [(home.clone(), false), (away.clone(), false)].into());
+        clubs.retain(|club, has_home_game| {
+            *has_home_game |= *club == home;
+            *club == home || *club == away
+        });
+    }
+    let clubs = clubs.into_iter().flatten();
+    clubs.filter(|(_, has_home_game)| *has_home_game).map(|(club, _)| club).collect()
+}

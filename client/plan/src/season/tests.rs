@@ -1,0 +1,111 @@
+//! `cluster/tests/it/tables.rs` has whole tables, and imports each with `rowctl` and over HTTP.
+
+use jiff::civil::{date, time};
+use jiff::tz::TimeZone;
+use rowlock_proto::ids::{OrganisationId, VenueId};
+use rowlock_proto::seat_map::Category;
+
+use super::*;
+use crate::csv::{self, ColumnMapping};
+
+/// Imports into a hall with the categories Front and Rear, and Box, which has no places.
+fn import_with(text: &str, options: &Options) -> Result<Import, PlanErrors> {
+    let list = "section,row,seat,category\nA,1,1,Front\nA,1,2,Rear\n";
+    let mut map = csv::parse(list.as_bytes(), &ColumnMapping::default()).expect("a hall");
+    map.categories.push(Category { name: "Box".to_owned(), colour: 0 });
+    import(text, options, |_| Ok(Hall::new(&map, TimeZone::UTC)))
+}
+
+fn prices(headers: &str, cells: &str) -> Result<Vec<u64>, String> {
+    let text = format!("Date,Time,Name,{headers}\n2027-05-01,19:30,Gala,{cells}\n");
+    let mut import = import_with(&text, &Options::new("EUR")).expect("a table");
+    import.events.remove(0).map(|event| event.prices).map_err(|refusal| refusal.to_string())
+}
+
+#[test]
+fn read_returns_local_times_and_the_text_of_prices() {
+    let text = "Datum;Uhrzeit;Heim;Gast;Halle;Preis A;Preis\n\
+                Sa, 27.03.2027;19.30 Uhr;Whales;Hawks;Arena;24,50;12 €\n\
+                30.02.2027;19:30;Whales;Bears;Arena;;\n";
+    let season = read(text).expect("a season");
+    assert_eq!(season.columns[..3], ["date=Datum", "time=Uhrzeit", "home=Heim"]);
+    let listed = Listed {
+        line: 2,
+        name: "Whales – Hawks".to_owned(),
+        hall: "Arena".to_owned(),
+        day: date(2027, 3, 27),
+        time: time(19, 30, 0, 0),
+        prices: [("A", "24,50"), ("", "12 €")].map(|(of, it)| (of.into(), it.into())).into(),
+    };
+    let reason = "'30.02.2027' is not a date; write it as 2027-03-27".to_owned();
+    assert_eq!(season.events, [Ok(listed), Err(BadLine { line: 3, reason })]);
+}
+
+#[test]
+fn price_headers_find_their_category() {
+    for headers in [
+        "Price Front,Price",
+        "PRICE FRONT,Price rear",
+        "price_front,price_rear",
+        "Price (Front),Price: Rear",
+        "Front price,Ticket price",
+        "Preis Front (EUR),Preis in €",
+    ] {
+        assert_eq!(prices(headers, "45,20"), Ok(vec![4_500, 2_000, 2_000]), "{headers}");
+    }
+}
+
+#[test]
+fn price_that_could_be_lost_refuses_its_line() {
+    for (headers, cells, expected) in [
+        ("Price Frnt,Price", "45,20", "column D (Price Frnt): the hall has no category 'Frnt'"),
+        ("Price Front+,Price", "45,20", "column D (Price Front+): the hall has no category"),
+        ("Price (USD)", "20", "column D (Price (USD)): the hall has no category"),
+        ("Front,Price", "45,20", "column D (Front): the column may have prices of 'Front'"),
+        ("PriceFront,Price", "45,20", "column D (PriceFront): the column may have prices"),
+        ("Price,Price", "45,20", "column E (Price): an earlier column has another price"),
+        ("Price,", "24,50", "column D (Price): '24' is followed by a number without a header"),
+        ("Price Front,Price Rear", "45,", "column E (Price Rear): there is no price for 'Rear'"),
+    ] {
+        let refusal = prices(headers, cells).expect_err(headers);
+        assert!(refusal.starts_with(&format!("line 2, {expected}")), "{refusal}");
+    }
+}
+
+#[test]
+fn table_that_is_too_long_or_wide_is_refused_briefly() {
+    let mut options = Options::new("EUR");
+    options.lines_max = 500;
+    let line = "2027-05-01,19:30,Gala,20\n";
+    let table = |header: &str, lines| format!("Date,Time,Name,{header}\n{}", line.repeat(lines));
+    assert_eq!(import_with(&table("Price", 500), &options).expect("a table").events.len(), 500);
+    for (text, expected) in [
+        (table("Price", 501), "more than 500 lines"),
+        (table(&format!("Price {}", "x".repeat(40_000)), 1), "longer than a category's name"),
+        (table(&"x,".repeat(600), 1), "more than 512 columns"),
+    ] {
+        let error = import_with(&text, &options).expect_err(expected).to_string();
+        assert!(error.contains(expected) && error.len() < 300, "{error}");
+    }
+}
+
+#[test]
+fn line_of_data_is_not_taken_for_numbered_headers() {
+    let mut options = Options::new("EUR");
+    options.columns = parse_columns("date=#1,time=#2,name=#3,price=#4").expect("a mapping");
+    import_with("2027-05-01,19:30,Gala,20\n", &options).expect_err("no headers");
+    for wrong in ["", "date", "date=", "doors=A", "date=A,date=B"] {
+        parse_columns(wrong).expect_err(wrong);
+    }
+}
+
+#[test]
+fn event_id_depends_on_the_owner_but_not_on_prices() {
+    let id = |price: &str, organisation| {
+        let text = format!("Date,Time,Name,Price\n2027-05-01,19:30,Gala,{price}\n");
+        let mut import = import_with(&text, &Options::new("EUR")).expect("a table");
+        import.events.remove(0).expect("an event").id(VenueId(7), organisation)
+    };
+    assert_eq!(id("20", None), id("25", None));
+    assert_ne!(id("20", None), id("20", Some(OrganisationId(1))));
+}
