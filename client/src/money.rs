@@ -55,7 +55,7 @@ pub struct BookingMoney {
 
 /// The sums of an event, in minor units of its currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = EventMoney)]
+#[wire(message = EventMoney, except(imported))]
 pub struct EventMoney {
     /// Sum charged through payment providers.
     pub provider: u64,

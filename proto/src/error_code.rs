@@ -233,6 +233,11 @@ codes! {
     /// The ticket is for other days. `limit` says from when on it lets in next, in milliseconds since 1970; 0: never
     /// again.
     TicketNotToday = 159, "ticket-not-today", 409, "The ticket is for another day";
+    /// An order with this number was imported before, with other tickets or another buyer.
+    OrderDiffers = 165, "order-differs", 409, "The order differs from its earlier import";
+    BarcodeTaken = 166, "barcode-taken", 409, "Another imported ticket has this barcode";
+    /// The event changed during an import, so that some orders were refused. The others are imported.
+    ImportIncomplete = 167, "import-incomplete", 409, "Some orders were not imported";
     /// Too many signs of a robot or of fraud.
     OrderRefused = 158, "order-refused", 403, "The order is not accepted";
 

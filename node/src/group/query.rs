@@ -12,6 +12,7 @@ use rowlock_proto::{
 };
 use rowlock_raft_store::audit;
 use rowlock_types::doors::{Attendance, TicketVisit};
+use rowlock_types::imports::{BarcodeHash, EarlierImport, ImportOutcome, ImportedTicket};
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
 use rowlock_types::shifts::Till;
@@ -89,6 +90,13 @@ pub(crate) enum Query {
     },
     Visits(EventId, Vec<BookingId>),
     Revenue(EventId),
+    ImportedOrders {
+        event: EventId,
+        after_seq: u32,
+        until_seq: u32,
+    },
+    Barcodes(EventId, Vec<BarcodeHash>),
+    ImportRoom(EventId, Vec<ImportedTicket>),
     Consumers,
     /// Answered from disk: see `reads.rs`.
     AuditHead(EventId),
@@ -192,6 +200,9 @@ pub(crate) enum Found {
     Attendance(Attendance),
     Visits(Vec<TicketVisit>),
     Revenue(Box<Revenue>),
+    /// A page of imported orders, and whether there are more.
+    ImportedOrders(Vec<EarlierImport>, bool),
+    ImportRoom(ImportOutcome),
     Consumers(Vec<ConsumerView>),
     /// Head of the audit chain, and the number of the event in its slot.
     AuditHead(audit::Head, u32, Box<audit::Restores>),
@@ -237,6 +248,9 @@ impl Query {
             | Self::Bookings { event, .. }
             | Self::Refunds { event, .. }
             | Self::BuyerRules(event)
+            | Self::ImportedOrders { event, .. }
+            | Self::Barcodes(event, _)
+            | Self::ImportRoom(event, _)
             | Self::Risk { event, .. }
             | Self::Doors(event)
             | Self::Attendance { event, .. }
@@ -405,6 +419,19 @@ impl Query {
             Self::Revenue(id) => {
                 let sums = state.revenue(id).ok_or(ErrorCode::EventNotFound)?;
                 Ok(Found::Revenue(Box::new(sums)))
+            }
+            Self::ImportedOrders { event, after_seq, until_seq } => {
+                let page = state.imported_orders(event, after_seq, until_seq);
+                let (orders, more) = page.ok_or(ErrorCode::EventNotFound)?;
+                Ok(Found::ImportedOrders(orders, more))
+            }
+            Self::Barcodes(event, barcodes) => {
+                let orders = state.orders_with_barcodes(event, &barcodes);
+                Ok(Found::ImportedOrders(orders.ok_or(ErrorCode::EventNotFound)?, false))
+            }
+            Self::ImportRoom(event, tickets) => {
+                let outcome = state.import_room(event, &tickets);
+                Ok(Found::ImportRoom(outcome.ok_or(ErrorCode::EventNotFound)?))
             }
             // The audit chain is stored beside the state.
             Self::AuditHead(_) => Err(ErrorCode::Unavailable),

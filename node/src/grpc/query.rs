@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::{BookingId, BookingLocator, v1};
 use rowlock_types::Refusal;
+use rowlock_types::imports::{BATCH_TICKETS_MAX, ROOM_TICKETS_MAX};
 
 use super::command::{field, malformed};
 use crate::group::Query;
@@ -75,6 +76,21 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
             Query::Visits(field("event", wire.event)?, field("bookings", wire.bookings)?)
         }
         Kind::GetEventMoney(wire) => Query::Revenue(field("event", wire.event)?),
+        Kind::ListImportedOrders(v1::ListImportedOrders { event, after_seq, until_seq }) => {
+            Query::ImportedOrders { event: field("event", event)?, after_seq, until_seq }
+        }
+        Kind::FindBarcodes(wire) if wire.barcodes.len() > BATCH_TICKETS_MAX => {
+            return Err(malformed(format!("a query has at most {BATCH_TICKETS_MAX} barcodes")));
+        }
+        Kind::FindBarcodes(wire) => {
+            Query::Barcodes(field("event", wire.event)?, field("barcodes", wire.barcodes)?)
+        }
+        Kind::CheckImportRoom(wire) if wire.tickets.len() > ROOM_TICKETS_MAX => {
+            return Err(malformed(format!("a query has at most {ROOM_TICKETS_MAX} tickets")));
+        }
+        Kind::CheckImportRoom(wire) => {
+            Query::ImportRoom(field("event", wire.event)?, field("tickets", wire.tickets)?)
+        }
         Kind::GetAuditHead(wire) => Query::AuditHead(field("event", wire.event)?),
         Kind::ListConsumers(_) => Query::Consumers,
         Kind::ShardStats(_) => Query::Stats,

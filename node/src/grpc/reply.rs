@@ -156,6 +156,10 @@ fn found_reply(found: Found) -> v1::QueryReply {
         }),
         Found::Blocked(all) => Kind::Blocked(blocked(&all)),
         Found::Revenue(sums) => Kind::EventMoney(revenue(&sums)),
+        Found::ImportedOrders(orders, more) => {
+            Kind::ImportedOrders(v1::EarlierImports { orders: orders.into_wire(), more })
+        }
+        Found::ImportRoom(it) => Kind::ImportRoom(it.into_wire()),
         Found::Flag(value) => Kind::Flag(v1::Flag { value }),
     };
     v1::QueryReply { kind: Some(kind) }
@@ -184,6 +188,7 @@ fn revenue(sums: &Revenue) -> v1::EventMoney {
         cash: minor(sums.cash),
         card: minor(sums.card),
         invoice: minor(sums.invoice),
+        imported: minor(sums.imported),
         refunded: minor(sums.refunded),
         owed: minor(sums.owed),
         charged_back: minor(sums.charged_back),

@@ -17,6 +17,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         // New bookings and payments.
         Kind::HoldSeats { .. }
         | Kind::HoldCart { .. }
+        | Kind::ImportOrders { .. }
         | Kind::BeginPayment { .. }
         | Kind::Terms(Terms::Hold { .. } | Terms::HoldAtDesk { .. })
         | Kind::Money(Money::Exchange { .. })

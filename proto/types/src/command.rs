@@ -16,6 +16,7 @@ use crate::booking::{Buyer, BuyerRules};
 use crate::consumers::ConsumerCommand;
 use crate::documents::{EventPatch, EventSpec, User, UserPatch, Venue};
 use crate::doors::DoorCommand;
+use crate::imports::{ImportedOrder, check_batch};
 use crate::lifecycle::LifeCommand;
 use crate::money::MoneyCommand;
 use crate::organisations::OrganisationCommand;
@@ -225,6 +226,11 @@ pub enum CommandKind {
         booking: BookingId,
         email: String,
     },
+    /// Takes over orders that another system sold. Each is imported whole or not at all, and only once.
+    ImportOrders {
+        event: EventId,
+        orders: Vec<ImportedOrder>,
+    },
     /// The waiting room of an event.
     Queue(QueueCommand),
     /// Lifecycle of events: pausing, ending and scheduled work.
@@ -376,6 +382,7 @@ impl CommandKind {
             | Self::CancelEvent { event }
             | Self::HoldSeats { event, .. }
             | Self::HoldCart { event, .. }
+            | Self::ImportOrders { event, .. }
             | Self::BlockSeats { event, .. }
             | Self::UnblockSeats { event, .. }
             | Self::BlockPlaces { event, .. } => Some(Subject::Event(*event)),
@@ -522,6 +529,7 @@ impl CommandKind {
                 Ok(())
             }
             Self::HoldCart { cart, .. } => check_cart(cart),
+            Self::ImportOrders { orders, .. } => check_batch(orders),
             Self::Life(life) => life.check(),
             Self::ReleasePlaces { places, .. } => check_places(places),
             Self::BlockSeats { seats, reason, .. } => {

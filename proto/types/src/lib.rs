@@ -22,6 +22,7 @@ mod command_code;
 pub mod consumers;
 mod documents;
 pub mod doors;
+pub mod imports;
 pub mod ledger;
 pub mod lifecycle;
 pub mod money;

@@ -10,6 +10,7 @@ use crate::booking::{AreaLine, Buyer, Refund, Ticket};
 use crate::consumers::ConsumerView;
 use crate::documents::EventSpec;
 use crate::doors::Void;
+use crate::imports::ImportOutcome;
 use crate::money::{Chargeback, Receipt};
 use crate::risk::RiskNote;
 use crate::terms::KeptPlaces;
@@ -62,6 +63,9 @@ pub enum Reply {
     /// Outcome of each scan of a batch, in its order.
     #[wire(message = ScanOutcomes)]
     Scans(#[wire(name = outcomes)] Vec<ScanOutcome>),
+    /// Outcome of each order of an import, in its order.
+    #[wire(message = ImportOutcomes)]
+    Imported(#[wire(name = outcomes)] Vec<ImportOutcome>),
     Consumer(Box<ConsumerView>),
     /// An entry of a waitlist.
     Waiter(Box<WaiterView>),

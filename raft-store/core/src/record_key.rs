@@ -43,6 +43,7 @@
 //! 38 slot:u16 no:u32                    a pending cancellation; absent: none
 //! 40 slot:u16 no:u32 block:u32          0: risk thresholds; n: risk notes on the nth 64 bookings
 //! 43 slot:u16 no:u32 block:u32          0: rules for buyers; n: address notes on the nth 64 bookings
+//! 53 slot:u16 no:u32 block:u32          old barcodes of some of 64 bookings; absent: none was imported
 //! 56 day:u64 organisation:16 u64        a counter of a seller's daily budgets
 //! ```
 
@@ -105,19 +106,20 @@ pub enum RecordKey {
     GracePeriod(EventNo),
     Risk(EventNo, u32),
     AddressNotes(EventNo, u32),
+    Imports(EventNo, u32),
     /// Day since 1970, seller, and the id of the counter.
     Budget(u64, OrganisationId, u64),
 }
 
 /// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
 /// tag reads an event back.
-pub const EVENT_TAGS: [u8; 24] =
-    [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 38, 40, 43];
+pub const EVENT_TAGS: [u8; 25] =
+    [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 38, 40, 43, 53];
 
 /// Tags of the records that are not in memory while an event is cold. These are all its records except `Event` and
 /// `Retention`.
 pub const BODY_TAGS: &[u8] =
-    &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 38, 40, 43];
+    &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 38, 40, 43, 53];
 
 /// Returns the key prefixes of an event's records, in the order of the keys.
 pub fn event_prefixes((slot, no): EventNo) -> impl Iterator<Item = [u8; 7]> {
@@ -158,6 +160,7 @@ impl RecordKey {
             | Self::Terms(no)
             | Self::BookingTerms(no, _)
             | Self::Doors(no, _)
+            | Self::Imports(no, _)
             | Self::Money(no, _)
             | Self::WaitingRoom(no)
             | Self::WaitingRoomEntries(no, _)
@@ -287,6 +290,10 @@ impl RecordKey {
                 event(&mut out, 14, no);
                 out.extend_from_slice(&block.to_be_bytes());
             }
+            Self::Imports(no, block) => {
+                event(&mut out, 53, no);
+                out.extend_from_slice(&block.to_be_bytes());
+            }
             Self::Money(no, block) => {
                 event(&mut out, 15, no);
                 out.extend_from_slice(&block.to_be_bytes());
@@ -332,7 +339,7 @@ impl RecordKey {
             2 => Self::Venue(VenueId::from_slice(rest)?),
             3 => Self::User(UserId::from_slice(rest)?),
             4 => Self::Event(event(rest)?),
-            5 | 6 | 9 | 13 | 14 | 15 | 17 | 18 | 19 | 21 | 29 | 40 | 43 => {
+            5 | 6 | 9 | 13 | 14 | 15 | 17 | 18 | 19 | 21 | 29 | 40 | 43 | 53 => {
                 let (no, block) = rest.split_first_chunk::<6>()?;
                 let (no, block) = (event(no)?, u32::from_be_bytes(block.try_into().ok()?));
                 match tag {
@@ -348,6 +355,7 @@ impl RecordKey {
                     29 => Self::Buyers(no, block),
                     43 => Self::AddressNotes(no, block),
                     40 => Self::Risk(no, block),
+                    53 => Self::Imports(no, block),
                     _ => Self::Extras(no, block),
                 }
             }

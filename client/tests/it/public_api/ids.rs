@@ -165,6 +165,7 @@ open_enum! { ErrorCode:
     PaymentMethodUnknown, PaymentProviderDown, PaymentActionRequired, RefundNotFound,
     PaymentNotCaptured, ChargebackNotFound, ChargebackTooMuch, ChargebackLimitReached,
     CancellationPending, CancellationFinal,
+    OrderDiffers, BarcodeTaken, ImportIncomplete,
     ExchangeDearer, ExchangeLimitReached, BookingDisputed, NotReturnable, ReturnTooLate,
     RefundTooMuch, RefundLimitReached,
     PromotionUnknown, PromotionUsedUp, PromotionNotNow, PromotionDoesNotFit, TicketTypeUnknown,

@@ -17,6 +17,7 @@ use crate::directory::user_lists::Age;
 use crate::events::buyers::AddressNote;
 use crate::events::event::Remembered;
 use crate::events::grace_period::GracePeriod;
+use crate::events::imports::Barcodes;
 use crate::events::requests::Requests;
 use crate::events::retention::Retention;
 use crate::events::waiting_room::{Pass, WaitingRoom};
@@ -210,6 +211,21 @@ impl BlockOfBuyers {
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u32, Buyer)>, Error> {
+        decode(bytes)
+    }
+}
+
+/// Hashes of the old barcodes of one block of bookings, by booking number.
+#[derive(Debug)]
+pub(crate) struct BlockOfBarcodes;
+
+impl BlockOfBarcodes {
+    pub(crate) fn encode<'a>(bookings: impl Iterator<Item = (u32, &'a Barcodes)>) -> Vec<u8> {
+        let bookings = Vec::from_iter(bookings);
+        encode(&bookings, bookings.len() * 48 + 8)
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<(u32, Barcodes)>, Error> {
         decode(bytes)
     }
 }

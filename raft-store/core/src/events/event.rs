@@ -22,6 +22,7 @@ use super::buyers::Buyers;
 use super::door_log::DoorLog;
 use super::eviction::Residency;
 use super::grace_period::GracePeriod;
+use super::imports::Imports;
 use super::lifecycle::Lifecycle;
 use super::requests::Requests;
 use super::retention::Retention;
@@ -82,6 +83,8 @@ pub struct Event {
     pub grace_period: Option<GracePeriod>,
     pub retention: Retention,
     pub doors: DoorLog,
+    /// Barcodes of the bookings that were imported from another system.
+    pub imports: Imports,
     /// The waitlist, if there ever was one.
     pub waitlist: Option<Box<Waitlist>>,
     /// The event's terms of sale, if any were ever set.
@@ -151,6 +154,7 @@ impl Event {
             grace_period: None,
             retention: Retention::default(),
             doors: DoorLog::default(),
+            imports: Imports::default(),
             waitlist: None,
             terms: None,
             revenue: Revenue::default(),

@@ -27,6 +27,7 @@ use rowlock_types::{Buyer, Ticket};
 use super::buyers::Buyers;
 use super::door_log::DoorLog;
 use super::event::{Event, KeyOwner, Remembered, UserCounts};
+use super::imports::Imports;
 use super::requests::{Answered, Requests};
 use super::risk::Risk;
 use super::terms::Terms;
@@ -101,6 +102,7 @@ impl Event {
                 .map_or(0, |queue| queue.entries.len() * WAITING_ROOM_ENTRY_BYTES)
             + usize::try_from(self.revenue.sold).unwrap_or(usize::MAX) * PAYMENT_BYTES
             + self.doors.total() as usize * ADMITTED_BYTES
+            + self.imports.entries() * 2 * ENTRY_BYTES
             + self
                 .terms
                 .as_ref()
@@ -152,6 +154,7 @@ pub struct Left {
     _by_key: Table<(UserId, RequestKey), KeyOwner>,
     _per_user: Table<UserId, UserCounts>,
     _doors: DoorLog,
+    _imports: Imports,
     _waitlist: Option<Box<Waitlist>>,
     _terms: Option<Box<Terms>>,
 }
@@ -166,6 +169,7 @@ impl Event {
             _refusals: take(&mut self.refusals),
             _requests: take(&mut self.requests),
             _doors: take(&mut self.doors),
+            _imports: take(&mut self.imports),
             _waitlist: self.waitlist.take(),
             _terms: self.terms.take(),
             _by_key: take(&mut self.by_key),

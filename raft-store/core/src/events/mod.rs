@@ -17,6 +17,7 @@ pub mod event;
 pub mod eviction;
 pub(crate) mod expiry;
 pub(crate) mod grace_period;
+pub(crate) mod imports;
 pub(crate) mod lifecycle;
 pub mod requests;
 pub(crate) mod reschedule;

@@ -15,6 +15,8 @@ pub struct Revenue {
     pub cash: u128,
     pub card: u128,
     pub invoice: u128,
+    /// Amount that another system took for imported bookings.
+    pub imported: u128,
     /// Total of all recorded refunds, whether or not they have been paid.
     pub refunded: u128,
     /// Refunds that are not paid yet.
@@ -49,7 +51,11 @@ impl Revenue {
             }
         }
         let Some(money) = &booking.money else { return revenue };
-        for receipt in &money.receipts {
+        let mut receipts = money.receipts.iter();
+        if booking.is_imported() {
+            revenue.imported = receipts.next().map_or(0, |sale| sale.amount.into());
+        }
+        for receipt in receipts {
             let amount = u128::from(receipt.amount);
             match receipt.tender {
                 Tender::Cash => revenue.cash += amount,
@@ -66,7 +72,7 @@ impl Revenue {
     }
 
     pub const fn charged(&self) -> u128 {
-        self.provider + self.cash + self.card + self.invoice
+        self.provider + self.cash + self.card + self.invoice + self.imported
     }
 
     fn combine(&self, other: &Self, with: fn(u128, u128) -> u128) -> Self {
@@ -76,6 +82,7 @@ impl Revenue {
             cash: with(self.cash, other.cash),
             card: with(self.card, other.card),
             invoice: with(self.invoice, other.invoice),
+            imported: with(self.imported, other.imported),
             refunded: with(self.refunded, other.refunded),
             owed: with(self.owed, other.owed),
             charged_back: with(self.charged_back, other.charged_back),

@@ -106,7 +106,8 @@ fn desk_refund_tenders(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
         }
     }
     let mut ways = Vec::new();
-    for receipt in money.receipts.iter().rev() {
+    // The money of an imported order was never in a till, and nobody knows how it was paid.
+    for receipt in money.receipts.iter().skip(usize::from(booking.is_imported())).rev() {
         let part = receipt.amount.saturating_sub(gone).min(left);
         gone = gone.saturating_sub(receipt.amount);
         left -= part;

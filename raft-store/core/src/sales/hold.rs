@@ -9,7 +9,7 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, BookingLocator, UserId};
+use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::{hash64, mix64};
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, Command, Refusal, Reply, check_seats,
@@ -58,7 +58,7 @@ impl Context<'_> {
         (seats, areas, types): Granted<'_>,
         terms: BookingTerms,
     ) -> Answer {
-        let id = next_booking_id(self.event, command)
+        let id = next_booking_id(self.event, command.principal, command.key)
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
         let (user, key, seq) = (command.principal, command.key, id.locator().seq());
         let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
@@ -241,11 +241,11 @@ pub(crate) fn check_user_limit(event: &Event, user: UserId, more: u32) -> Result
 }
 
 /// Returns the ID of the event's next booking; `None` if it has no booking numbers left.
-fn next_booking_id(event: &Event, command: &Command) -> Option<BookingId> {
+pub(crate) fn next_booking_id(event: &Event, user: UserId, key: RequestKey) -> Option<BookingId> {
     let seq = u32::try_from(event.bookings().len()).ok()?.checked_add(1)?;
     let locator = BookingLocator::new(event.slot, event.event_no, seq)?;
     // The tag is derived from the caller's random idempotency key, so other users can't guess it.
-    let low = hash64(&command.key.to_bytes()) ^ mix64(hash64(&command.principal.to_bytes()));
+    let low = hash64(&key.to_bytes()) ^ mix64(hash64(&user.to_bytes()));
     let tag = u128::from(mix64(low)) | (u128::from(mix64(low ^ u64::from(seq))) << 64);
     Some(BookingId::new(locator, tag))
 }

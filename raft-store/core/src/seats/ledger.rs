@@ -7,6 +7,7 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::RequestKey;
+use rowlock_types::imports::IMPORTED;
 use rowlock_types::ledger::Payout;
 use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::{Refund, Tender};
@@ -112,6 +113,11 @@ impl Booking {
     /// Returns the receipt of the sale, if the booking was sold without a provider.
     pub fn direct_sale(&self) -> Option<&Receipt> {
         self.money.as_ref()?.sale()
+    }
+
+    /// Returns true if the booking was sold in another system.
+    pub fn is_imported(&self) -> bool {
+        self.user == IMPORTED && self.direct_sale().is_some()
     }
 
     pub fn is_complimentary(&self) -> bool {

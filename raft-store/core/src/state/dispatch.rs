@@ -86,6 +86,9 @@ impl State {
             CommandKind::NoteAccountAddress { booking, email } => {
                 self.booking_context(*booking)?.note_account_address(principal, *booking, email)
             }
+            CommandKind::ImportOrders { event, orders } => {
+                self.event_context(*event)?.import_orders(command, orders)
+            }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
             CommandKind::UpdateEvent { event, patch } => {
                 self.event_context(*event)?.apply_once(command, |it| it.update_event(patch))

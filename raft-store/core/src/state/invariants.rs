@@ -248,6 +248,7 @@ pub(crate) fn audit_event(event: &Event) -> Vec<String> {
     audit_waiting_room(event, &mut found);
     doors::audit(event, &mut found);
     payments::audit(event, &mut found);
+    payments::imports::audit(event, &mut found);
     buyers::audit(event, &mut found);
     risk::audit(event, &mut found);
     audit_waitlist(event, &mut found);

@@ -6,6 +6,7 @@
 //! - `best_available`: many parties that ask for the best seats at once
 //! - `mass_expiry`: thousands of holds that expire in the same second
 //! - `documents`: seat maps, venues and users
+//! - `imports`: orders that were sold in another system
 //! - `receipts`: receipts and their sequential numbers
 //! - `budgets`: daily counters of sellers
 //! - `risk`: fraud review of orders
@@ -21,6 +22,7 @@ mod budgets;
 mod documents;
 mod fixture;
 mod goldens;
+mod imports;
 mod mass_expiry;
 mod promises;
 mod receipts;

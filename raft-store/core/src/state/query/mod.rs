@@ -2,6 +2,7 @@
 
 pub(crate) mod bookings;
 pub(crate) mod directory;
+pub(crate) mod imports;
 pub(crate) mod terms;
 pub(crate) mod waiting_room;
 pub(crate) mod waitlist;

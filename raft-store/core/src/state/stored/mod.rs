@@ -18,9 +18,9 @@ use sha2::{Digest as _, Sha256};
 use self::waitlist::waitlist_keys;
 use super::State;
 use crate::codec::{
-    AccountRecord, BlockOfAddressNotes, BlockOfBookings, BlockOfBuyers, BlockOfExtras,
-    BlockOfNotes, BlockOfRefusals, BlockOfRisk, BlockOfSeats, BlockOfTerms, BlockedRecord,
-    BudgetRecord, BuyerRulesRecord, ClusterRow, ConsumersRecord, Error, EventRecord,
+    AccountRecord, BlockOfAddressNotes, BlockOfBarcodes, BlockOfBookings, BlockOfBuyers,
+    BlockOfExtras, BlockOfNotes, BlockOfRefusals, BlockOfRisk, BlockOfSeats, BlockOfTerms,
+    BlockedRecord, BudgetRecord, BuyerRulesRecord, ClusterRow, ConsumersRecord, Error, EventRecord,
     GracePeriodRecord, LifecycleRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
     ReceiptNumberRecord, RequestKeyRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord,
     ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord,
@@ -31,6 +31,7 @@ use crate::directory::user_lists::UserList;
 use crate::events::deadlines::Deadline;
 use crate::events::door_log::DoorLog;
 use crate::events::event::{Event, REFUSALS_PER_BLOCK};
+use crate::events::imports::Imports;
 use crate::events::risk::LIMITS_BLOCK;
 use crate::events::waiting_room::close::waiting_room_keys;
 use crate::events::{buyers, risk};
@@ -203,6 +204,11 @@ impl State {
                 notes.peek()?;
                 BlockOfNotes::encode(notes)
             }
+            RecordKey::Imports(no, block) => {
+                let mut imported = self.whole_event_at(no)?.imports.of_block(block).peekable();
+                imported.peek()?;
+                BlockOfBarcodes::encode(imported)
+            }
             RecordKey::Money(no, block) => {
                 let bookings = self.whole_event_at(no)?.bookings().block(block);
                 money::encode(bookings)?
@@ -354,6 +360,12 @@ impl State {
                     let at = first.checked_add(usize::from(place)).ok_or(Error::Meaning)?;
                     let booking = stored.bookings.get_mut(at).ok_or(Error::Orphan)?;
                     booking.extras = Some(Box::new(extras));
+                }
+            }
+            RecordKey::Imports(no, _) => {
+                let imports = &mut self.event_being_loaded(no)?.imports;
+                for (seq, barcodes) in BlockOfBarcodes::decode(bytes)? {
+                    imports.insert(seq, barcodes);
                 }
             }
             RecordKey::Money(no, block) => self.load_money(no, block, bytes)?,
@@ -515,6 +527,8 @@ impl State {
             keys.extend(named.map(|block| RecordKey::Buyers(no, block)));
             let noted = event.buyers.noted().map(buyers::note_block).chain([buyers::RULES_BLOCK]);
             keys.extend(noted.map(|block| RecordKey::AddressNotes(no, block)));
+            let imported = event.imports.after(0).map(|(seq, _)| Imports::block(seq));
+            keys.extend(imported.map(|block| RecordKey::Imports(no, block)));
             keys.insert(RecordKey::Risk(no, LIMITS_BLOCK));
             let noted = event.risk.notes.keys().map(|&seq| risk::block(seq));
             keys.extend(noted.map(|block| RecordKey::Risk(no, block)));

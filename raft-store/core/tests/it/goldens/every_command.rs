@@ -92,6 +92,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer)) },
         SetBuyerRules { event: f.at(1), rules },
         NoteAccountAddress { booking: f.at(1), email: f.at(2) },
+        ImportOrders { event: f.at(1), orders: super::imports::sample(f) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
         RaiseVersion { version: f.at(1) },
         Queue(command) for command in waiting_room(f),

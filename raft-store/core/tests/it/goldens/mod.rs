@@ -18,6 +18,7 @@ mod every_command;
 mod exchange;
 pub(crate) mod file;
 mod grace_period;
+mod imports;
 mod languages;
 mod lifecycle;
 mod money;
@@ -299,7 +300,7 @@ pub(crate) struct Golden {
     pub(crate) kinds: &'static [u8],
 }
 
-const GOLDENS: [Golden; 26] = [
+const GOLDENS: [Golden; 28] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -405,6 +406,13 @@ const GOLDENS: [Golden; 26] = [
         changes: sale_ends::changes,
         world: sale_ends::world,
         kinds: &[0, 1, 4, 10, 35],
+    },
+    Golden {
+        file: "v2-imports.txt",
+        commands: imports::commands,
+        changes: imports::changes,
+        world: imports::world,
+        kinds: &[0, 1, 4, 5, 6, 9, 13, 15, 29, 35, 53],
     },
     Golden {
         file: "v2-grace-period.txt",

@@ -175,6 +175,7 @@ fn answer(answer: &Answer) -> String {
         Ok(Reply::Scans(outcomes)) => {
             outcomes.iter().map(doors::outcome).collect::<Vec<_>>().join("; ")
         }
+        Ok(Reply::Imported(outcomes)) => format!("{outcomes:?}"),
         Ok(Reply::Consumer(view)) => consumers::view(view),
         Ok(Reply::Waiter(view)) => waitlist::waiter(view),
         Ok(Reply::Session { alive: true }) => "goes on".to_owned(),

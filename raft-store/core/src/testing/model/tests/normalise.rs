@@ -213,6 +213,7 @@ pub(super) fn from_answer(answer: Answer) -> Response {
         Ok(Reply::Scans(outcomes)) => doors::from_outcomes(outcomes),
         Ok(Reply::Session { alive }) => Response::LoginAlive(alive),
         Ok(Reply::Waiter(view)) => Response::WaitlistEntry(waitlists::entry_view(*view)),
+        Ok(Reply::Imported(_)) => panic!("no operation of the model imports orders"),
         Ok(Reply::Expired { .. }) => panic!("only a sweep gets this reply"),
         Err(refusal) => Response::Refused(refusal.code, refusal.seats, refusal.limit),
     }
