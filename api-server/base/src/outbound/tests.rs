@@ -36,7 +36,7 @@ impl Peer {
         socket: TcpStream,
         heads: Arc<Mutex<Vec<String>>>,
         answer: String,
-    ) -> std::io::Result<()> {
+    ) -> io::Result<()> {
         let (mut socket, mut head) = (BufReader::new(socket), String::new());
         while !head.ends_with("\r\n\r\n") && socket.read_line(&mut head).await? > 0 {}
         heads.lock().unwrap().push(head.to_ascii_lowercase());
