@@ -18,5 +18,6 @@ pub mod query;
 pub mod secret;
 pub mod signing_keys;
 pub mod sms;
+pub mod ticket_days;
 pub mod time;
 pub mod trace;

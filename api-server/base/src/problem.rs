@@ -259,6 +259,7 @@ const fn detail_is_name(code: ErrorCode) -> bool {
             | ErrorCode::PromotionDoesNotFit
             | ErrorCode::TicketTypeUnknown
             | ErrorCode::TicketTypeLimit
+            | ErrorCode::TicketTypeExpired
             | ErrorCode::CapacityReached
             | ErrorCode::CapacityInUse
     )
@@ -328,6 +329,7 @@ fn default_detail(code: ErrorCode, limit: u64) -> String {
             1 => "only one ticket is left".to_owned(),
             _ => format!("only {limit} tickets are left"),
         },
+        ErrorCode::TicketTypeExpired => "the last day of this ticket type is over".to_owned(),
         ErrorCode::CapacityInUse => format!("{limit} tickets are held or sold"),
         ErrorCode::IdempotencyKeyReused => {
             "this Idempotency-Key was used for a request with another body".to_owned()

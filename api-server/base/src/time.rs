@@ -5,11 +5,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, ZonedDateTime};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 use crate::i18n::Language;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Local hour at which a day ticket starts and stops being valid.
+const ADMISSION_HOUR: i8 = 6;
 
 /// German weekdays from Monday on, and months with their abbreviations.
 const GERMAN_DAYS: [&str; 7] =
@@ -94,6 +96,16 @@ pub fn display_long(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%A, %-d %B %Y, %H:%M %Z", "%A, %-d. %B %Y, %H:%M Uhr %Z")
 }
 
+/// Formats a day like [`display`], without a time: `Tue 24 Nov 2026`.
+pub fn display_day(ms: u64, zone: &str) -> String {
+    format_localised(ms, zone, "%a %-d %b %Y", "%a, %-d. %b %Y")
+}
+
+/// Formats a day like [`display_long`], without a time: `Tuesday, 24 November 2026`.
+pub fn display_day_long(ms: u64, zone: &str) -> String {
+    format_localised(ms, zone, "%A, %-d %B %Y", "%A, %-d. %B %Y")
+}
+
 /// Formats only the date: `24 November 2026`.
 pub fn display_date(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%-d %B %Y", "%-d. %B %Y")
@@ -125,10 +137,24 @@ pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
     let day: Date = day.parse().ok().filter(|_| is_day(day))?;
     let zone = TimeZone::get(zone).unwrap_or(TimeZone::UTC);
     let opens = |day: Date| {
-        let at = day.at(6, 0, 0, 0).to_zoned_datetime(zone.clone()).ok()?;
+        let at = day.at(ADMISSION_HOUR, 0, 0, 0).to_zoned_datetime(zone.clone()).ok()?;
         u64::try_from(at.timestamp().as_millisecond()).ok()
     };
     Some((opens(day)?, opens(day.tomorrow().ok()?)?))
+}
+
+/// Returns the local date of a time, and whether the time is in the night that day tickets count to the date before.
+pub(crate) fn date_and_is_night(ms: u64, zone: &str) -> (Date, bool) {
+    let local = to_zoned_time(ms, zone);
+    (local.date(), local.hour() < ADMISSION_HOUR)
+}
+
+/// Returns the time at which clocks in `new_zone` show what those in `zone` show at `ms`, plus `by`. `None` if that is
+/// out of range.
+pub(crate) fn shift_local(ms: u64, zone: &str, by: SignedDuration, new_zone: &str) -> Option<u64> {
+    let shown = to_zoned_time(ms, zone).datetime().checked_add(by).ok()?;
+    let at = shown.to_zoned_datetime(TimeZone::get(new_zone).unwrap_or(TimeZone::UTC)).ok()?;
+    u64::try_from(at.timestamp().as_millisecond()).ok()
 }
 
 /// Returns the UTC offset of `zone` at the time `ms`, in minutes.

@@ -142,7 +142,7 @@ pub(crate) async fn with_metrics(
             order-refused: the caller held too often and did not pay"),
         (status = 409, description = "seat-taken, not-enough-seats, not-together, sale-not-open, \
             sale-paused, sale-closed, booking-limit-reached, limit-exceeded, order-limit-exceeded, held-limit-exceeded, \
-            too-many-lapsed-holds, ticket-type-limit, capacity-reached, single-seat-left, seat-kept, quota-kept, channel-full, \
+            too-many-lapsed-holds, ticket-type-limit, ticket-type-expired, capacity-reached, single-seat-left, seat-kept, quota-kept, channel-full, \
             channel-closed, access-code-used-up, waitlist-first"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]

@@ -122,7 +122,7 @@ pub(crate) struct DeskBooking {
             organisation; access-code-unknown"),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "seat-taken, not-enough-seats, not-together, event-state-conflict, \
-            sale-paused, sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, \
+            sale-paused, sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, ticket-type-expired, \
             single-seat-left, seat-kept, \
             capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \

@@ -22,7 +22,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use rowlock_client::life::PendingCancellation;
+use rowlock_client::life::EventDetails;
 use rowlock_client::types::{
     Event, EventId, EventPatch, EventPlace, EventSpec, EventState, Venue, VenueEntry,
 };
@@ -37,7 +37,7 @@ use crate::endpoint::endpoints;
 use crate::fields::{self, parse_time};
 use crate::grace_period::{PendingCancellationView, grace_seconds_max};
 use crate::seat_maps::seat_map_url;
-use crate::values;
+use crate::{reschedule, values};
 
 endpoints![create, get, update, publish];
 
@@ -122,16 +122,25 @@ pub(crate) struct EventView {
     sale_start_date: String,
     /// Seats, and places in standing areas.
     total_seats: u32,
-    /// Number of places on public sale. Once the sale has opened, it excludes places reserved for channels.
+    /// Number of free places. Once the sale has opened, it excludes places reserved for channels. `status` says whether
+    /// they can be bought.
     available_seats: u32,
     #[schema(value_type = values::EventStatus)]
     status: &'static str,
     /// Why the sale is paused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pause_reason: Option<String>,
-    /// When the sale ends, if that is before the event begins.
+    /// When the online sale ends. If missing, it ends when the event begins.
     #[serde(skip_serializing_if = "Option::is_none")]
     sale_end_date: Option<String>,
+    /// When the desk stops selling. If missing, it sells until the event is over. Only shown to those who can change
+    /// the event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    desk_sale_end_date: Option<String>,
+    /// True if the sale has ended and no new `saleEndDate` can reopen it; otherwise missing. Only shown to those who
+    /// can change the event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sale_end_is_final: Option<bool>,
     /// When doors open.
     #[serde(skip_serializing_if = "Option::is_none")]
     doors_date: Option<String>,
@@ -175,13 +184,7 @@ impl EventView {
         let spec = &event.spec;
         let max = spec.max_seats_per_user;
         let places = place_counts::count_places(event);
-        let left = match event.state {
-            // No places are available, because the event is no longer on sale.
-            EventState::Cancelled | EventState::Ended => 0,
-            EventState::Draft | EventState::Published | EventState::Paused => {
-                places.left(spec.sale_start_ms, now_ms)
-            }
-        };
+        let left = places.left(spec.sale_start_ms, now_ms);
         Self {
             id: event.id.to_string(),
             name: spec.name.clone(),
@@ -217,6 +220,8 @@ impl EventView {
             max_seats_per_user: (max != 0).then_some(max),
             created_at: time::rfc3339(event.created_ms),
             organisation_id: spec.organisation.map(|id| id.to_string()),
+            desk_sale_end_date: None,
+            sale_end_is_final: None,
             prices: None,
             pending_cancellation: None,
             max_grace_seconds: None,
@@ -386,7 +391,9 @@ pub(crate) async fn create_draft(
 
 /// Change an event.
 ///
-/// Fields that are left out stay as they are.
+/// Fields that are left out stay as they are. A new `date` also moves the doors, the event's end, the ends of its sale
+/// and the days of its capacities, and ticket holders get an email. The sale reopens if its end had passed and is now
+/// ahead, unless it was ended by hand.
 #[utoipa::path(patch, path = "/events/{eventId}", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path)), request_body = EventChange,
     responses((status = 200, description = "The event as it is now", body = EventView),
@@ -438,8 +445,7 @@ pub(crate) async fn update(
         max_seats_per_user: change.max_seats_per_user,
         place: Some(venue_location(venue)).filter(|place| *place != event_location(&event.spec)),
     };
-    let key = rowlock_client::key::request_key();
-    app.inventory.update_event(event.id, patch, caller.user, key).await?;
+    reschedule::update_event(&app, &event, patch, caller.user).await?;
     event_response(&app, event.id, StatusCode::OK).await
 }
 
@@ -537,7 +543,7 @@ pub(crate) async fn get(
         };
     let (view, at) = if is_manager {
         let id = found.value.id;
-        let read = |client: Client| async move { client.event_with_cancellation(id).await };
+        let read = |client: Client| async move { client.event_details(id).await };
         let found = reads.find(read).await?;
         (manager_view(&app, &found, reads.are_current()).await?, found.at)
     } else {
@@ -561,8 +567,8 @@ async fn reload_and_respond(
     id: EventId,
     status: StatusCode,
 ) -> Result<Response, Problem> {
-    let found = app.inventory.event_with_cancellation(id).await?;
-    let (event, _) = &found.value;
+    let found = app.inventory.event_details(id).await?;
+    let event = &found.value.event;
     app.events.refresh(event);
     app.index.put(event.clone(), found.at.revision);
     Ok(reply::json_at(status, found.at, &manager_view(app, &found, true).await?))
@@ -572,11 +578,14 @@ async fn reload_and_respond(
 /// `maxGraceSeconds`, since it must not wait for a leader.
 async fn manager_view(
     app: &App,
-    found: &Answered<(Event, Option<PendingCancellation>)>,
+    found: &Answered<EventDetails>,
     is_current: bool,
 ) -> Result<EventView, Problem> {
-    let ((event, cancellation), now_ms) = (&found.value, current_time_ms(found));
+    let EventDetails { event, cancellation, desk_ends_ms, can_reopen, .. } = &found.value;
+    let now_ms = current_time_ms(found);
     Ok(EventView {
+        desk_sale_end_date: (*desk_ends_ms != 0).then(|| time::rfc3339(*desk_ends_ms)),
+        sale_end_is_final: (event.state == EventState::Ended && !can_reopen).then_some(true),
         prices: prices_by_category(app, event).await?,
         pending_cancellation: cancellation.map(|it| PendingCancellationView::of(it, now_ms)),
         max_grace_seconds: if is_current {

@@ -103,7 +103,7 @@ pub(crate) struct NewExchange {
         (status = 409, description = "seat-taken, not-enough-seats, not-together, limit-exceeded, \
             exchange-dearer, exchange-limit-reached, booking-expired, booking-state-conflict, \
             booking-disputed, payment-in-progress, ticket-redeemed, ticket-void, ticket-passed-on, \
-            ticket-type-limit, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed"),
+            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, place-unknown, ticket-type-unknown, too-many-seats, amount-mismatch, invalid, \
             idempotency-key-reused")))]

@@ -44,6 +44,7 @@ mod provider_webhooks;
 pub mod receipts;
 mod refund_policy;
 mod refunds;
+mod reschedule;
 mod resources;
 mod risk;
 mod risk_view;

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::types::{EventId, RequestKey};
 use rowlock_client::{Answered, Error, key};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
@@ -31,8 +31,26 @@ pub(crate) struct SalePause {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct SaleEnd {
-    /// When the sale ends. If null, it ends when the event starts.
-    sale_end_date: Option<String>,
+    /// When the online sale ends. If null, it ends when the event starts. It stays as it is if the request has only
+    /// `deskSaleEndDate`.
+    #[serde(default, deserialize_with = "present")]
+    #[schema(value_type = Option<String>)]
+    sale_end_date: Option<Option<String>>,
+    /// When the desk stops selling. If null, it sells until the event is over: until `endDate`, or else until the end
+    /// of its last day or six hours after its start. If left out, it stays as it is.
+    #[serde(default, deserialize_with = "present")]
+    #[schema(value_type = Option<String>)]
+    desk_sale_end_date: Option<Option<String>>,
+}
+
+/// Tells a field that is null from one that is missing.
+fn present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Option<String>>, D::Error> {
+    Option::deserialize(field).map(Some)
+}
+
+/// Parses the end of a sale. Null gives 0, which means that none is set.
+fn parse_end(field: &str, text: Option<String>) -> Result<u64, Problem> {
+    text.map_or(Ok(0), |text| parse_time(field, &text))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -94,6 +112,8 @@ pub(crate) async fn pause(
 }
 
 /// Resume a paused sale.
+///
+/// To reopen a sale whose end has passed, set a later end instead.
 #[utoipa::path(post, path = "/events/{eventId}/resume", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -113,7 +133,7 @@ pub(crate) async fn resume(
 
 /// End the sale permanently.
 ///
-/// Payments in progress can finish, and tickets stay valid.
+/// The desk stops selling too. Payments in progress can finish, and tickets stay valid.
 #[utoipa::path(post, path = "/events/{eventId}/end", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
@@ -133,24 +153,37 @@ pub(crate) async fn end(
 
 /// Set when the sale ends.
 ///
-/// If no time is given, the sale ends when the event starts. If the time is after the start, places are also sold
-/// during the event.
+/// The online sale and the desk's end separately. By default the first ends when the event starts, and the second when
+/// it is over. If `saleEndDate` is after the start, places are also sold online during the event. Both times move with
+/// the event's date. A later time reopens a sale whose end has passed, unless it was ended by hand.
 #[utoipa::path(put, path = "/events/{eventId}/sale-end", tag = "events", security(("bearer" = [])),
     request_body = SaleEnd, params(("eventId" = String, Path)),
     responses((status = 200, description = "The event", body = EventView),
         (status = 404, description = "event-not-found"),
-        (status = 409, description = "event-state-conflict"), (status = 422, description = "invalid")))]
+        (status = 409, description = "event-state-conflict, upgrade-not-finalized"),
+        (status = 422, description = "invalid")))]
 pub(crate) async fn set_end(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
     body: Json<SaleEnd>,
 ) -> Result<Response, Problem> {
-    let ends_ms = match body.value.sale_end_date.as_deref() {
-        None => 0,
-        Some(text) => parse_time("saleEndDate", text)?,
-    };
+    let SaleEnd { sale_end_date, desk_sale_end_date } = body.value;
+    let is_desk_only = sale_end_date.is_none() && desk_sale_end_date.is_some();
+    let ends_ms = parse_end("saleEndDate", sale_end_date.flatten())?;
+    let desk_ms = desk_sale_end_date.map(|it| parse_end("deskSaleEndDate", it)).transpose()?;
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
+    // The desk comes first, so that a cluster of version 1 refuses the request before it changes anything.
+    if let Some(desk_ms) = desk_ms
+        && desk_ms != app.inventory.event_details(event.id).await?.value.desk_ends_ms
+    {
+        let key = key::request_key();
+        let set = app.inventory.set_desk_sale_end(event.id, desk_ms, caller.user, key).await;
+        set.map_err(|error| Problem::of_event(error, event.id))?;
+    }
+    if is_desk_only {
+        return event_response(&app, event.id, StatusCode::OK).await;
+    }
     let set = app.inventory.set_sale_end(event.id, ends_ms, caller.user, key::request_key()).await;
     let set = match set {
         Ok(set) => late_sales::set_end(&app, &event, ends_ms, caller.user).await.map(|()| set),

@@ -12,6 +12,7 @@ use api_base::i18n::{Language, t};
 use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item};
 use api_base::problem::Problem;
 use api_base::query::Query;
+use api_base::ticket_days::{DaysByType, TicketDays};
 use api_base::time;
 use api_documents::tickets::calendar::{self, Entry};
 use api_documents::tickets::pdf::{self, PageSize};
@@ -62,16 +63,24 @@ pub(crate) async fn download_ticket(
     let booking = find::booking_of_ticket(&app, ticket).await?.value;
     let found = app.inventory.event(booking.event).await?;
     let number = u32::from(ticket.item());
+    let by_type = DaysByType::read(&app.inventory, &booking).await?;
+    let days = by_type.of(places(&booking).filter(|place| place.number == number));
     if format == "ics"
         && was_holder_at_cancelled_event(&booking, &found.value, caller.user, Some(number))
     {
-        return Ok(calendar_response(&found, &id, vec![t!("Booking {0}", booking.id.reference())]));
+        return Ok(calendar_response(
+            &found,
+            &days,
+            &id,
+            vec![t!("Booking {0}", booking.id.reference())],
+        ));
     }
     let event = &found.value;
     let place = require_valid_ticket(&booking, ticket, caller.user)?;
     let layout = find::layout_of(&app, booking.event).await?;
     let language = print_language(&app, event).await;
-    let printed = language.sync_scope(|| printable_ticket(&app, event, &booking, &layout, place));
+    let printed =
+        language.sync_scope(|| printable_ticket(&app, event, &booking, &layout, (place, &days)));
     match format {
         "pdf" => language.sync_scope(|| {
             let title = format!("{} · {}", printed.event, printed.place());
@@ -89,7 +98,7 @@ pub(crate) async fn download_ticket(
             let wallet = app.wallet.as_ref().ok_or_else(|| {
                 Problem::field("format", "can't be google-wallet: this server has no key for it")
             })?;
-            let visit = wallet_details(event, place, &printed);
+            let visit = wallet_details(event, (place, &days), &printed);
             let link = wallet.link(&visit, time::now_ms() / 1_000).await.map_err(|error| {
                 tracing::error!(%error, "failed to create a Google Wallet pass");
                 let detail =
@@ -109,17 +118,18 @@ pub(crate) async fn download_ticket(
                 )
             })?;
             let now = Duration::from_millis(time::now_ms());
-            let pass =
-                wallet.pass(&wallet_details(event, place, &printed), now).map_err(|error| {
+            let pass = wallet.pass(&wallet_details(event, (place, &days), &printed), now).map_err(
+                |error| {
                     tracing::error!(%error, "failed to create an Apple Wallet pass");
                     Problem::internal()
-                })?;
+                },
+            )?;
             Ok(attachment(apple::MEDIA_TYPE, &format!("{id}.pkpass"), pass))
         }
         "ics" => {
             let notes =
                 language.sync_scope(|| vec![printed.place(), t!("Booking {0}", printed.reference)]);
-            Ok(calendar_response(&found, &id, notes))
+            Ok(calendar_response(&found, &days, &id, notes))
         }
         _ => {
             let detail = "must be html, pdf, svg, png, ics, google-wallet or apple-wallet";
@@ -130,12 +140,15 @@ pub(crate) async fn download_ticket(
 
 fn wallet_details<'a>(
     event: &Event,
-    place: BookedPlace<'_>,
+    (place, days): (BookedPlace<'_>, &TicketDays),
     printed: &'a PrintedTicket,
 ) -> PassDetails<'a> {
-    let starts = time::local_rfc3339(event.spec.date_ms, &event.spec.time_zone);
-    let event = event.id.to_string();
-    PassDetails { event, starts, version: place.version(), printed }
+    let local = |ms| time::local_rfc3339(ms, &event.spec.time_zone);
+    let attendances = days.attendances(event);
+    let starts = local(attendances.first().map_or(event.spec.date_ms, |it| it.starts_ms));
+    let last = attendances.last().filter(|_| !days.is_whole_event());
+    let ends = last.map(|it| local(it.starts_ms.saturating_add(it.duration_ms)));
+    PassDetails { event: event.id.to_string(), starts, ends, version: place.version(), printed }
 }
 
 /// Download all tickets of a booking.
@@ -185,12 +198,15 @@ pub async fn ticket_page(
     let is_buyer = booking.user == caller.user;
     let back = if is_buyer { format!("/bookings/{}", booking.id) } else { "/bookings".to_owned() };
     let back = in_shop.then_some(back);
-    Ok(render_ticket(&event, &booking, &view, seller.as_ref(), back.as_deref()).into_response())
+    let when =
+        DaysByType::read(&app.inventory, &booking).await?.of([place]).display_at_venue(&event);
+    Ok(render_ticket((&event, &when), &booking, &view, seller.as_ref(), back.as_deref())
+        .into_response())
 }
 
 /// Renders a ticket as a printable, self-contained page. `back` is the link to the shop.
 fn render_ticket(
-    event: &Event,
+    (event, when): (&Event, &str),
     booking: &Booking,
     view: &TicketView,
     seller: Option<&Seller>,
@@ -222,7 +238,7 @@ fn render_ticket(
                     article {
                         @if view.test { p.test { "TEST" } }
                         h1 { (spec.name) }
-                        strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
+                        strong { (when) }
                         div { (spec.venue_name) ", " (spec.city) }
                         @if let Some(code) = &view.qr_code {
                             img src=(code) alt=(t!("The ticket's QR code"));
@@ -259,8 +275,15 @@ pub async fn booking_file(
     let booking = find::booking(app, id).await?.value;
     let found = app.inventory.event(booking.event).await?;
     let reference = booking.id.reference().to_string();
+    let by_type = DaysByType::read(&app.inventory, &booking).await?;
     if format == "ics" && was_holder_at_cancelled_event(&booking, &found.value, caller.user, None) {
-        return Ok(calendar_response(&found, &reference, vec![t!("Booking {0}", reference)]));
+        let had = places(&booking).filter(|place| place.holder(&booking) == caller.user);
+        return Ok(calendar_response(
+            &found,
+            &by_type.of(had),
+            &reference,
+            vec![t!("Booking {0}", reference)],
+        ));
     }
     let held: Vec<_> = places_held_by(&booking, caller.user).collect();
     if held.is_empty() && booking.user != caller.user {
@@ -274,8 +297,10 @@ pub async fn booking_file(
     let layout = find::layout_of(app, booking.event).await?;
     print_language(app, event).await.sync_scope(|| {
         let printed: Vec<_> = held
-            .into_iter()
-            .map(|place| printable_ticket(app, event, &booking, &layout, place))
+            .iter()
+            .map(|&place| {
+                printable_ticket(app, event, &booking, &layout, (place, &by_type.of([place])))
+            })
             .collect();
         match format {
             "pdf" => pdf_response(
@@ -287,7 +312,7 @@ pub async fn booking_file(
             "ics" => {
                 let mut notes: Vec<_> = printed.iter().map(PrintedTicket::place).collect();
                 notes.push(t!("Booking {0}", reference));
-                Ok(calendar_response(&found, &reference, notes))
+                Ok(calendar_response(&found, &by_type.of(held), &reference, notes))
             }
             _ => Err(Problem::field("format", "must be pdf or ics")),
         }
@@ -332,13 +357,13 @@ fn printable_ticket(
     event: &Event,
     booking: &Booking,
     layout: &Layout,
-    place: BookedPlace<'_>,
+    (place, days): (BookedPlace<'_>, &TicketDays),
 ) -> PrintedTicket {
     let stub = code_payload(booking, place);
     let seat = SeatLabel::of_place(layout, place.kind);
     PrintedTicket {
         event: event.spec.name.clone(),
-        when: time::display(event.spec.date_ms, &event.spec.time_zone),
+        when: days.display(event),
         venue: event.spec.venue_name.clone(),
         city: event.spec.city.clone(),
         section: seat.section,
@@ -362,14 +387,18 @@ fn pdf_response(
     Ok(attachment("application/pdf", &format!("{name}.pdf"), bytes))
 }
 
-fn calendar_response(found: &Answered<Event>, name: &str, notes: Vec<String>) -> Response {
+fn calendar_response(
+    found: &Answered<Event>,
+    days: &TicketDays,
+    name: &str,
+    notes: Vec<String>,
+) -> Response {
     let event = &found.value;
     let visit = Entry {
         uid: format!("{name}@rowlock"),
         revision: event.revision,
         created_ms: found.at.log_time_ms,
-        starts_ms: event.spec.date_ms,
-        duration_ms: event.life.lasts_ms,
+        attendances: days.attendances(event),
         event: &event.spec.name,
         venue: &event.spec.venue_name,
         city: &event.spec.city,

@@ -10,6 +10,7 @@ use api_app::layout::Layout;
 use api_app::max_age::MaxAge;
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
+use api_base::ticket_days::remove_expired_types;
 use api_base::time;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -217,7 +218,7 @@ struct PricesView {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
     /// Ticket types of the event, or an empty list if it has none. The first is the default for places that name no
-    /// type.
+    /// type. Types whose last day is over are left out.
     ticket_types: Vec<TicketTypeView>,
     /// Fees that are charged on top of the prices.
     fees: Vec<FeeView>,
@@ -242,7 +243,8 @@ pub(crate) async fn prices(
     let event = reads.visible_event(caller.as_ref()).await?.value;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
     let found = reads.read(|client| async move { client.terms(id, 0, 0).await }).await?;
-    let (terms, managed) = (found.value, ManagedEvent { event, layout });
+    let (mut terms, managed) = (found.value, ManagedEvent { event, layout });
+    remove_expired_types(&mut terms, found.at.log_time_ms.max(time::now_ms()));
     let spec = &managed.event.spec;
     let view = PricesView {
         event_id: managed.event.id.to_string(),

@@ -8,7 +8,9 @@ use api_app::receipts::{Subject, subjects};
 use api_app::seller::Seller;
 use api_app::{access, bill, find};
 use api_base::i18n::t;
+use api_base::places::places;
 use api_base::problem::Problem;
+use api_base::ticket_days::DaysByType;
 use api_base::time;
 use api_routes::booking_view::remaining_s;
 use api_routes::tickets::ticket_views;
@@ -33,7 +35,8 @@ pub(crate) async fn render(
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
     let seller = Seller::of(app, &event).await;
-    let head = order_summary::render_heading(&event, seller.as_ref());
+    let days = DaysByType::read(&app.inventory, booking).await?.of(places(booking));
+    let head = order_summary::render_heading(&event, &days, seller.as_ref());
     let bill = order_summary::render_bill(booking, &layout, &fees);
     // A free booking needs no card, and providers reject a payment of 0.
     let cards = (booking.total != 0)

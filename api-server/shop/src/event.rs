@@ -336,6 +336,7 @@ pub(crate) async fn hold(
                 problem.code,
                 ErrorCode::TicketTypeLimit
                     | ErrorCode::TicketTypeUnknown
+                    | ErrorCode::TicketTypeExpired
                     | ErrorCode::CapacityReached
             ) =>
         {

@@ -4,19 +4,20 @@ use api_app::bill;
 use api_app::layout::{Layout, SeatLabel};
 use api_app::seller::Seller;
 use api_base::i18n::t;
+use api_base::money;
 use api_base::places::{PlaceKind, places};
-use api_base::{money, time};
+use api_base::ticket_days::TicketDays;
 use maud::{Markup, html};
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, Event};
 
-/// Renders the event's name, date, venue and seller.
-pub(crate) fn render_heading(event: &Event, seller: Option<&Seller>) -> Markup {
+/// Renders the event's name, venue and seller, and the days of the booking's tickets.
+pub(crate) fn render_heading(event: &Event, days: &TicketDays, seller: Option<&Seller>) -> Markup {
     let spec = &event.spec;
     html! {
         div.stack.tight {
             h2 { a.quiet href={ "/events/" (event.id) } { (spec.name) } }
-            p.strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
+            p.strong { (days.display_at_venue(event)) }
             p.soft { (spec.venue_name) ", " (spec.city)
                 @if let Some(seller) = seller { " · " (seller.name()) }
             }

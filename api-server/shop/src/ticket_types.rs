@@ -8,6 +8,7 @@ use api_app::{access, find};
 use api_base::i18n::t;
 use api_base::places::{AreaId, PlaceKind, places};
 use api_base::problem::Problem;
+use api_base::ticket_days::{TicketDays, remove_expired_types};
 use api_base::{money, time};
 use axum::extract::State;
 use axum::response::Response;
@@ -33,10 +34,7 @@ pub(crate) async fn prompt(
     refused: Option<&Problem>,
 ) -> Result<Option<Response>, Problem> {
     let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
-    let terms = app.inventory.terms(event.id, 0, 0).await?.value;
-    if terms.ticket_types.len() < 2 {
-        return Ok(None);
-    }
+    let Some(terms) = terms_with_choice(app, event.id).await? else { return Ok(None) };
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
     let notice = refused.map(Notice::from);
     let card = html! {
@@ -67,12 +65,20 @@ pub(crate) async fn prompt(
     Ok(Some(template::page(visitor, status, &event.spec.name, &content)))
 }
 
+/// Returns the event's terms without the ticket types whose days are over, or `None` if it has no types to choose from.
+async fn terms_with_choice(app: &App, event: EventId) -> Result<Option<EventTerms>, Problem> {
+    let found = app.inventory.terms(event, 0, 0).await?;
+    let (mut terms, now_ms) = (found.value, found.at.log_time_ms.max(time::now_ms()));
+    let has_several = terms.ticket_types.len() > 1;
+    remove_expired_types(&mut terms, now_ms);
+    Ok((has_several && !terms.ticket_types.is_empty()).then_some(terms))
+}
+
 /// Returns the path to redirect to after a waitlist offer is accepted. The offer's places have the
 /// default ticket type, so the visitor may still have to choose.
 pub(crate) async fn path_after_offer(app: &App, event: EventId, booking: &Booking) -> String {
     // If the ticket types can't be read, the checkout continues with the default type.
-    let terms = app.inventory.terms(event, 0, 0).await;
-    let has_choice = terms.is_ok_and(|terms| terms.value.ticket_types.len() > 1);
+    let has_choice = terms_with_choice(app, event).await.is_ok_and(|terms| terms.is_some());
     let end = if has_choice { "/ticket-types" } else { "" };
     format!("/bookings/{}{end}", booking.id)
 }
@@ -95,15 +101,15 @@ async fn page_for_hold(
 ) -> Result<Response, Problem> {
     let booking = access::own_booking(app, id, caller).await?.value;
     let path = format!("/bookings/{}", booking.id);
-    let terms = app.inventory.terms(booking.event, 0, 0).await?.value;
-    if booking.state != BookingState::Held || terms.ticket_types.len() < 2 {
+    let terms = terms_with_choice(app, booking.event).await?;
+    let Some(terms) = terms.filter(|_| booking.state == BookingState::Held) else {
         return Ok(redirect(&path));
-    }
+    };
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
     let notice = refused.map(Notice::from);
     let card = html! {
-        (order_summary::render_heading(&event, None))
+        (order_summary::render_heading(&event, &TicketDays::default(), None))
         (render_conditions(&terms))
         form.stack method="post" action={ (path) "/ticket-types" } {
             (template::form_token_field(visitor))

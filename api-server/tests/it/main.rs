@@ -23,6 +23,7 @@ mod desk_pages;
 mod door_page;
 mod doors;
 mod event_bookings;
+mod event_times;
 mod events;
 mod exchanges;
 mod external_users;

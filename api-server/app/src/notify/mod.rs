@@ -30,6 +30,7 @@ use std::time::Duration;
 
 use api_base::email::{Email, Fault};
 use api_base::sms::{self, SmsSender, to_e164};
+use api_base::ticket_days::DaysByType;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::consume::{Consumer, Handle};
@@ -232,7 +233,8 @@ impl Notifier {
         let layout = layout.map_err(|problem| unavailable(problem.code().as_str()))?;
         let fees = bill::load_fees_for_bill(&self.app.inventory, notification.booking).await;
         let language = email_language(&self.app, notification.event).await;
-        let message = language.sync_scope(|| notification.email(to, &layout, &fees));
+        let days = DaysByType::read(&self.app.inventory, notification.booking).await?;
+        let message = language.sync_scope(|| notification.email(to, &layout, &fees, &days));
         self.send_email(message, notification.booking.id).await
     }
 

@@ -4,6 +4,7 @@ use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::places::{BookedPlace, places, ticket_item};
 use api_base::sms::Sms;
+use api_base::ticket_days::DaysByType;
 use api_base::{money, time};
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
@@ -113,15 +114,29 @@ impl Notification<'_> {
     }
 
     /// Writes the email. The event's `fees` provide the names of fees.
-    pub(super) fn email(&self, to: &str, layout: &Layout, fees: &[Fee]) -> Email {
+    pub(super) fn email(
+        &self,
+        to: &str,
+        layout: &Layout,
+        fees: &[Fee],
+        by_type: &DaysByType,
+    ) -> Email {
         let Self { booking, event, .. } = self;
         let spec = &event.spec;
-        let date = time::display_long(spec.date_ms, &spec.time_zone);
+        let days = by_type.of(self.places());
+        let date = days.display_long(event);
         let places = self.places().map(|place| {
             let label = SeatLabel::of_place(layout, place.kind);
             let seat =
                 if label.row.is_empty() { String::new() } else { label.display_text_with_notes() };
-            let line = format!("  {} {seat}", label.section).trim_end().to_owned();
+            let mut line = format!("  {} {seat}", label.section).trim_end().to_owned();
+            if !place.ticket_type.is_empty() {
+                line = format!("{line} · {}", place.ticket_type);
+            }
+            let own_days = by_type.of([place]);
+            if own_days != days && !own_days.is_whole_event() {
+                line = format!("{line} · {}", own_days.display_long(event));
+            }
             if self.has_bill() {
                 format!("{line} · {}", money::display(place.price, &booking.currency))
             } else {

@@ -3,6 +3,8 @@
 //! Calendars replace an older entry by a newer one with the same UID and a higher SEQUENCE. METHOD is left out, since
 //! it would make the file an invitation, and would have to be repeated in the Content-Type.
 
+use api_base::ticket_days::Attendance;
+
 /// Longest line in bytes, without its CRLF. Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 
@@ -18,9 +20,8 @@ pub struct Entry<'a> {
     pub revision: u64,
     /// Time at which the event was read from the cluster, written as DTSTAMP.
     pub created_ms: u64,
-    pub starts_ms: u64,
-    /// Duration of the event; 0 if it is unknown.
-    pub duration_ms: u64,
+    /// Each period becomes an event of the calendar. A pass for separate days has several.
+    pub attendances: Vec<Attendance>,
     pub event: &'a str,
     pub venue: &'a str,
     pub city: &'a str,
@@ -35,22 +36,25 @@ pub fn ics(visit: &Entry<'_>) -> String {
     line("BEGIN", "VCALENDAR");
     line("VERSION", "2.0");
     line("PRODID", "-//Rowlock//Tickets//EN");
-    line("BEGIN", "VEVENT");
-    line("UID", &escape_value(&visit.uid));
-    line("DTSTAMP", &format_utc(visit.created_ms));
-    // SEQUENCE is a signed 32-bit integer in RFC 5545, so only the low 31 bits are used.
-    line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
-    line("DTSTART", &format_utc(visit.starts_ms));
-    let duration_ms = if visit.duration_ms == 0 { DEFAULT_DURATION_MS } else { visit.duration_ms };
-    line("DTEND", &format_utc(visit.starts_ms.saturating_add(duration_ms)));
-    line("SUMMARY", &escape_value(visit.event));
-    let place = [visit.venue, visit.city];
-    let place: Vec<_> = place.into_iter().filter(|part| !part.is_empty()).collect();
-    line("LOCATION", &escape_value(&place.join(", ")));
-    line("DESCRIPTION", &escape_value(&visit.notes.join("\n")));
-    line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
-    line("TRANSP", "OPAQUE");
-    line("END", "VEVENT");
+    for (number, &Attendance { starts_ms, duration_ms }) in (1..).zip(&visit.attendances) {
+        line("BEGIN", "VEVENT");
+        let prefix = if number == 1 { String::new() } else { format!("{number}-") };
+        line("UID", &escape_value(&format!("{prefix}{}", visit.uid)));
+        line("DTSTAMP", &format_utc(visit.created_ms));
+        // SEQUENCE is a signed 32-bit integer in RFC 5545, so only the low 31 bits are used.
+        line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
+        line("DTSTART", &format_utc(starts_ms));
+        let duration_ms = if duration_ms == 0 { DEFAULT_DURATION_MS } else { duration_ms };
+        line("DTEND", &format_utc(starts_ms.saturating_add(duration_ms)));
+        line("SUMMARY", &escape_value(visit.event));
+        let place = [visit.venue, visit.city];
+        let place: Vec<_> = place.into_iter().filter(|part| !part.is_empty()).collect();
+        line("LOCATION", &escape_value(&place.join(", ")));
+        line("DESCRIPTION", &escape_value(&visit.notes.join("\n")));
+        line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
+        line("TRANSP", "OPAQUE");
+        line("END", "VEVENT");
+    }
     line("END", "VCALENDAR");
     out
 }
@@ -99,8 +103,7 @@ mod tests {
             uid: "BKG-7@rowlock".to_owned(),
             revision: 70_001,
             created_ms: 1_500,
-            starts_ms: 86_400_000,
-            duration_ms: 0,
+            attendances: vec![Attendance { starts_ms: 86_400_000, duration_ms: 0 }],
             event: "Ariadne, auf Naxos; \\ und mehr",
             venue: "Größtes Haus am Platz mit einem sehr langen Namen, der nicht in eine Zeile passt",
             city: "Köln",
@@ -129,7 +132,9 @@ mod tests {
         assert!(whole.contains("STATUS:CONFIRMED\r\n"), "{whole}");
         let off = ics(&Entry { cancelled: true, ..visit() });
         assert!(off.contains("STATUS:CANCELLED\r\n"), "{off}");
-        let long = ics(&Entry { duration_ms: 3 * 3_600_000 + 60_000, ..visit() });
+        let lasting = Attendance { starts_ms: 86_400_000, duration_ms: 3 * 3_600_000 + 60_000 };
+        let long = ics(&Entry { attendances: vec![lasting; 2], ..visit() });
+        assert!(long.contains("UID:BKG-7@rowlock\r\n") && long.contains("UID:2-BKG-7@rowlock\r\n"));
         assert!(long.contains("DTEND:19700102T030100Z\r\n"), "{long}");
     }
 

@@ -63,7 +63,7 @@ fn draw_ticket(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, pag
     page.y -= 4.0;
     page.write_text(&ticket.event, (if page_size == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
     page.y -= 6.0;
-    page.write_text(&ticket.when, (12.0, false), 1);
+    page.write_text(&ticket.when, (12.0, false), 3);
     page.write_text(&format!("{}, {}", ticket.venue, ticket.city), (12.0, false), 3);
     page.y -= 14.0;
     let side = if page_size == PageSize::A4 { 230.0 } else { page.measure.min(206.0) };

@@ -6,7 +6,7 @@ use api_base::i18n::t;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrintedTicket {
     pub event: String,
-    /// Start of the event, such as `Tue 24 Nov 2026, 19:30 UTC`.
+    /// Start of the event, such as `Tue 24 Nov 2026, 19:30 UTC`, or the days of a day ticket or pass.
     pub when: String,
     pub venue: String,
     pub city: String,

@@ -15,6 +15,7 @@ use axum::http::{Method, Request, StatusCode, header};
 use bytes::Bytes;
 use http_body_util::Full;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use rowlock_proto::shard::hash64;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -95,8 +96,11 @@ impl std::fmt::Debug for Wallet {
 #[derive(Debug)]
 pub struct PassDetails<'a> {
     pub event: String,
-    /// Start of the event, as RFC 3339 in the venue's time zone. Wallets show this local time unchanged.
+    /// Start of the event or of the ticket's first day, as RFC 3339 in the venue's time zone. Wallets show this local
+    /// time unchanged.
     pub starts: String,
+    /// End of the ticket's last day, in the same form. `None` if the ticket is not limited to days.
+    pub ends: Option<String>,
     pub version: u32,
     pub printed: &'a PrintedTicket,
 }
@@ -231,15 +235,28 @@ impl Wallet {
         Ok(token.access_token)
     }
 
+    /// Google keeps dates in the class, so each ticket type with days has a class of its own.
+    fn class_id(&self, details: &PassDetails<'_>) -> String {
+        let id = format!("{}.{}", self.issuer, details.event);
+        match details.ends {
+            Some(_) => format!("{id}.{:016x}", hash64(details.printed.ticket_type.as_bytes())),
+            None => id,
+        }
+    }
+
     fn class_json(&self, details: &PassDetails<'_>) -> Value {
         let printed = details.printed;
+        let mut dates = json!({"start": details.starts});
+        if let Some(ends) = &details.ends {
+            dates["end"] = json!(ends);
+        }
         json!({
-            "id": format!("{}.{}", self.issuer, details.event),
+            "id": self.class_id(details),
             "issuerName": "Rowlock",
             "reviewStatus": "UNDER_REVIEW",
             "eventName": localized(&printed.event),
             "venue": {"name": localized(&printed.venue), "address": localized(&printed.city)},
-            "dateTime": {"start": details.starts},
+            "dateTime": dates,
         })
     }
 
@@ -254,7 +271,7 @@ impl Wallet {
         }
         json!({
             "id": format!("{}.{}.{}", self.issuer, printed.ticket, details.version),
-            "classId": format!("{}.{}", self.issuer, details.event),
+            "classId": self.class_id(details),
             "state": "ACTIVE",
             "ticketNumber": printed.ticket,
             "reservationInfo": {"confirmationCode": printed.reference},

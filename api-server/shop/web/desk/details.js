@@ -8,27 +8,36 @@ import { ask, field, form, say } from "../shared/ui.js";
 import { kinds } from "./new-event.js";
 import { eventHead, reload } from "./parts.js";
 
+/** Fields of the form that move with the beginning, and their names in the event. */
+const FOLLOWING = { doors: "doorsDate", end: "endDate", saleEnd: "saleEndDate", deskEnd: "deskSaleEndDate" };
+
 export default async function details({ event: id, me }) {
   const event = await api.get(`/events/${id}`);
   const zone = event.timeZone;
   const shown = (time) => (time ? local(time, zone) : "");
+  const time = (text) => (text === "" ? null : moment(text, zone));
+  // Like grace periods, the desk's own end needs cluster version 2.
+  const hasDeskEnd = event.maxGraceSeconds > 0;
+  const canSetEnds = !event.saleEndIsFinal;
   const fields = form(
     {
       action: t("Save"),
-      async send({ date, saleStart, saleEnd, doors, end, ...texts }) {
-        const begins = moment(date, zone);
-        const isMoved = Date.parse(begins) !== Date.parse(event.date);
+      async send({ date, saleStart, saleEnd, deskEnd, doors, end, ...texts }) {
+        const isMoved = date !== shown(event.date);
+        const begins = isMoved ? moment(date, zone) : event.date;
         if (isMoved && event.status !== "DRAFT") {
           const { events } = await api.get("/reports/sales", { events: id });
           const { tickets } = events[0].total;
           const sure = await ask(t("Move the event?"), t("It will begin on {0}. {1}", when(begins, zone), tickets > 0 ? t("An email tells the buyers of the {0} that are sold.", count(tickets, "ticket")) : t("Nobody has a ticket yet.")), { action: t("Move it") });
           if (!sure) return;
         }
-        await api.patch(`/events/${id}`, { ...texts, date: begins, saleStartDate: moment(saleStart, zone) });
-        const ends = saleEnd === "" ? null : moment(saleEnd, zone);
-        if ((ends ?? "") !== (event.saleEndDate ?? "")) await api.put(`/events/${id}/sale-end`, { saleEndDate: ends });
-        const time = (text) => (text === "" ? null : moment(text, zone));
-        const isOther = doors !== shown(event.doorsDate) || end !== shown(event.endDate);
+        // The server moves the other times with the date, so the fields are compared with its answer.
+        const saved = await api.patch(`/events/${id}`, { ...texts, date: begins, saleStartDate: moment(saleStart, zone) });
+        const ends = {};
+        if (canSetEnds && saleEnd !== shown(saved.saleEndDate)) ends.saleEndDate = time(saleEnd);
+        if (canSetEnds && hasDeskEnd && deskEnd !== shown(saved.deskSaleEndDate)) ends.deskSaleEndDate = time(deskEnd);
+        if (Object.keys(ends).length > 0) await api.put(`/events/${id}/sale-end`, ends);
+        const isOther = doors !== shown(saved.doorsDate) || end !== shown(saved.endDate);
         if (isOther) await api.put(`/events/${id}/times`, { doorsDate: time(doors), endDate: time(end) });
         say(t("Saved."));
         reload();
@@ -41,7 +50,8 @@ export default async function details({ event: id, me }) {
       field(t("Doors open"), { type: "datetime-local", name: "doors", value: shown(event.doorsDate), optional: true }),
       field(t("Is over"), { type: "datetime-local", name: "end", value: shown(event.endDate), optional: true, hint: t("For the buyers' calendars.") }),
       field(t("Sale opens"), { type: "datetime-local", name: "saleStart", value: local(event.saleStartDate, zone), required: true }),
-      field(t("Sale ends"), { type: "datetime-local", name: "saleEnd", value: shown(event.saleEndDate), optional: true, hint: t("Otherwise when the event begins.") }),
+      canSetEnds && field(hasDeskEnd ? t("Online sale ends") : t("Sale ends"), { type: "datetime-local", name: "saleEnd", value: shown(event.saleEndDate), optional: true, hint: t("Otherwise when the event begins.") }),
+      canSetEnds && hasDeskEnd && field(t("Desk sale ends"), { type: "datetime-local", name: "deskEnd", value: shown(event.deskSaleEndDate), optional: true, hint: t("Otherwise when the event is over.") }),
     ),
     el("p.small.soft", t("By the clocks of the hall ({0}).", zone.replaceAll("_", " "))),
     field(t("Kind"), { name: "category", value: event.category, required: true, maxlength: 255, list: "kinds" }),
@@ -49,5 +59,16 @@ export default async function details({ event: id, me }) {
     field(t("What buyers should know"), { type: "textarea", name: "description", value: event.description, optional: true, maxlength: 16000, rows: 8 }),
     field(t("Picture"), { type: "url", name: "imageUrl", value: event.imageUrl ?? "", optional: true, placeholder: "https://" }),
   );
+  const edited = new Set();
+  fields.addEventListener("input", ({ target }) => {
+    edited.add(target.name);
+    // A year that is being typed is not a date yet.
+    if (target.name !== "date" || !/^(19[7-9]\d|[2-9]\d{3})-/.test(target.value)) return;
+    const byMs = Date.parse(moment(target.value, zone)) - Date.parse(moment(shown(event.date), zone));
+    for (const [name, key] of Object.entries(FOLLOWING)) {
+      const input = fields.querySelector(`[name="${name}"]`);
+      if (input && event[key] && !edited.has(name)) input.value = local(Date.parse(event[key]) + byMs, zone);
+    }
+  });
   return el("div.stack.wide", eventHead(event, me, "details"), el("section.card.readable", fields));
 }

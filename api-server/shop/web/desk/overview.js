@@ -132,10 +132,14 @@ function actions(event) {
     reload();
   });
   const isOver = ["CANCELLED", "ENDED"].includes(event.status);
+  // From cluster version 2 on, the clock ends only the online sale.
+  const canReopen = event.status === "ENDED" && !event.saleEndIsFinal && event.maxGraceSeconds > 0;
+  const reopen = el("a.button", { href: `#/events/${event.id}/details` }, t("Change the end of sale"));
   return el(
     "section.card.stack",
     el("h2", t("The sale")),
-    el("div.line", !isOver && (event.status === "PAUSED" ? resume : pause), !isOver && end, event.status !== "CANCELLED" && cancelButton(event, reload)),
+    canReopen && el("p", t("The online sale has ended. The desk has its own end, and a later end reopens the sale.")),
+    el("div.line", !isOver && (event.status === "PAUSED" ? resume : pause), canReopen && reopen, (!isOver || canReopen) && end, event.status !== "CANCELLED" && cancelButton(event, reload)),
     el("p.small", el("a", { href: `/events/${event.id}`, target: "_blank", rel: "noopener" }, t("See it in the shop"))),
   );
 }

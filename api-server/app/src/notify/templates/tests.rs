@@ -117,7 +117,7 @@ fn assert_email(
         order: None,
         receipts: Vec::new(),
     };
-    let email = notification.email("ann@example.org", &layout(), &[]);
+    let email = notification.email("ann@example.org", &layout(), &[], &DaysByType::default());
     assert_eq!(email.subject, format!("{subject}: New World"));
     let rest = rest
         .replace("BOTH", "  BALCONY row A, seat 1\n  BALCONY row A, seat 2")

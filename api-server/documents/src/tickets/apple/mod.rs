@@ -163,6 +163,8 @@ impl AppleWallet {
         date["timeStyle"] = json!("PKDateStyleShort");
         // The pass shows the venue's local time, whatever the phone's time zone is.
         date["ignoresTimeZone"] = json!(true);
+        // A date field can't show several days, or a day without a time.
+        let date = if details.ends.is_some() { field("date", "DATE", &printed.when) } else { date };
         let place = format!("{}, {}", printed.venue, printed.city);
         json!({
             "formatVersion": 1,

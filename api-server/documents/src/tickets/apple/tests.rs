@@ -92,7 +92,7 @@ fn pass() -> BTreeMap<String, Vec<u8>> {
         test: false,
     };
     let (event, starts) = ("evt-1".to_owned(), "2026-11-24T19:30:00Z".to_owned());
-    let details = PassDetails { event, starts, version: 2, printed: &printed };
+    let details = PassDetails { event, starts, ends: None, version: 2, printed: &printed };
     let wallet = AppleWallet::new(&chain(), KEY, NOW).unwrap();
     files_of(wallet.pass(&details, NOW).unwrap())
 }

@@ -1,0 +1,55 @@
+//! Changes of an event that may move its date.
+//!
+//! The cluster moves the times that follow a date. It knows no time zones, so the new periods of a festival's days are
+//! computed here.
+
+use api_app::app::App;
+use api_base::problem::Problem;
+use api_base::ticket_days::move_days;
+use rowlock_client::key;
+use rowlock_client::life::DayMove;
+use rowlock_client::terms::Day;
+use rowlock_client::types::{Event, EventPatch, UserId};
+use rowlock_proto::version::ClusterVersion;
+
+/// Applies the patch to the event.
+pub(crate) async fn update_event(
+    app: &App,
+    event: &Event,
+    patch: EventPatch,
+    user: UserId,
+) -> Result<(), Problem> {
+    let inventory = &app.inventory;
+    let Some((to_ms, days)) = day_moves(app, event, &patch).await? else {
+        inventory.update_event(event.id, patch, user, key::request_key()).await?;
+        return Ok(());
+    };
+    // The other fields come first: if they are refused, no buyer has been told of a new date.
+    let others = EventPatch { date_ms: None, ..patch };
+    inventory.update_event(event.id, others, user, key::request_key()).await?;
+    let dates = (event.spec.date_ms, to_ms);
+    let moved = inventory.reschedule_event(event.id, dates, days, user, key::request_key()).await;
+    moved.map(drop).map_err(|error| Problem::from(error).after_side_effect())
+}
+
+/// Returns the new date and the moves of the event's days. `None` if the date stays, the event has no days, or the
+/// cluster's version can't move them.
+async fn day_moves(
+    app: &App,
+    event: &Event,
+    patch: &EventPatch,
+) -> Result<Option<(u64, Vec<DayMove>)>, Problem> {
+    let (inventory, spec) = (&app.inventory, &event.spec);
+    let Some(to_ms) = patch.date_ms.filter(|&ms| ms != spec.date_ms) else { return Ok(None) };
+    let capacities = inventory.terms(event.id, 0, 0).await?.value.capacities;
+    let days: Vec<Day> = capacities.iter().filter_map(|(it, _)| it.day).collect();
+    let shard = inventory.shard_of(event.id.slot());
+    if days.is_empty() || inventory.cluster_version(shard).await? < ClusterVersion::V2 {
+        return Ok(None);
+    }
+    let new_zone = patch.place.as_ref().map_or(&spec.time_zone, |place| &place.time_zone);
+    match move_days(days, (spec.date_ms, &spec.time_zone), (to_ms, new_zone)) {
+        Some(moves) => Ok(Some((to_ms, moves))),
+        None => Err(Problem::field("date", "would move a day of the event out of range")),
+    }
+}
