@@ -301,7 +301,7 @@ async fn desk_form_moves_both_ends_with_the_date() {
     page.check("online-sale-ended").await;
     page.click("Change the end of sale").await;
     page.fill("Begins", "2099-01-09T18:00").await;
-    let end = page.run("return document.querySelector('[name=saleEnd]').value").await;
+    let end = page.run("document.querySelector('[name=saleEnd]').value").await;
     assert_eq!(end, "2019-01-09T17:00");
     page.fill("Online sale ends", "2099-01-09T17:00").await;
     page.fill("Desk sale ends", "2099-01-09T19:00").await;
