@@ -92,6 +92,7 @@ mod error;
 pub mod exchange;
 mod freshness;
 mod guests;
+pub mod imports;
 pub mod key;
 pub mod ledger;
 pub mod life;

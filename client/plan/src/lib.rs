@@ -15,6 +15,7 @@ pub mod csv;
 pub mod dates;
 pub mod layout;
 pub mod money;
+pub mod orders;
 pub mod pretix;
 pub mod prices;
 pub mod season;

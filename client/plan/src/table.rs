@@ -134,7 +134,7 @@ impl<'a> Table<'a> {
 type Unreadable = (u64, String);
 
 /// Returns a column's name in spreadsheets: A to Z, then AA.
-fn column_letters(column: usize) -> String {
+pub(crate) fn column_letters(column: usize) -> String {
     let last = ('A'..='Z').nth(column % 26).unwrap_or('A');
     let before = (column / 26).checked_sub(1).map(column_letters).unwrap_or_default();
     format!("{before}{last}")

@@ -123,7 +123,8 @@ impl UserLists {
             for clerk in told.iter_mut().filter(|it| booking.desk && it.user == booking.user) {
                 (clerk.buyer, clerk.total, clerk.tickets) = (false, 0, Vec::new());
             }
-            for listing in told {
+            // Nobody can sign in as the user of imported orders.
+            for listing in told.into_iter().filter(|it| it.user != crate::imports::IMPORTED) {
                 by_shard
                     .entry(self.client.shard_of(listing.user.slot()))
                     .or_default()

@@ -25,6 +25,7 @@ mod directory;
 mod events;
 mod feed;
 mod ids;
+mod imports;
 mod ledgers;
 mod plans;
 mod sales;
