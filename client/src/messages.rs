@@ -87,7 +87,11 @@ pub fn of_sale(change: &Change) -> Option<Message> {
             ("event.moved", About::Event(*event), dates)
         }
         ChangeKind::SeatsSold { booking, user, .. } if !exchanged => {
-            let data = json!({"bookingId": booking.to_string(), "userId": user.to_string()});
+            let mut data = json!({"bookingId": booking.to_string(), "userId": user.to_string()});
+            // Receivers that write to buyers must be able to skip orders that another system has confirmed.
+            if change.command == crate::imports::COMMAND {
+                data["imported"] = json!(true);
+            }
             ("booking.confirmed", About::Booking(*booking), data)
         }
         // The one change that every exchange makes, whether seats came or places in areas.
