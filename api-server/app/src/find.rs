@@ -77,7 +77,7 @@ pub async fn booking_of_ticket(app: &App, ticket: TicketId) -> Result<Answered<B
     }
 }
 
-pub(crate) async fn organisation(
+pub async fn organisation(
     app: &App,
     id: OrganisationId,
 ) -> Result<Answered<Organisation>, Problem> {
