@@ -1,6 +1,7 @@
 //! The building blocks that all crates of the API server share.
 //!
-//! Owns: problem documents ([`problem`]), [`money`], [`time`], translations ([`i18n`]), calls to other services
+//! Owns: problem documents ([`problem`]), [`money`], [`time`], translations ([`i18n`]), [`words`] and
+//! [`phone`] numbers for searches, calls to other services
 //! ([`outbound`], [`email`], [`sms`]), the current [`trace`], and the API's view of [`events`] and [`places`]. Must
 //! not: know the server's state, or a route.
 
@@ -10,6 +11,7 @@ pub mod i18n;
 pub mod invisible;
 pub mod money;
 pub mod outbound;
+pub mod phone;
 pub mod place_counts;
 pub mod places;
 pub mod position;
@@ -21,3 +23,4 @@ pub mod sms;
 pub mod ticket_days;
 pub mod time;
 pub mod trace;
+pub mod words;

@@ -27,6 +27,7 @@ use utoipa::ToSchema;
 use crate::areas::{self, BookedAreaView};
 use crate::booking_view::{BookedSeatView, status};
 use crate::endpoint::endpoints;
+use crate::order_search::OrderSearch;
 use crate::user_view::PersonView;
 use crate::values;
 
@@ -198,12 +199,12 @@ async fn with_buyers(
     Ok(bookings.map(|(buyer, booking)| (booking, buyer)).collect())
 }
 
-/// Returns up to `max` bookings after sequence number `after` whose buyer or reference contains
-/// `needle`, and the number to continue after. Large events take several requests to search.
+/// Returns up to `max` bookings after sequence number `after` that `search` finds, and
+/// the number to continue after. Large events take several requests to search.
 async fn search_bookings(
     app: &App,
     event: EventId,
-    (status_filter, needle): (Option<&str>, &str),
+    (status_filter, search): (Option<&str>, &OrderSearch),
     mut after: u32,
     max: usize,
 ) -> Result<(Vec<(Booking, PersonView)>, Option<u32>), Problem> {
@@ -212,9 +213,7 @@ async fn search_bookings(
         let part = read_page(app, event, status_filter, after, PAGE_BOOKINGS).await?;
         for (booking, buyer) in with_buyers(app, part.bookings).await? {
             let seq = booking.id.locator().seq();
-            if buyer.contains(needle)
-                || booking.id.reference().to_string().to_lowercase().contains(needle)
-            {
+            if search.matches(&booking, &buyer) {
                 found.push((booking, buyer));
                 if found.len() >= max {
                     return Ok((found, Some(seq)));
@@ -281,8 +280,10 @@ impl CsvExport {
 #[utoipa::path(get, path = "/events/{eventId}/bookings", tag = "events", security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("status" = Option<values::BookingStatus>, Query, description = "Only bookings in this state"),
-        ("q" = Option<String>, Query, description = "Only bookings whose reference, or whose buyer's name, email address, \
-            phone or postal address has these letters. A page can have fewer than `limit`, or none, and more may follow"),
+        ("q" = Option<String>, Query, description = "Only bookings that have each of these words, or a part of it, in their \
+            reference, the reference of a desk payment, or their buyer's name, email address or postal address. Case, \
+            accents, punctuation and order don't matter. A phone number is found by its digits, in national or \
+            international form; that of an account only whole. A page can have fewer than `limit`, or none, and more may follow"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 100 by default. Without it a CSV has all"),
         ("format" = Option<values::TableFormat>, Query, description = "json by default"),
@@ -312,7 +313,7 @@ pub(crate) async fn list(
             return Err(Problem::field("q", "can't be combined with format=csv"));
         }
         let found =
-            search_bookings(&app, event, (status_filter, &needle.to_lowercase()), after, limit)
+            search_bookings(&app, event, (status_filter, &OrderSearch::new(needle)), after, limit)
                 .await?;
         return Ok(list_response(found, &layout));
     }

@@ -35,6 +35,7 @@ mod live;
 mod managed_event;
 mod messages;
 mod openapi;
+mod order_search;
 mod organisation_keys;
 mod organisation_webhooks;
 mod organisations;

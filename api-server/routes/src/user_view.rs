@@ -66,6 +66,9 @@ pub(crate) struct PersonView {
     /// The postal address, with line breaks as on an envelope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) address: Option<String>,
+    /// The phone number of the user's account. It is searched, but not shown.
+    #[serde(skip)]
+    pub(crate) account_phone: Option<String>,
 }
 
 impl PersonView {
@@ -73,10 +76,11 @@ impl PersonView {
         let person = Self { user_id: user.to_string(), ..Self::default() };
         Ok(match app.inventory.user(user).await {
             Ok(found) => {
-                let User { email, first_name, last_name, .. } = found.value.user;
+                let User { email, first_name, last_name, phone, .. } = found.value.user;
                 let name = non_empty(format!("{first_name} {last_name}").trim());
                 let (first_name, last_name) = (Some(first_name), Some(last_name));
-                Self { email: Some(email), first_name, last_name, name, ..person }
+                let account_phone = non_empty(&phone);
+                Self { email: Some(email), first_name, last_name, name, account_phone, ..person }
             }
             Err(Error::Refused(_)) => person,
             Err(error) => return Err(error),
@@ -94,13 +98,6 @@ impl PersonView {
             address: non_empty(&buyer.address),
             ..Self::default()
         })
-    }
-
-    /// Returns true if a contact detail contains `needle`, which must be lower case.
-    pub(crate) fn contains(&self, needle: &str) -> bool {
-        let Self { email, name, phone, address, .. } = self;
-        let parts = [email, name, phone, address].into_iter().flatten();
-        parts.into_iter().any(|part| part.to_lowercase().contains(needle))
     }
 }
 

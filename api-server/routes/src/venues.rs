@@ -11,6 +11,7 @@ use api_base::position::with_position;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_base::words::SearchWords;
 use axum::extract::{FromRequest, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -305,7 +306,7 @@ struct VenuesView {
 
 /// List the venues where I can hold events.
 #[utoipa::path(get, path = "/venues", tag = "venues", security(("bearer" = [])),
-    params(("q" = Option<String>, Query, description = "Part of the name or city"),
+    params(("q" = Option<String>, Query, description = "Words, or parts of them, in the name or city"),
         ("page" = Option<usize>, Query, minimum = 1, maximum = 1000000, description = "From 1"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default")),
     responses((status = 200, description = "One page", body = VenuesView),
@@ -321,11 +322,11 @@ pub(crate) async fn list(
         return Err(Problem::field("page", format!("must be 1 to {PAGE_MAX}")));
     }
     let skip = page - 1;
-    let part = query.get("q").unwrap_or("").trim().to_lowercase();
+    let words = SearchWords::new(query.get("q").unwrap_or(""));
     let mut matching = Vec::new();
     for entry in app.inventory.venues().await? {
-        let (venue, has) = (&entry.venue, |text: &str| text.to_lowercase().contains(&part));
-        if (has(&venue.name) || has(&venue.city))
+        let venue = &entry.venue;
+        if words.matches(&[venue.name.as_str(), venue.city.as_str()], &[])
             && access::is_allowed(&app, &caller, Permission::Manage, venue.organisation).await?
         {
             matching.push(entry);

@@ -1,6 +1,6 @@
 //! Normalises words (no accents, case or punctuation), and adds the other spellings that people use.
 
-use deunicode::deunicode;
+use api_base::words::{expand_umlauts, fold};
 
 /// Largest number of words that are indexed for one text.
 const WORDS_MAX: usize = 2_000;
@@ -19,7 +19,7 @@ const STOP_WORDS: &str = "
     veranstaltung veranstaltungen";
 
 pub(crate) fn words(text: &str) -> Vec<String> {
-    let plain = deunicode(text).to_lowercase();
+    let plain = fold(text);
     let words = plain.split(|character: char| !character.is_ascii_alphanumeric());
     words.filter(|word| !word.is_empty()).take(WORDS_MAX).map(str::to_owned).collect()
 }
@@ -37,27 +37,6 @@ pub(crate) fn name_keys(text: &str) -> Vec<String> {
     all
 }
 
-/// Spells umlauts, `ø` and `å` as two letters, as people do who lack those keys. `None` if the text has none.
-fn expand_umlauts(text: &str) -> Option<String> {
-    let pair = |character| match character {
-        'ä' | 'Ä' => Some("ae"),
-        'ö' | 'Ö' | 'ø' | 'Ø' => Some("oe"),
-        'ü' | 'Ü' => Some("ue"),
-        'å' | 'Å' => Some("aa"),
-        _ => None,
-    };
-    text.contains(|character| pair(character).is_some()).then(|| {
-        let mut out = String::with_capacity(text.len());
-        for character in text.chars() {
-            match pair(character) {
-                Some(pair) => out.push_str(pair),
-                None => out.push(character),
-            }
-        }
-        out
-    })
-}
-
 /// A word of a text, with its other spellings. For `AC/DC`, both `ac` and `dc` have the other spelling `acdc`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Token {
@@ -72,7 +51,7 @@ fn tokenise(text: &str) -> impl Iterator<Item = Token> {
         let mut parts = words(name);
         if parts.is_empty() {
             // Some names consist only of punctuation, such as `!!!`. They are kept as one word.
-            let signs: String = deunicode(name).split_whitespace().collect();
+            let signs: String = fold(name).split_whitespace().collect();
             parts.extend(Some(signs).filter(|signs| !signs.is_empty()));
         }
         let pairs = expand_umlauts(name).map(|name| words(&name)).unwrap_or_default();

@@ -1,4 +1,4 @@
-// Results of the search at the top of each page: orders by number, or by the buyer's name among current events.
+// Results of the search at the top of each page: orders by number, or by the buyer's name, email address or phone among current events.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
@@ -19,15 +19,13 @@ function byNumber(words) {
   return id && api.get(`/bookings/${id}`).catch(() => null);
 }
 
-/** Returns the orders of an event whose buyer or number contains the words. */
+/** Returns the orders of an event that the server finds for the words. */
 async function within(event, words) {
-  const has = ({ buyer = {}, bookingReference }) =>
-    [bookingReference, buyer.email, buyer.name, `${buyer.firstName ?? ""} ${buyer.lastName ?? ""}`, buyer.phone].some((part) => part?.toLowerCase().includes(words));
   const found = [];
   let cursor;
   for (let page = 0; page < PAGES_MAX; page += 1) {
     const { bookings, nextCursor } = await api.get(`/events/${event.id}/bookings`, { q: words, limit: PAGE, cursor });
-    found.push(...bookings.filter(has));
+    found.push(...bookings);
     if (!nextCursor) break;
     cursor = nextCursor;
   }
@@ -50,7 +48,7 @@ export default async function find({ query, me, signal }) {
     for (let at = 0; at < mine.length && !signal.aborted; at += AT_ONCE) {
       const some = mine.slice(at, at + AT_ONCE);
       fill(state, t("Looking through {0}", some[0].name));
-      const found = await Promise.all(some.map((event) => within(event, wanted.toLowerCase())));
+      const found = await Promise.all(some.map((event) => within(event, wanted)));
       found.forEach((its, index) => list.append(...its.map((booking) => orderRow(booking, some[index].timeZone, some[index].name))));
       list.hidden = list.childElementCount === 0;
     }
