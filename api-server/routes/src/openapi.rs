@@ -22,7 +22,8 @@ endpoints![openapi_json];
 #[openapi(
     info(
         title = "Rowlock",
-        description = "API for selling seats and tickets. Errors are RFC 9457 problem documents.",
+        description = "API for selling seats and tickets. Errors are RFC 9457 problem documents. A request with an \
+            Idempotency-Key can be repeated: that header says what a repeat answers, and how long a key lasts.",
         license(name = "Apache-2.0")
     ),
     servers((url = "/api/v1")),
@@ -89,6 +90,12 @@ impl utoipa::Modify for Bearer {
 }
 
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
+/// The rules of repeats, which are added to the description of each such header.
+const REPEATS: &str = "A repeat with the same key and body has no second effect. It answers with what the first \
+    request made or changed, as that is now: a hold that was paid since is shown as paid. Never use a key for another body: \
+    orders of places or money are then refused with 422 idempotency-key-reused, and other requests may be. A key belongs to its caller and route, and lasts at least 24 hours, or for an \
+    organiser's last 1,000 changes to an event. A refused request may be judged again; a refused hold stays refused for \
+    ten minutes.";
 /// JSON pointer to the description of a JSON body.
 const JSON_CONTENT: &str = "/content/application~1json";
 /// Examples, keyed by path parameter name, by method and path (requests), or by schema (responses).
@@ -240,6 +247,10 @@ fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Valu
             schemas::complete_parameter(parameter);
         }
         if parameter["name"] == IDEMPOTENCY_KEY {
+            let own = parameter["description"].as_str().map(|own| own.trim_end_matches('.'));
+            let description =
+                own.map_or_else(|| REPEATS.to_owned(), |own| format!("{own}. {REPEATS}"));
+            parameter["description"] = json!(description);
             parameter["schema"] = json!({"type": "string", "minLength": 1, "maxLength": 255,
                 "pattern": "^[!-~]([ -~]*[!-~])?$"});
         }
@@ -292,6 +303,18 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn idempotency_key_documents_what_a_repeat_answers_and_how_long_it_lasts() {
+        for path in ["/bookings", "/events/{eventId}/scans"] {
+            let parameters = openapi()["paths"][path]["post"]["parameters"].as_array().unwrap();
+            let key = parameters.iter().find(|it| it["name"] == IDEMPOTENCY_KEY).unwrap();
+            let text = key["description"].as_str().unwrap();
+            assert!(text.contains("as that is now") && text.contains("24 hours"), "{text}");
+        }
+        let scans = &openapi()["paths"]["/events/{eventId}/scans"]["post"]["description"];
+        assert!(scans.as_str().unwrap().contains("`admitted: 0`"), "{scans}");
     }
 
     #[test]
