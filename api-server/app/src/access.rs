@@ -3,7 +3,8 @@
 //!
 //! Resources without an organisation are open to the roles in a token: organiser, door, administrator. Resources of an
 //! organisation are open to administrators and to its members, by their role there; other token roles grant nothing. An
-//! organisation's API key has its own role in the organisation; a user's API key has no role in any.
+//! organisation's API key has its own role in the organisation; a user's API key has no role in any. A door
+//! link is a key whose role counts for one event only.
 //!
 //! A refusal does not reveal whether the resource exists: it says "not found" if the token's role has the permission,
 //! and "not allowed" otherwise.
@@ -71,12 +72,25 @@ impl Permission {
 
     /// Returns the problem for a caller who lacks the permission, or names a resource that doesn't exist.
     fn denial_for(self, caller: &Caller, missing: Problem) -> Problem {
+        if caller.event.is_some() {
+            let what = "this door link is for one event, and only admits visitors to that";
+            return Problem::new(ErrorCode::NotAllowed, what);
+        }
         if self.is_granted_to_role(caller.role) { missing } else { self.not_allowed() }
     }
 }
 
 /// True if the caller has the permission in `organisation`; `None` stands for resources without one.
 pub async fn is_allowed(
+    app: &App,
+    caller: &Caller,
+    permission: Permission,
+    organisation: Option<OrganisationId>,
+) -> Result<bool, Problem> {
+    Ok(caller.event.is_none() && has_role(app, caller, permission, organisation).await?)
+}
+
+async fn has_role(
     app: &App,
     caller: &Caller,
     permission: Permission,
@@ -110,8 +124,11 @@ pub async fn is_allowed_for_event(
     permission: Permission,
     event: EventId,
 ) -> Result<bool, Problem> {
+    if caller.event.is_some_and(|own| own != event) {
+        return Ok(false);
+    }
     let event = app.events.get(&app.inventory, event).await?;
-    is_allowed(app, caller, permission, event.spec.organisation).await
+    has_role(app, caller, permission, event.spec.organisation).await
 }
 
 /// Like `is_allowed_for_event`, for public responses that show extra data to organisers. Returns false if the

@@ -1,14 +1,18 @@
 //! API keys, which let programs act for a user or an organisation within the key's scopes. A key is looked up on every
 //! request, so that revoking it takes effect at once.
+//!
+//! A door link is a key with the one scope `tickets:redeem@EVENT`. Servers that predate door links don't know this
+//! scope, so there the key opens nothing, rather than every event.
 
 use api_base::problem::Problem;
 use api_base::time;
 use rowlock_client::accounts::ApiKey;
 use rowlock_client::organisations::OrganisationOrder;
-use rowlock_client::types::{Position, UserId};
+use rowlock_client::types::{EventId, OrganisationId, Position, UserId};
 use rowlock_client::{Answered, Error, key, subject};
 use rowlock_proto::ErrorCode;
 
+use crate::access::{self, Permission};
 use crate::app::App;
 use crate::auth::emails::{self, Change};
 use crate::auth::secrets::{ApiKeyToken, OrganisationKeyToken, hash};
@@ -16,8 +20,21 @@ use crate::auth::sessions;
 use crate::http::Caller;
 use crate::http::idempotency::Request;
 use crate::http::scopes::Scope;
-use crate::organisations;
 use crate::tokens::Role;
+use crate::{accounts, organisations};
+
+/// Most keys of a user or an organisation; the core has the same limit.
+const KEYS_MAX: usize = 16;
+
+/// Returns the stored scope of a door link.
+pub fn door_link_scope(event: EventId) -> String {
+    format!("{}@{event}", Scope::TicketsRedeem.as_str())
+}
+
+/// Returns the event of a door link, or `None` for other keys.
+pub fn event_of(key: &ApiKey) -> Option<EventId> {
+    key.scopes.iter().find_map(|scope| scope.split_once('@')?.1.parse().ok())
+}
 
 /// Returns the caller that this API key belongs to; `None` if the key is not valid.
 pub(crate) async fn authenticate(app: &App, text: &str) -> Result<Option<Caller>, Problem> {
@@ -38,6 +55,7 @@ pub(crate) async fn authenticate(app: &App, text: &str) -> Result<Option<Caller>
         session: None,
         scopes: Some(parse_scopes(&key)),
         organisation_role: None,
+        event: event_of(&key),
         profile: None,
         order: None,
     }))
@@ -57,6 +75,9 @@ fn find_valid_key(
 }
 
 fn parse_scopes(key: &ApiKey) -> Vec<Scope> {
+    if event_of(key).is_some() {
+        return vec![Scope::TicketsRedeem];
+    }
     key.scopes.iter().filter_map(|scope| Scope::parse(scope)).collect()
 }
 
@@ -85,6 +106,7 @@ async fn authenticate_organisation_key(
         session: None,
         scopes: Some(parse_scopes(&grant)),
         organisation_role: Some((id, role)),
+        event: event_of(&grant),
         profile: None,
         order: None,
     }))
@@ -100,6 +122,43 @@ fn can_grant_role(role: Role, requested: Role) -> bool {
     }
 }
 
+/// Refuses a door link unless its event belongs to `organisation`, and the caller may admit visitors to it.
+async fn check_door_link(
+    app: &App,
+    caller: &Caller,
+    grant: &ApiKey,
+    organisation: Option<OrganisationId>,
+) -> Result<(), Problem> {
+    let Some(event) = event_of(grant) else { return Ok(()) };
+    match access::event(app, &event.to_string(), caller, Permission::Admit).await {
+        Ok(found) if found.value.spec.organisation == organisation => return Ok(()),
+        Err(problem)
+            if !matches!(problem.code(), ErrorCode::EventNotFound | ErrorCode::NotAllowed) =>
+        {
+            return Err(problem);
+        }
+        Ok(_) | Err(_) => {}
+    }
+    let what = match organisation {
+        Some(_) => "must be an event of this organisation",
+        None => {
+            "must be an event of no organisation; for others, create a key of their organisation"
+        }
+    };
+    Err(Problem::field("eventId", what))
+}
+
+/// Returns a door link that has expired, if the limit of keys is reached. A season needs more links than the limit
+/// allows, so a new key takes its place.
+fn expired_link_to_replace(keys: &[(u128, ApiKey)], new: u128, at: Position) -> Option<u128> {
+    if keys.len() < KEYS_MAX || keys.iter().any(|(id, _)| *id == new) {
+        return None;
+    }
+    let now_ms = at.log_time_ms.max(time::now_ms());
+    let is_expired = |key: &ApiKey| event_of(key).is_some() && (1..=now_ms).contains(&key.until_ms);
+    keys.iter().find(|(_, key)| is_expired(key)).map(|(id, _)| *id)
+}
+
 /// Creates an API key for the caller, and returns it with its token. Only a hash is stored, so the token can't be read
 /// again later.
 pub async fn create(
@@ -112,6 +171,11 @@ pub async fn create(
     if !can_grant_role(caller.role, requested) {
         let what = "a key can't have a role with more rights than yours";
         return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "role".into()));
+    }
+    check_door_link(app, caller, &grant, None).await?;
+    let account = app.inventory.account(caller.user).await?;
+    if let Some(old) = expired_link_to_replace(&account.value.api_keys, request.id(), account.at) {
+        app.inventory.set_api_key(caller.user, old, None).await?;
     }
     // A retry of the request gets the same secret, which only our servers can derive.
     let (id, user) = (request.id(), caller.user.to_bytes());
@@ -136,21 +200,39 @@ pub async fn create(
     Ok((grant, ApiKeyToken { user: caller.user, key: id, secret }.text()))
 }
 
-/// Creates an API key for an organisation. The caller must be one of its owners, or an administrator.
+/// Creates an API key for an organisation, and alerts its owners. The caller must be one of them, or an administrator.
+/// The key outlives the session, so a stolen session must not be enough to create one.
 pub async fn create_for_organisation(
     app: &App,
     caller: &Caller,
     organisation: &str,
     request: &Request,
     grant: ApiKey,
+    password: Option<String>,
 ) -> Result<(ApiKey, String), Problem> {
     let (found, principal) = organisations::find_as_owner(app, caller, organisation).await?;
-    let (id, organisation) = (request.id(), found.value.id);
+    let (id, organisation, keys) = (request.id(), found.value.id, &found.value.api_keys);
+    // The repeat of a request creates nothing, and may come when the sign-in is no longer recent.
+    let is_repeat = keys.iter().any(|(known, _)| *known == id);
+    if !is_repeat {
+        check_door_link(app, caller, &grant, Some(organisation)).await?;
+        accounts::reauthenticate(app, caller, password).await?;
+    }
+    if let Some(old) = expired_link_to_replace(keys, id, found.at) {
+        let order = OrganisationOrder::SetApiKey(old, None);
+        organisations::change(app, organisation, order, principal, key::request_key()).await?;
+    }
     let parts: [&[u8]; 2] = [&organisation.to_bytes(), &request.seed()];
     let secret = app.tokens.derive_secret("organisation key", &parts);
     let grant = ApiKey { secret: hash(&secret), ..grant };
     let order = OrganisationOrder::SetApiKey(id, Some(grant.clone()));
-    organisations::change(app, organisation, order, principal, key::request_key()).await?;
+    let stored =
+        organisations::change(app, organisation, order, principal, key::request_key()).await;
+    // After an unknown outcome the key may exist, and its repeat would alert nobody.
+    if !is_repeat && stored.as_ref().err().is_none_or(|it| it.code() == ErrorCode::UnknownOutcome) {
+        emails::send_key_created(app, &found.value, caller.user, &grant, event_of(&grant));
+    }
+    stored?;
     Ok((grant, OrganisationKeyToken { organisation, key: id, secret }.text()))
 }
 

@@ -40,6 +40,9 @@ pub(crate) struct NewApiKey {
     pub(crate) role: Option<String>,
     /// When the key expires. If omitted, it never expires.
     pub(crate) expires_at: Option<String>,
+    /// Makes the key a door link, which works for this event only. Its role must be `door`, and its only scope
+    /// `tickets:redeem`.
+    pub(crate) event_id: Option<String>,
     /// The caller's password. Required if the caller signed in more than ten minutes ago, because a key outlives the
     /// session.
     #[schema(max_length = 1024)]
@@ -49,13 +52,22 @@ pub(crate) struct NewApiKey {
 impl NewApiKey {
     /// Validates the request and returns a key with `role`. The caller fills in the secret.
     pub(crate) fn validate(self, role: &str) -> Result<ApiKey, Problem> {
-        let Self { name, mut scopes, role: _, expires_at, password: _ } = self;
+        let Self { name, mut scopes, role: _, expires_at, event_id, password: _ } = self;
         check_text("name", &name, NAME_BYTES_MAX)?;
         scopes.sort_unstable();
         scopes.dedup();
         if scopes.is_empty() || scopes.iter().any(|scope| Scope::parse(scope).is_none()) {
             let known = Scope::ALL.map(Scope::as_str).join(", ");
             return Err(Problem::field("scopes", format!("must have at least one of {known}")));
+        }
+        if let Some(id) = event_id {
+            let event =
+                id.parse().map_err(|_| Problem::field("eventId", "is not the id of an event"))?;
+            if role != Role::Door.as_str() || scopes != [Scope::TicketsRedeem.as_str()] {
+                let what = "needs the role door, and tickets:redeem as the only scope";
+                return Err(Problem::field("eventId", what));
+            }
+            scopes = vec![api_keys::door_link_scope(event)];
         }
         let until_ms = expires_at.as_deref().map_or(Ok(0), |text| parse_time("expiresAt", text))?;
         Ok(ApiKey { secret: [0; 32], name, role: role.to_owned(), scopes, until_ms })
@@ -72,6 +84,9 @@ pub(crate) struct ApiKeyView {
     #[schema(value_type = Vec<values::Scope>)]
     scopes: Vec<String>,
     expires_at: Option<String>,
+    /// The only event for which the key works, if it is a door link.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event_id: Option<String>,
     /// The secret key, to be sent as `Authorization: Bearer`. It is returned only when the key is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<String>,
@@ -79,11 +94,14 @@ pub(crate) struct ApiKeyView {
 
 impl ApiKeyView {
     pub(crate) fn of(id: u128, key: ApiKey, text: Option<String>) -> Self {
+        let event_id = api_keys::event_of(&key).map(|event| event.to_string());
+        let redeem = || vec![Scope::TicketsRedeem.as_str().to_owned()];
         Self {
             id: format!("{id:032x}"),
             name: key.name,
             role: key.role,
-            scopes: key.scopes,
+            scopes: if event_id.is_some() { redeem() } else { key.scopes },
+            event_id,
             expires_at: (key.until_ms != 0).then(|| time::rfc3339(key.until_ms)),
             key: text,
         }
@@ -116,6 +134,7 @@ pub(crate) async fn create(
     let request = key.request(&caller.subject, "POST /users/me/api-keys");
     app.recent_requests.check(&request, body.fingerprint)?;
     let role = match body.value.role.as_deref() {
+        None if body.value.event_id.is_some() => Role::Door,
         None if caller.role == Role::Founder => Role::Customer,
         None => caller.role,
         Some(role) => Role::parse(role)

@@ -33,18 +33,25 @@ pub(crate) struct NewOrganisationApiKey {
     role: Option<String>,
     /// When the key expires. If omitted, it never expires.
     expires_at: Option<String>,
+    /// Makes the key a door link, which works for this event only. Its role must be `door`, and its only scope
+    /// `tickets:redeem`.
+    event_id: Option<String>,
+    /// The caller's password. Required if the caller signed in with a password more than ten minutes ago, because a key
+    /// outlives the session.
+    #[schema(max_length = 1024)]
+    password: Option<String>,
 }
 
 /// Create an API key for an organisation.
 ///
-/// The key lets a program act on behalf of the organisation, with the key's role and scopes. An organisation can have
-/// at most 16 keys.
+/// The key lets a program act on behalf of the organisation, with the key's role and scopes. All owners get an email
+/// about it. An organisation can have at most 16 keys; at that limit, a new one replaces a door link that has expired.
 #[utoipa::path(post, path = "/organisations/{organisationId}/api-keys", tag = "organisations",
     security(("bearer" = [])), request_body = NewOrganisationApiKey,
     params(("organisationId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 201, description = "The key", body = ApiKeyView),
-        (status = 403, description = "not-allowed: for owners"),
+        (status = 403, description = "not-allowed: for owners; or the password is missing or wrong"),
         (status = 404, description = "organisation-not-found"),
         (status = 409, description = "api-key-limit-reached"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
@@ -57,16 +64,16 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, &format!("POST /organisations/{id}/api-keys"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let NewOrganisationApiKey { name, scopes, role, expires_at } = body.value;
+    let NewOrganisationApiKey { name, scopes, role, expires_at, event_id, password } = body.value;
     // API keys must not manage members, so a key can't have the owner role.
     let role = match organisations::parse_role(role.as_deref().unwrap_or(""))? {
         MemberRole::Owner => return Err(Problem::field("role", "can't be owner")),
         role @ (MemberRole::Manager | MemberRole::Seller | MemberRole::Door) => role,
     };
-    let grant = NewApiKey { name, scopes, role: None, expires_at, password: None };
+    let grant = NewApiKey { name, scopes, role: None, expires_at, event_id, password: None };
     let grant = grant.validate(role_name(role))?;
     let (grant, key) =
-        api_keys::create_for_organisation(&app, &caller, &id, &request, grant).await?;
+        api_keys::create_for_organisation(&app, &caller, &id, &request, grant, password).await?;
     let view = ApiKeyView::of(request.id(), grant, Some(key));
     Ok(reply::json(StatusCode::CREATED, &view))
 }

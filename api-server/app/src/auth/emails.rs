@@ -8,9 +8,9 @@ use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::time;
 use axum::http::Uri;
-use rowlock_client::accounts::{LinkPurpose, PasswordProof};
+use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
 use rowlock_client::organisations::{MemberRole, Organisation};
-use rowlock_client::types::{Booking, BookingState, UserEntry, UserId};
+use rowlock_client::types::{Booking, BookingState, EventId, UserEntry, UserId};
 use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
 
@@ -281,36 +281,94 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
 /// Notifies the owners of an organisation that one of its webhooks is disabled. Names only the host, since the URL may
 /// contain a secret.
 pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url: &str) {
+    let host = url.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
+    let (host, name) = (host.unwrap_or_default(), organisation.name.clone());
+    send_to_owners(app, organisation, move |_| async move {
+        let text = t!(
+            "The webhook of {0} at {1} is disabled: it took no messages for five days, or answered that \
+             it is gone (410). Your program no longer hears of sales and tickets.\n\nOnce it works \
+             again, enable the webhook. It gets what happens from then on.\n",
+            format!("{name:?}"),
+            host
+        );
+        (t!("A webhook is disabled").to_owned(), text)
+    });
+}
+
+/// Alerts the owners of an organisation to a new API key, which is a door link if it has an `event`.
+pub(crate) fn send_key_created(
+    app: &App,
+    organisation: &Organisation,
+    creator: UserId,
+    key: &ApiKey,
+    event: Option<EventId>,
+) {
+    let (name, key) = (format!("{:?}", organisation.name), key.clone());
+    send_to_owners(app, organisation, move |app| async move {
+        // The alert matters more than its details, so ids stand in for names that can't be read.
+        let found = app.inventory.user(creator).await;
+        let creator = found.map_or_else(|_| creator.to_string(), |it| it.value.user.email);
+        let rights = match event {
+            Some(id) => {
+                let found = app.events.get(&app.inventory, id).await;
+                let event =
+                    found.map_or_else(|_| id.to_string(), |it| format!("{:?}", it.spec.name));
+                t!(
+                    "It is a door link: whoever has it admits visitors to {0}, and sees their names.",
+                    event
+                )
+            }
+            None => t!(
+                "Programs that have it act with the role {0}: {1}.",
+                key.role,
+                key.scopes.join(", ")
+            ),
+        };
+        let text = t!(
+            "{0} created the API key {1} for {2}. {3}\n\nIf you did not expect this, end the key in the desk, \
+             under Organisation:\n\n{4}/desk/\n",
+            creator,
+            format!("{:?}", key.name),
+            name,
+            rights,
+            app.public_url
+        );
+        (t!("A new API key for your organisation").to_owned(), text)
+    });
+}
+
+/// Emails all owners of an organisation, in the background and in its language. `write` returns subject and text.
+fn send_to_owners<F>(app: &App, organisation: &Organisation, write: impl FnOnce(App) -> F)
+where
+    F: Future<Output = (String, String)> + Send + 'static,
+{
     if !app.mailer.is_configured() {
         return;
     }
-    let host = url.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
-    let (host, name) = (host.unwrap_or_default(), organisation.name.clone());
     let owners = organisation.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
     let owners: Vec<UserId> = owners.map(|(user, _)| *user).collect();
     let language = Language::parse(&organisation.language).unwrap_or_else(Language::current);
-    let write = || {
+    let writing = write(app.clone());
+    let send = || {
         send_in_background(app, move |app| async move {
+            let (subject, text) = writing.await;
+            let mut outcome: Result<(), Problem> = Ok(());
             for owner in owners {
-                let user = match app.inventory.user(owner).await {
-                    Ok(found) => found.value.user,
+                let sent = match app.inventory.user(owner).await {
+                    Ok(found) => {
+                        send_email(&app, found.value.user.email, &subject, text.clone()).await
+                    }
                     // Users of external OIDC issuers have no stored email address.
-                    Err(Error::Refused(_)) => continue,
-                    Err(error) => return Err(error.into()),
+                    Err(Error::Refused(_)) => Ok(()),
+                    Err(error) => Err(error.into()),
                 };
-                let text = t!(
-                    "The webhook of {0} at {1} is disabled: it took no messages for five days, or answered that \
-                     it is gone (410). Your program no longer hears of sales and tickets.\n\nOnce it works \
-                     again, enable the webhook. It gets what happens from then on.\n",
-                    format!("{name:?}"),
-                    host
-                );
-                send_email(&app, user.email, t!("A webhook is disabled"), text).await?;
+                // A failure with one owner must not keep the others from being told.
+                outcome = outcome.and(sent);
             }
-            Ok(())
+            outcome
         })
     };
-    drop(language.sync_scope(write));
+    drop(language.sync_scope(send));
 }
 
 /// Invites somebody to an organisation. To join, the recipient must be signed in with the invited address.

@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::Booking;
 use rowlock_client::{Principal, subject};
-use rowlock_proto::{BookingId, ErrorCode, OrganisationId, UserId};
+use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, UserId};
 use serde_json::json;
 
 use super::scopes::Scope;
@@ -28,6 +28,8 @@ pub struct Caller {
     pub scopes: Option<Vec<Scope>>,
     /// For an organisation's API key: the organisation, and the key's role in it.
     pub(crate) organisation_role: Option<(OrganisationId, MemberRole)>,
+    /// For a door link: the only event for which its role counts.
+    pub event: Option<EventId>,
     /// The user's profile, from the token of an outside issuer.
     pub profile: Option<Box<Profile>>,
     /// For a guest who authenticated with a booking's secret link: the only booking that they may access.
@@ -50,6 +52,7 @@ impl Caller {
             session: None,
             scopes: None,
             organisation_role: None,
+            event: None,
             profile: None,
             order: None,
         }
@@ -72,6 +75,7 @@ impl Caller {
             session,
             scopes: None,
             organisation_role: None,
+            event: None,
             profile: None,
             order: None,
         }
@@ -90,6 +94,7 @@ impl Caller {
             session: None,
             scopes: None,
             organisation_role: None,
+            event: None,
             profile,
             order: None,
         }
