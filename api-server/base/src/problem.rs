@@ -181,6 +181,11 @@ impl Problem {
 
     fn describe_refusal(refusal: Refusal, event: Option<EventId>) -> Self {
         let Refusal { code, seats, limit, detail, .. } = refusal;
+        if code == ErrorCode::TicketRedeemed && detail.is_empty() {
+            // Refunds and exchanges name the place instead of the admission.
+            let message = format!("the ticket of place {limit} was used to come in");
+            return Self::new(code, message).with("place", json!(limit));
+        }
         if code == ErrorCode::TicketRedeemed {
             // `detail` is the name of the door.
             let at = time::rfc3339(limit);

@@ -23,7 +23,7 @@ use crate::areas::{self, BookedAreaView};
 use crate::refund_policy::RefundPolicyView;
 use crate::risk_view::RiskView;
 use crate::taxes::TaxLineView;
-use crate::tickets::{TicketView, ticket_views};
+use crate::tickets::{TicketView, add_exits, ticket_views};
 use crate::user_view::PersonView;
 use crate::values;
 
@@ -272,6 +272,9 @@ pub(crate) async fn build_view(
     let now_ms = booking.at.log_time_ms.max(time::now_ms());
     let is_manager = shows_manager_details(app, caller, &booking.value).await;
     let mut view = BookingView::of(app, caller, &booking.value, &layout, now_ms, is_manager);
+    if let Some(tickets) = &mut view.tickets {
+        add_exits(app, &booking.value, tickets).await;
+    }
     // Only sellers can see another user's booking, and they are also shown who bought it. A failure
     // to read the buyer's name is ignored, because the request itself has already succeeded.
     view.buyer = PersonView::of_buyer(&booking.value);

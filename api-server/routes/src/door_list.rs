@@ -10,13 +10,14 @@ use api_app::layout::{Layout, SeatLabel};
 use api_base::places::{BookedPlace, places, ticket_item};
 use api_base::problem::Problem;
 use api_base::query::Query;
-use api_base::time;
+use api_base::{time, words};
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use rowlock_client::doors::TicketVisit;
 use rowlock_client::terms::{Day, EventTerms};
-use rowlock_client::types::{Booking, UserId};
+use rowlock_client::types::{Booking, BookingId, UserId};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -56,6 +57,9 @@ struct DoorListTicketView {
     /// Name of the ticket's current holder. If the name is unknown, this is the part of the email address before the
     /// `@`, or empty.
     name: String,
+    /// The name in lower-case Latin letters without accents, for searching. Missing if `name` has no other letters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    folded_name: Option<String>,
     seat: SeatLabel,
     #[schema(value_type = values::TicketStatus)]
     status: &'static str,
@@ -65,6 +69,13 @@ struct DoorListTicketView {
     redeemed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     door: Option<String>,
+    /// True if somebody came in with the ticket, even if they have left since.
+    came: bool,
+    /// True if the visitor is inside now: they were not checked out, and their day is not over.
+    inside: bool,
+    /// When the visitor was checked out. Missing once they have come back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_at: Option<String>,
     /// The days on which the ticket is valid, for one entry each. Missing if it is valid for one entry on any day.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     days: Vec<DayView>,
@@ -77,12 +88,26 @@ struct DayView {
     until: String,
 }
 
+/// Data that all tickets of a page share.
+struct PageData<'a> {
+    layout: &'a Layout,
+    terms: &'a EventTerms,
+    visits: BTreeMap<(BookingId, u32), TicketVisit>,
+    now_ms: u64,
+}
+
+/// True if an admission at `at_ms` still counts at `now_ms`, for a ticket with these days.
+fn is_current(days: &[Day], at_ms: u64, now_ms: u64) -> bool {
+    let today = days.iter().filter(|day| (day.from_ms..day.until_ms).contains(&now_ms));
+    days.is_empty() || today.map(|day| day.from_ms).max().is_some_and(|from_ms| at_ms >= from_ms)
+}
+
 impl DoorListTicketView {
     fn of(
         booking: &Booking,
         place: BookedPlace<'_>,
         people: &BTreeMap<UserId, PersonView>,
-        (layout, terms): (&Layout, &EventTerms),
+        page: &PageData<'_>,
     ) -> Self {
         let day = |day: Day| DayView {
             from: time::rfc3339(day.from_ms),
@@ -90,16 +115,26 @@ impl DoorListTicketView {
         };
         let holder = place.holder(booking);
         let (redeemed_at, door) = place.ticket.and_then(|ticket| ticket.redeemed.clone()).unzip();
+        let visit = page.visits.get(&(booking.id, place.number));
+        let left_ms = visit.map(|it| it.left_ms).filter(|&ms| ms != 0 && redeemed_at.is_none());
+        let days = page.terms.days_of(place.ticket_type);
+        let name = holder_name(booking, holder, people);
         Self {
             ticket_id: booking.id.ticket(ticket_item(place.number)).to_string(),
             booking_reference: booking.id.reference().to_string(),
-            name: holder_name(booking, holder, people),
-            seat: SeatLabel::of_place(layout, place.kind),
+            folded_name: name
+                .contains(|it: char| it.is_alphabetic() && !it.is_ascii())
+                .then(|| words::fold(&name)),
+            name,
+            seat: SeatLabel::of_place(page.layout, place.kind),
             status: status(booking, place, holder),
             version: place.version(),
             redeemed_at: redeemed_at.map(time::rfc3339),
             door,
-            days: terms.days_of(place.ticket_type).into_iter().map(day).collect(),
+            came: redeemed_at.is_some() || visit.is_some(),
+            inside: redeemed_at.is_some_and(|at_ms| is_current(&days, at_ms, page.now_ms)),
+            left_at: left_ms.map(time::rfc3339),
+            days: days.into_iter().map(day).collect(),
         }
     }
 }
@@ -169,8 +204,14 @@ pub(crate) async fn list(
     let (bookings, next_cursor) = (found.bookings, found.next.map(|next| next.to_string()));
     let people = read_holders(&app, &bookings).await?;
     let layout = find::layout_of(&app, event).await?;
-    let terms = app.inventory.terms(event, 0, 0).await?.value;
-    let (people, context) = (&people, (&*layout, &terms));
+    let terms = app.inventory.terms(event, 0, 0).await?;
+    let scanned = bookings.iter().filter(|booking| !booking.extras.tickets.is_empty());
+    let scanned: Vec<BookingId> = scanned.map(|booking| booking.id).collect();
+    let visits = app.inventory.visits(event, &scanned).await?.into_iter();
+    let visits = visits.map(|visit| ((visit.booking, visit.place), visit)).collect();
+    let now_ms = terms.at.log_time_ms.max(time::now_ms());
+    let page = PageData { layout: &layout, terms: &terms.value, visits, now_ms };
+    let (people, context) = (&people, &page);
     let tickets = bookings.iter().flat_map(|booking| {
         places(booking).map(move |place| DoorListTicketView::of(booking, place, people, context))
     });

@@ -1,4 +1,4 @@
-//! Admission at the door: redeems each ticket once, and undoes mistakes.
+//! Admission at the door: redeems each ticket once, checks visitors out, and undoes mistakes.
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -22,7 +22,7 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::fields::check_text;
+use crate::fields::{check_text, parse_time};
 use crate::tickets::{code_payload, is_test_ticket_in_live_mode, place_of, status};
 use crate::values;
 
@@ -47,8 +47,25 @@ pub(crate) struct Scan {
     booking_reference: Option<String>,
     /// Name of the door.
     door: String,
-    /// The event that this door admits visitors to. A ticket for another event is refused, and stays valid.
+    /// The event that this door admits visitors to. A ticket for another event is refused, and stays valid. With a
+    /// door link, it is the link's event by default.
     event_id: Option<String>,
+}
+
+/// A scan of a visitor who leaves. The ticket is named as for an admission.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ExitScan {
+    /// The content of the ticket's QR code. Exactly one of `code`, `ticketId` and `bookingReference` is required.
+    code: Option<String>,
+    ticket_id: Option<String>,
+    booking_reference: Option<String>,
+    /// Name of the door.
+    door: String,
+    /// The event of this door. A ticket for another event is refused.
+    event_id: Option<String>,
+    /// Time of the scan by the door's own clock, if it was made offline. It then can't end a later day's admission.
+    scanned_at: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -101,10 +118,12 @@ pub(crate) async fn redeem(
 
 /// Check a visitor out, so that they can re-enter.
 ///
-/// The ticket becomes valid for another admission. Use this when a visitor shows the ticket on leaving. To undo a
-/// mistaken scan, use `unredeem` instead.
+/// The ticket becomes valid for another admission, and no longer counts as `inside`. It still counts as `admitted`, and
+/// stays used for returns, refunds, exchanges and transfers. To undo a mistaken scan, use `unredeem` instead.
+///
+/// Under cluster version 1, leaving is recorded as an undone scan.
 #[utoipa::path(post, path = "/tickets/leave", tag = "tickets", security(("bearer" = [])),
-    request_body = Scan,
+    request_body = ExitScan,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
     responses((status = 200, description = "The ticket is valid for re-entry", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door"),
@@ -116,16 +135,30 @@ pub(crate) async fn leave(
     State(app): State<App>,
     caller: Caller,
     key: IdempotencyKey,
-    body: Json<Scan>,
+    body: Json<ExitScan>,
 ) -> Result<Response, Problem> {
     let request = key.request(&caller.subject, "POST /tickets/leave");
     app.recent_requests.check(&request, body.fingerprint)?;
-    let (stub, booking) = resolve_scan(&app, &caller, &body.value).await?;
+    let ExitScan { code, ticket_id, booking_reference, door, event_id, scanned_at } = body.value;
+    let seen_ms = scanned_at.map(|time| parse_time("scannedAt", &time)).transpose()?;
+    let scan = Scan { code, ticket_id, booking_reference, door, event_id };
+    let (stub, booking) = resolve_scan(&app, &caller, &scan).await?;
     if place_of(&booking, stub.ticket).is_some_and(|place| place.version() != stub.version) {
         return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket was passed on"));
     }
-    let place = u32::from(stub.ticket.item());
-    let out = app.inventory.unredeem_ticket(booking.id, place, caller.user, request.key()).await?;
+    let (id, place, key) = (booking.id, u32::from(stub.ticket.item()), request.key());
+    let out = match app.inventory.check_out_ticket(id, place, seen_ms, caller.user, key).await {
+        // Under cluster version 1 the visitor must still be able to come back. Its nodes don't know the command.
+        Err(error)
+            if matches!(
+                error.code(),
+                Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed)
+            ) =>
+        {
+            app.inventory.unredeem_ticket(id, place, caller.user, key).await?
+        }
+        out => out?,
+    };
     admission_response(&app, stub.ticket, out).await
 }
 
@@ -137,6 +170,7 @@ async fn resolve_scan(
 ) -> Result<(Payload, Booking), Problem> {
     let Scan { code, ticket_id, booking_reference, door, event_id } = scan;
     check_text("door", door, DOOR_BYTES_MAX)?;
+    let event_id = event_id.clone().or_else(|| caller.event.map(|event| event.to_string()));
     let event_id = event_id.as_deref();
     let stub = match (code, ticket_id, booking_reference) {
         (Some(code), None, None) => {
@@ -253,7 +287,8 @@ async fn require_event(
 
 /// Undo a redemption that was a mistake.
 ///
-/// Door staff can undo a redemption for ten minutes, and organisers at any time.
+/// Door staff can undo a redemption for ten minutes, and organisers at any time. It undoes the current admission only:
+/// if the visitor was inside before and has left, the ticket stays used.
 #[utoipa::path(post, path = "/tickets/{ticketId}/unredeem", tag = "tickets",
     security(("bearer" = [])),
     params(("ticketId" = String, Path),

@@ -34,6 +34,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<channels::NewAccessCodes>,
     parses_as::<chargebacks::NewChargeback>,
     parses_as::<desk::NewSale>,
+    parses_as::<doors::ExitScan>,
     parses_as::<doors::Scan>,
     parses_as::<events::EventChange>,
     parses_as::<events::NewEvent>,

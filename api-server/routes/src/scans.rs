@@ -1,5 +1,5 @@
-//! Offline scans that doors upload later, with a report of every conflict. Also counts admissions
-//! by door.
+//! Offline scans that doors upload later, with a report of every conflict. Also counts who came
+//! and who is inside.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,9 +60,9 @@ struct OfflineScan {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct ScanBatchResult {
-    /// Tickets that this batch admitted.
+    /// Tickets that this request admitted. Scans that were sent before are not counted again.
     admitted: usize,
-    /// Scans of tickets that had been used before.
+    /// Scans that are neither `ADMITTED` nor `REPEATED`.
     conflicts: usize,
     /// One result per scan, in the order of the batch.
     results: Vec<ScanResult>,
@@ -110,7 +110,9 @@ enum CheckedScan {
 
 /// Upload scans that a door made offline.
 ///
-/// Safe to repeat, in whole or in part.
+/// Safe to repeat, in whole or in part, but the answer differs: a scan that was `ADMITTED` is `REPEATED` from then on,
+/// so a repeated batch has `admitted: 0`. Treat both as success. The other scans are judged again, and a conflict is
+/// recorded once. A `scanId` is recognised for the caller who sent it, until the ticket has had eight later admissions.
 #[utoipa::path(post, path = "/events/{eventId}/scans", tag = "tickets",
     security(("bearer" = [])), request_body = ScanBatch,
     params(("eventId" = String, Path),
@@ -290,7 +292,7 @@ fn status_of(outcome: Option<ScanOutcome>) -> (ScanStatus, Option<(String, u64)>
     }
 }
 
-/// Admitted tickets by door.
+/// Tickets that came, and those that are inside.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EventAdmissions)]
@@ -298,8 +300,11 @@ struct AdmissionsView {
     event_id: String,
     /// Valid tickets, used or not.
     sold: u32,
+    /// Tickets that came. Each counts once, also after its visitor has left or come on several days.
     admitted: u32,
-    /// Counts for the first 1,000 doors, ordered by name.
+    /// Tickets that are inside now: their visitors were not checked out, and their day is not over.
+    inside: u32,
+    /// Counts for the first 1,000 doors, ordered by name. A ticket counts at the door of its last admission.
     doors: Vec<DoorView>,
 }
 
@@ -308,9 +313,10 @@ struct AdmissionsView {
 struct DoorView {
     door: String,
     admitted: u32,
+    inside: u32,
 }
 
-/// Count admitted tickets by door.
+/// Count who came and who is inside, by door.
 #[utoipa::path(get, path = "/events/{eventId}/admissions", tag = "tickets",
     security(("bearer" = [])), params(("eventId" = String, Path)),
     responses((status = 200, description = "The counts", body = AdmissionsView),
@@ -322,16 +328,17 @@ pub(crate) async fn admissions(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Admit).await?.value;
-    let counts = app.inventory.doors(event.id).await?;
+    let counts = app.inventory.attendance(event.id, time::now_ms()).await?;
     let view = AdmissionsView {
         event_id: event.id.to_string(),
         sold: place_counts::count_places(&event).sold,
-        admitted: counts.value.total,
+        admitted: counts.value.admitted,
+        inside: counts.value.inside,
         doors: counts
             .value
             .doors
             .into_iter()
-            .map(|(door, admitted)| DoorView { door, admitted })
+            .map(|it| DoorView { door: it.door, admitted: it.admitted, inside: it.inside })
             .collect(),
     };
     Ok(reply::json_at(StatusCode::OK, counts.at, &view))

@@ -46,6 +46,10 @@ pub struct TicketView {
     /// When the ticket was redeemed at a door. Not shown to a user who has transferred the ticket.
     #[serde(skip_serializing_if = "Option::is_none")]
     redeemed_at: Option<String>,
+    /// When the visitor was checked out. The ticket is `VALID` for coming back, but stays used for returns, exchanges
+    /// and transfers. Only shown in a single booking or ticket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_at: Option<String>,
     /// The content of the QR code. Missing if the ticket is void or under review, or if the viewer has transferred it.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<String>,
@@ -70,6 +74,20 @@ impl TicketView {
 /// Returns one ticket for each place, in the order of the booking, as its buyer may see them.
 pub fn ticket_views(app: &App, booking: &Booking, layout: &Layout) -> Vec<TicketView> {
     places(booking).map(|place| ticket_view(app, booking, layout, place, booking.user)).collect()
+}
+
+/// Adds the times at which the visitors of these tickets left. A failed read leaves them out, since the request itself
+/// may already have succeeded.
+pub(crate) async fn add_exits(app: &App, booking: &Booking, tickets: &mut [TicketView]) {
+    // A ticket is stored only once something has happened to it, so most bookings need no read.
+    if booking.extras.tickets.iter().all(|ticket| ticket.redeemed.is_some()) {
+        return;
+    }
+    let visits = app.inventory.visits(booking.event, &[booking.id]).await.unwrap_or_default();
+    for ticket in tickets.iter_mut().filter(|ticket| ticket.status == "VALID") {
+        let visit = visits.iter().find(|it| it.place == ticket.place && it.left_ms != 0);
+        ticket.left_at = visit.map(|visit| time::rfc3339(visit.left_ms));
+    }
 }
 
 /// Returns the tickets of a booking that were transferred to `viewer`.
@@ -105,6 +123,7 @@ pub(crate) fn ticket_view(
         ticket_type: ticket_type_name(place.ticket_type),
         status: status(booking, place, viewer),
         redeemed_at: redeemed.filter(|_| is_usable).map(|(at_ms, _)| time::rfc3339(*at_ms)),
+        left_at: None,
         code: is_usable.then(|| app.tickets.code(&stub)),
         qr_code: is_usable.then(|| app.tickets.png_data_url(&stub)),
         download_url: is_usable
@@ -199,13 +218,14 @@ pub(crate) async fn get(
     let layout = find::layout_of(&app, found.value.event).await?;
     let place = place_of(&found.value, ticket);
     let place = place.filter(|place| place.holder(&found.value) == caller.user);
-    let view = ticket_view(
+    let mut view = ticket_view(
         &app,
         &found.value,
         &layout,
         place.ok_or_else(Problem::ticket_not_found)?,
         caller.user,
     );
+    add_exits(&app, &found.value, std::slice::from_mut(&mut view)).await;
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
