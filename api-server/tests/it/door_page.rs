@@ -10,7 +10,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
 use crate::browser::{Browser, Screen};
-use crate::harness::Server;
+use crate::door_links::House;
+use crate::harness::{Reply, Server};
+use crate::order_search::{NAMES, SEARCHES};
 
 /// Width and height of the film's frames, and frames per second.
 const EDGE: usize = 400;
@@ -100,7 +102,12 @@ async fn p7_a_door_scans_goes_offline_and_sends_later() {
     phone.check("door-come-in").await;
     let path = format!("/events/{event}/admissions");
     let counts = server.get(&path, "door").await;
-    assert_eq!(counts.at("/doors"), &json!([{"door": "North", "admitted": 1}]), "{}", counts.text);
+    assert_eq!(
+        counts.at("/doors"),
+        &json!([{"door": "North", "admitted": 1, "inside": 1}]),
+        "{}",
+        counts.text
+    );
 
     // The other one is admitted by the phone alone, which gets no answer.
     network.works.send_replace(false);
@@ -118,7 +125,12 @@ async fn p7_a_door_scans_goes_offline_and_sends_later() {
     // The scan is sent once the network is back, and counts once.
     network.works.send_replace(true);
     let counts = server.until_as(&path, "door", |reply| reply.at("/admitted") == 2).await;
-    assert_eq!(counts.at("/doors"), &json!([{"door": "North", "admitted": 2}]), "{}", counts.text);
+    assert_eq!(
+        counts.at("/doors"),
+        &json!([{"door": "North", "admitted": 2, "inside": 2}]),
+        "{}",
+        counts.text
+    );
     phone.see("2 of 2 are in").await;
 }
 
@@ -138,14 +150,29 @@ async fn door_admits_by_keyboard_scanner_and_by_name() {
     desk.click("Start scanning").await;
     desk.see("0 of 2 are in").await;
     desk.check("door-scanning").await;
-    // Typing works wherever the focus is.
+    // Typing works wherever the focus is, and whatever the field holds.
     let code = paid.text_at("/tickets/0/code");
-    desk.type_keys(&format!("{code}\r")).await;
+    desk.type_keys(&format!("smith{code}\r")).await;
     desk.see("BALCONY · row A · seat 1").await;
-    desk.type_keys(&format!("{code}\r")).await;
+    desk.type_keys("4006381333931\r").await;
+    desk.see("This is no ticket of this shop.").await;
+    let swap_case = |it: char| {
+        if it.is_uppercase() { it.to_ascii_lowercase() } else { it.to_ascii_uppercase() }
+    };
+    let with_caps_lock: String = code.chars().map(swap_case).collect();
+    desk.type_keys(&format!("de la 4006381333931{with_caps_lock}\r")).await;
     desk.see("Already in").await;
     desk.see("· North").await;
     desk.click("Next").await;
+
+    // The page's script finds the same names as the server.
+    let (names, searches) = (json!(NAMES), json!(SEARCHES));
+    let compare = format!(
+        "import(new URL('../shared/words.js', document.querySelector('script[src]').src)).then((words) => \
+         {searches}.map(([typed]) => [typed, {names}.flatMap((name, at) => \
+         words.searchWords(typed).every((word) => words.has(words.record([name]), word)) ? [at] : [])]))"
+    );
+    assert_eq!(desk.run(&compare).await, searches);
 
     desk.type_keys("alice").await;
     desk.see("row A · seat 2").await;
@@ -221,11 +248,90 @@ async fn offline_door_knows_from_door_list_who_left_by_another_door() {
     phone.click("Dvořák: New World").await;
     phone.click("Update the list").await;
     phone.see("The list is up to date.").await;
+    phone.run("dispatchEvent(new Event('online'))").await;
+    phone.see("0 of 2 are in · 1 came").await;
 
     network.works.send_replace(false);
     phone.type_keys(&format!("{code}\r")).await;
     phone.see("Checked by this phone").await;
     phone.see("Come in").await;
+    phone.see("1 of 2 are in").await;
+
+    // The other visitor comes and leaves while the phone is offline.
+    let second = format!("{}\r", paid.text_at("/tickets/1/code"));
+    phone.type_keys(&second).await;
+    phone.see("2 of 2 are in").await;
+    phone.run("document.querySelector('.way').click()").await;
+    phone.type_keys(&second).await;
+    phone.see("See you later").await;
+    phone.see("1 of 2 are in · 2 came").await;
+    network.works.send_replace(true);
+    phone.run("dispatchEvent(new Event('online'))").await;
+    let counts = format!("/events/{event}/admissions");
+    let is_sent = |it: &Reply| it.at("/admitted") == 2 && it.at("/inside") == 1;
+    server.until_as(&counts, "door", is_sent).await;
+}
+
+/// Counts the tickets of the door list that the phone has stored.
+const STORED_TICKETS: &str = "new Promise((done) => { indexedDB.open('rowlock-door').onsuccess = ({ target }) => { \
+    target.result.transaction('list').objectStore('list').count().onsuccess = (it) => done(it.target.result); }; })";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn owner_creates_and_ends_a_door_link_and_the_phone_forgets_the_names() {
+    let house = House::new().await;
+    let (server, event) = (&house.server, &house.events[0]);
+    server.cluster.advance(12 * 60_000);
+    server.pay(&server.book(event, "alice").await, "alice").await;
+    let url = server.serve().await;
+    let mut page = Browser::start(Screen::Phone).await;
+    page.open(&format!("{url}/desk/#token={}", house.token)).await;
+    page.click("Tonight").await;
+    page.click("Invite helpers").await;
+    page.click("Create the link").await;
+    page.see("so it needs your password").await;
+    page.fill("Your password", "correct horse").await;
+    page.check("door-link-password").await;
+    page.click("Create the link").await;
+    page.see("The link is shown only now").await;
+    let link = page.run("document.querySelector('dialog input[readonly]').value").await;
+    page.click("Close").await;
+    page.see("End now").await;
+    page.check("door-card").await;
+    page.run("location.hash = '#/team'").await;
+    page.see("Door link for Tonight").await;
+    page.check("door-links").await;
+
+    // The icon on an iPhone's home screen starts signed out, and takes the whole link.
+    page.run("localStorage.clear()").await;
+    page.open(&format!("{url}/door/")).await;
+    page.click("I have a link or a key").await;
+    page.fill("Link or key", link.as_str().unwrap()).await;
+    page.check("door-paste-link").await;
+    page.click("Use this link").await;
+    page.see("Tonight").await;
+    page.click("Start scanning").await;
+    page.see("0 of 2 are in").await;
+    assert_eq!(page.run(STORED_TICKETS).await, 2);
+    page.click("Tonight").await;
+    page.click("Change event or door").await;
+    page.see("Town Hall").await;
+    page.click("Sign in as somebody else").await;
+    page.see("Sign in to scan tickets").await;
+    assert_eq!(page.run(STORED_TICKETS).await, 0);
+
+    page.run(&format!("location.href = {link}")).await;
+    page.see("Town Hall").await;
+    page.click("Start scanning").await;
+    page.see("0 of 2 are in").await;
+    assert_eq!(page.run(STORED_TICKETS).await, 2);
+    page.open(&format!("{url}/desk/#token={}", house.token)).await;
+    page.click("Tonight").await;
+    page.click("End now").await;
+    page.click("End it").await;
+    page.see("Main entrance has ended.").await;
+    page.open(&format!("{url}/door/")).await;
+    page.see("Signed out.").await;
+    assert_eq!(page.run(STORED_TICKETS).await, 0);
 }
 
 #[tokio::test]

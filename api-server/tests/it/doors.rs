@@ -353,7 +353,8 @@ async fn p7_offline_scans_are_merged_and_report_every_conflict() {
     assert_eq!(statuses(&again), ["REPEATED", "REPEATED", "CONFLICT"]);
     let counts = server.get(&format!("/events/{event}/admissions"), "door").await;
     assert_eq!((counts.at("/sold"), counts.at("/admitted")), (&json!(2), &json!(2)));
-    let doors = json!([{"door": "Cellar", "admitted": 1}, {"door": "North", "admitted": 1}]);
+    let doors = json!([{"door": "Cellar", "admitted": 1, "inside": 1},
+        {"door": "North", "admitted": 1, "inside": 1}]);
     assert_eq!(counts.at("/doors"), &doors);
 }
 

@@ -143,12 +143,28 @@ async fn p7_pass_admits_once_per_day() {
 
     let opens: Timestamp = early.text_at("/validFrom").parse().unwrap();
     let opens_ms = u64::try_from(opens.as_millisecond()).unwrap();
+    let friday = api_base::time::rfc3339(server.cluster.clock_ms());
     server.cluster.advance(opens_ms - server.cluster.clock_ms());
+    let counts = async || {
+        let counts = server.get(&format!("/events/{}/admissions", festival.event), "door").await;
+        json!([counts.at("/admitted"), counts.at("/inside")])
+    };
+    // Nobody was checked out on Friday, and yet nobody is inside once Saturday's first command has moved the clock.
+    assert_eq!(festival.hold("carl", 1, "Saturday").await.status, 201);
+    assert_eq!(counts().await, json!([1, 0]));
+    let list = server.get(&format!("/events/{}/door-list", festival.event), "door").await;
+    assert_eq!(
+        json!([list.at("/tickets/0/came"), list.at("/tickets/0/inside")]),
+        json!([true, false])
+    );
     for ticket in [&pass, &saturday] {
         let let_in = festival.scan(ticket, 0).await;
         assert_eq!(let_in.status, 200, "{}", let_in.text);
         festival.scan(ticket, 0).await.problem(409, "ticket-redeemed");
     }
+    let late = json!({"code": pass.at("/tickets/0/code"), "door": "South", "scannedAt": friday});
+    server.post("/tickets/leave", "door", late).await.problem(409, "ticket-not-redeemed");
+    assert_eq!(counts().await, json!([2, 2]));
 }
 
 /// Fills the line of a new capacity.

@@ -20,9 +20,9 @@ export default async function order({ order: id, me }) {
   const buyer = booking.buyer ?? (booking.userId === me.id ? me : null);
   const isSold = booking.status === "CONFIRMED";
   const amount = (value) => money(value, booking.currency);
-  const used = new Map((booking.tickets ?? []).map((ticket) => [ticket.place, ticket.status]));
+  const used = new Map((booking.tickets ?? []).map((ticket) => [ticket.place, ticket.status === "REDEEMED" || Boolean(ticket.leftAt)]));
   const row = ({ words, price, places }) =>
-    el("tr", el("td", words, places.some((place) => used.get(place) === "REDEEMED") && [" ", badge(t("Used"), "")]), el("td.number", amount(price)));
+    el("tr", el("td", words, places.some((place) => used.get(place)) && [" ", badge(t("Used"), "")]), el("td.number", amount(price)));
   const end = (words, value) => el("tr", el("th", { scope: "row" }, words), el("td.number", amount(value)));
   const extra = (words, value) => value !== undefined && el("tr", el("td", words), el("td.number", amount(value)));
   return el(

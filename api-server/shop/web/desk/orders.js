@@ -45,7 +45,7 @@ export default async function orders({ event: id, me, query }) {
     wanted = { q, status };
     await show();
   };
-  const search = form({ action: t("Find"), main: false, send: look }, el("div.columns", field(t("Name, email or booking"), { type: "search", name: "q", optional: true }), field(t("Status"), { as: status })));
+  const search = form({ action: t("Find"), main: false, send: look }, el("div.columns", field(t("Name, email, phone or booking"), { type: "search", name: "q", optional: true }), field(t("Status"), { as: status })));
   status.addEventListener("change", () => search.requestSubmit());
   await look({ status: status.value });
   const table = doing(t("Download as table"), async () => {

@@ -7,6 +7,7 @@ import { follow, hall as read, tally } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, figures, form, say } from "../shared/ui.js";
 import { cancelButton } from "./cancellation.js";
+import { doorCard } from "./door.js";
 import { hallMap } from "./hall-map.js";
 import { eventHead, fullness, key, reload } from "./parts.js";
 
@@ -33,7 +34,7 @@ export default async function overview({ event: id, me, signal }) {
     fill(sums, el("section.card.stack", el("h2", t("Money")), moneyTable(taken)), perCategory(events[0]), days.length > 1 && perDay(days));
   };
   showPlaces();
-  await showSums();
+  const [door] = await Promise.all([manages && event.status !== "DRAFT" && doorCard(event, me, signal), showSums()]);
   if (event.status !== "DRAFT") {
     let due = null;
     follow(id, hall, () => {
@@ -48,7 +49,7 @@ export default async function overview({ event: id, me, signal }) {
     eventHead(event, me, "", isOpen && event.status !== "CANCELLED" && el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets"))),
     event.status === "DRAFT" && !event.pendingCancellation && manages && publishCard(event),
     event.pauseReason && el("div.notice.warn", el("p", el("strong", t("The sale is paused. ")), t("Buyers read: “{0}”", event.pauseReason))),
-    el("div.sides", el("div.stack", numbers, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, manages && isOpen && actions(event))),
+    el("div.sides", el("div.stack", numbers, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event))),
   );
 }
 

@@ -5,6 +5,7 @@ import { el } from "../shared/dom.js";
 import { day } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, doing, field, form, say, select } from "../shared/ui.js";
+import { keysCard } from "./door.js";
 import { changedParts, legalFields } from "./legal.js";
 import { reload } from "./parts.js";
 import { forget, personName } from "./who.js";
@@ -32,7 +33,7 @@ async function one(organisation, me) {
   if (organisation.role !== "owner") {
     return el("section.card.stack", el("h2", organisation.name), el("p.soft", t("You are here as {0}. Owners look after the team.", roleWord(organisation.role))));
   }
-  const [{ members }, { invitations }] = await Promise.all([api.get(`${path}/members`), api.get(`${path}/invitations`)]);
+  const [{ members }, { invitations }, keys] = await Promise.all([api.get(`${path}/members`), api.get(`${path}/invitations`), keysCard(organisation.id)]);
   const member = (person) => {
     const isMe = person.userId === me.id;
     const role = select({ "aria-label": t("Role of {0}", personName(person)) }, ROLES, person.role);
@@ -92,7 +93,7 @@ async function one(organisation, me) {
     el(
       "div.sides",
       el("div.card.stack", el("h3", t("Team")), el("table.cards", head, el("tbody", members.map(member))), invitations.length > 0 && [el("h3", t("Invited")), el("ul.plain.stack.tight", invitations.map(open))]),
-      el("div.stack", el("div.card.stack", el("h3", t("Invite somebody")), invite), el("div.card.stack", el("h3", t("Details")), rename)),
+      el("div.stack", el("div.card.stack", el("h3", t("Invite somebody")), invite), keys, el("div.card.stack", el("h3", t("Details")), rename)),
     ),
   );
 }

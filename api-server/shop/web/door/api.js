@@ -6,6 +6,7 @@ import { refusal, t } from "../shared/texts.js";
 
 const BASE = "/api/v1";
 const KEY = "rowlock.door.key";
+const LINK = "rowlock.door.link";
 
 /** An answer in which the server refuses the request. */
 export class Refused extends Error {
@@ -13,6 +14,7 @@ export class Refused extends Error {
     super(refusal(problem) || t("The server answered {0}.", status));
     this.status = status;
     this.code = problem.code;
+    this.field = problem.field;
     this.problem = problem;
   }
 }
@@ -77,24 +79,29 @@ export async function signIn(email, password) {
   const answer = await asked.catch((error) => {
     throw error instanceof Refused ? error : new Refused(0, { detail: t("The server can't be reached. Check your connection.") });
   });
-  localStorage.removeItem(KEY);
+  forgetKey();
   session.begin(answer);
 }
 
-/** Signs in with a key, such as one that an organiser made for helpers. */
-export const useKey = (given) => localStorage.setItem(KEY, given);
+/** Signs in with the values of a link that an organiser made for helpers, or with a key alone. */
+export function useLink({ key, event, door, until }) {
+  localStorage.setItem(KEY, key);
+  localStorage.setItem(LINK, JSON.stringify({ event, door, until }));
+}
+
+/** Returns the values that `useLink` got; none if somebody signed in with an account. */
+export const link = () => (key() ? { ...JSON.parse(localStorage.getItem(LINK)), key: key() } : {});
+
+/** True if the link is past its end. The phone knows that even offline. */
+export const hasLinkEnded = () => Date.parse(link().until) <= Date.now();
+
+function forgetKey() {
+  localStorage.removeItem(KEY);
+  localStorage.removeItem(LINK);
+}
 
 export async function signOut() {
   if (!key()) await call("POST", "/auth/logout", { patience: 3_000 }).catch(() => null);
-  localStorage.removeItem(KEY);
+  forgetKey();
   session.end();
-}
-
-/** Makes a link that signs helpers in for one event, until the day after it. */
-export async function invitation(event, door) {
-  const until = new Date(Math.max(Date.parse(event.date), Date.now()) + 24 * 60 * 60 * 1_000);
-  const path = event.organisationId ? `/organisations/${event.organisationId}/api-keys` : "/users/me/api-keys";
-  const body = { name: t("Door {0}", event.name).slice(0, 40), role: "door", scopes: ["tickets:redeem"], expiresAt: until.toISOString() };
-  const { key } = await call("POST", path, { body, id: name() });
-  return `${location.origin}/door/#${new URLSearchParams({ key, event: event.id, door })}`;
 }

@@ -80,6 +80,13 @@ export async function history(count) {
 /** Asks the browser not to delete this data when it needs room. */
 export const keep = () => navigator.storage?.persist?.().catch(() => false);
 
+/** Deletes everything that has visitors' names. */
+export const forgetNames = () =>
+  transact(["settings", "list", "history"], "readwrite", (settings, ...stores) => {
+    settings.delete("listed");
+    for (const store of stores) store.clear();
+  });
+
 /** Deletes everything but unsent scans. */
 export const forget = () =>
   transact(["settings", "used", "list", "history"], "readwrite", (...stores) => {

@@ -1,6 +1,7 @@
 // The steps before scanning: signing in, and choosing the event and the door.
 
 import { el, fill } from "../shared/dom.js";
+import { copyLink, readLink, writeLink } from "../shared/door-link.js";
 import { clock, count, day } from "../shared/format.js";
 import { field, form, languages } from "../shared/ui.js";
 import * as api from "./api.js";
@@ -11,6 +12,19 @@ const DAY_MS = 24 * 60 * 60 * 1_000;
 
 const frame = (title, ...content) =>
   el("div.page.narrow.stack.wide", el("header.stack.tight", el("p.soft.strong", "Rowlock Door"), el("h1", title)), ...content, el("footer.foot", languages()));
+
+const isInstalled = () => navigator.standalone === true || matchMedia("(display-mode: standalone)").matches;
+
+/** Returns advice for Safari on an iPhone, the only browser in which `standalone` is false. */
+function installFirst() {
+  if (navigator.standalone !== false) return null;
+  const link = api.link().key && writeLink(api.link());
+  return el(
+    "div.notice.stack.tight",
+    el("p", t("On an iPhone, add this page to the home screen first, and sign in there. That icon knows nothing of what you do here in Safari.")),
+    link && el("div", el("button", { type: "button", onclick: () => copyLink(link) }, t("Copy the link to paste it there"))),
+  );
+}
 
 export function signIn(done) {
   const withAccount = form(
@@ -26,21 +40,25 @@ export function signIn(done) {
   );
   const withKey = form(
     {
-      action: t("Use this key"),
-      main: false,
+      action: t("Use this link"),
+      main: isInstalled(),
       async send({ key }) {
-        api.useKey(key.trim());
+        const values = readLink(key);
+        api.useLink(values.key ? values : { key: key.trim() });
         done();
       },
     },
-    field(t("Key"), { name: "key", autocomplete: "off", required: true, hint: t("An API key for doors, from the organiser.") }),
+    field(t("Link or key"), { name: "key", autocomplete: "off", autocapitalize: "off", required: true, hint: t("Paste the whole link from the organiser, or an API key for doors.") }),
   );
+  // On an iPhone, links open in Safari, whose storage the page on the home screen does not share.
+  if (isInstalled()) return frame(t("Sign in to scan tickets"), unsent(), withKey, el("details.stack", el("summary", t("I have an account")), withAccount));
   return frame(
     t("Sign in to scan tickets"),
+    installFirst(),
     unsent(),
     withAccount,
     el("p.soft", t("Did the organiser send you a link? Open it on this phone: it signs you in.")),
-    el("details.stack", el("summary", t("I have a key")), withKey),
+    el("details.stack", el("summary", t("I have a link or a key")), withKey),
   );
 }
 
@@ -70,15 +88,16 @@ export function choose(given, done, signInAgain) {
       found = given.event ? [await api.call("GET", `/events/${given.event}`)] : await upcoming();
       fill(events, found.length > 0 ? choices(found) : nothing());
     } catch (error) {
+      if (error.status === 401) await gate.forget();
       fill(events, el("p.notice.danger", { role: "alert" }, why(error)), el("button", { type: "button", onclick: () => { loading = load(); } }, t("Try again")));
     }
   };
   let loading = load();
   const leave = async () => {
-    await api.signOut();
+    await gate.signOut();
     signInAgain();
   };
-  return frame(t("Which event?"), ask, el("div", el("button.text", { type: "button", onclick: leave }, t("Sign in as somebody else"))));
+  return frame(t("Which event?"), installFirst(), ask, el("div", el("button.text", { type: "button", onclick: leave }, t("Sign in as somebody else"))));
 }
 
 function why(error) {

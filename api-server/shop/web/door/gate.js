@@ -8,6 +8,7 @@
 
 import { day } from "../shared/format.js";
 import { t } from "../shared/texts.js";
+import * as words from "../shared/words.js";
 import * as api from "./api.js";
 import * as db from "./db.js";
 import { isSigned, parse } from "./code.js";
@@ -29,7 +30,7 @@ export const at = {
   online: true,
   // Number of scans that were not sent to the server yet.
   unsent: 0,
-  // Numbers of sold and admitted tickets, as last reported by the server.
+  // Numbers of tickets that were sold, came, and are inside: the server's last report, and this phone's scans since.
   counts: null,
   listedAt: 0,
   signInNeeded: false,
@@ -50,6 +51,10 @@ const used = new Map();
 let listFrom = 0;
 /** Numbers of scans whose request to the server is under way. */
 const asking = new Set();
+/** Other events of which this phone has unsent scans that its present link or user may not send. */
+const barred = new Set();
+/** Folded words of the list's tickets, once they were searched. */
+const folded = new WeakMap();
 let changed = () => {};
 let timer = 0;
 let looking = false;
@@ -58,28 +63,41 @@ let preparing = null;
 /** Sets the `listener` that is called whenever something in `at` changes. */
 export const onChange = (listener) => (changed = listener);
 
-/** Resumes at the event and door that were open last. Returns false if there were none. */
-export async function restore() {
+/** Reads what this phone has stored. With `resumes`, it goes on at the event and door that were open last. */
+export async function restore(resumes) {
   keys = (await db.get("settings", "keys")) ?? null;
+  if (api.hasLinkEnded()) await forget();
   await count();
-  const place = await db.get("settings", "place");
+  const place = resumes && api.isSignedIn() && (await db.get("settings", "place"));
   if (place) await open(place.event, place.door);
-  return Boolean(place);
+}
+
+/** Removes visitors' names from this phone, whose user may no longer see them. Codes can still be checked. */
+export async function forget() {
+  keepList([]);
+  listFrom = at.listedAt = 0;
+  await db.forgetNames();
+}
+
+/** Signs out, and removes the names. `keepsUses`: somebody is about to sign in again at this door. */
+export async function signOut(keepsUses = false) {
+  close();
+  await api.signOut();
+  await forget();
+  if (!keepsUses) await db.forget();
 }
 
 /** Starts work at a door of an event. */
 export async function open(event, door) {
   const place = await db.get("settings", "place");
-  if (place?.event.id !== event.id) {
-    await db.replace("list", []);
-    await db.remove("settings", "listed");
-  }
+  if (place?.event.id !== event.id) await forget();
+  barred.clear();
   await db.put("settings", { event, door }, "place");
   const listed = await db.get("settings", "listed");
   takesTests = listed?.takesTests ?? false;
   listFrom = listed?.from ?? 0;
   const counts = await db.get("settings", "counts");
-  Object.assign(at, { event, door, counts: counts?.eventId === event.id ? counts : null, listedAt: listed?.at ?? 0, problem: "" });
+  Object.assign(at, { event, door, counts: counts?.eventId === event.id ? counts : null, listedAt: listed?.at ?? 0, problem: "", signInNeeded: false });
   used.clear();
   for (const one of await db.all("used")) if (one.eventId === event.id) used.set(one.ticketId, one);
   keepList(await db.all("list"));
@@ -128,10 +146,13 @@ async function look() {
   clearTimeout(timer);
   try {
     const { event } = at;
-    const counts = await api.call("GET", `/events/${event.id}/admissions`, { patience: PATIENCE_MS });
-    Object.assign(at, { counts, online: true, signInNeeded: false, problem: "" });
-    await db.put("settings", counts, "counts");
-    await send();
+    if (api.hasLinkEnded() && at.listedAt) await forget();
+    const read = () => api.call("GET", `/events/${event.id}/admissions`, { patience: PATIENCE_MS });
+    let counts = await read();
+    Object.assign(at, { online: true, signInNeeded: false, problem: "" });
+    // The server's counts lack the scans that it was not sent yet.
+    if (await send()) counts = await read();
+    if (at.event === event) await keepCounts(counts);
     if (at.event === event && Date.now() - at.listedAt > LIST_MS) await prepare();
   } catch (error) {
     lose(error);
@@ -141,6 +162,15 @@ async function look() {
     if (at.event) timer = setTimeout(look, at.online ? COUNT_MS : LOOK_MS);
   }
 }
+
+async function keepCounts(counts) {
+  at.counts = counts;
+  await db.put("settings", counts, "counts");
+}
+
+/** Adds a scan of this phone to the counts, until the server reports them again. */
+const addToCounts = (came, inside) =>
+  at.counts && keepCounts({ ...at.counts, admitted: Math.max(at.counts.admitted + came, 0), inside: Math.max((at.counts.inside ?? at.counts.admitted) + inside, 0) });
 
 export { look };
 
@@ -152,6 +182,8 @@ export const lose = (error = new api.Unanswered()) => {
   else if (error.status === 401) Object.assign(at, { online: false, signInNeeded: true });
   else if (error instanceof api.Refused) at.problem = error.message;
   else throw error;
+  // The link or the session has ended.
+  if (error.status === 401 && at.listedAt) forget().then(changed, () => null);
   clearTimeout(timer);
   if (at.event) timer = setTimeout(look, LOOK_MS);
   changed();
@@ -167,6 +199,9 @@ export async function admit(text, typed = false) {
   return record(refused(typed ? t("Not readable. Check the scanner's keyboard settings.") : t("This is no ticket of this shop.")));
 }
 
+/** True if the door list has `text` as the barcode of a ticket that was sold in another system. */
+export const isOldBarcode = async () => false;
+
 /** Judges a ticket of the door list. */
 export async function admitListed(ticketId) {
   return record(await ask({ ticketId }, { ...list.get(ticketId), eventId: at.event.id }));
@@ -181,29 +216,24 @@ export async function admitBooking(bookingReference) {
 const WAYS = {
   admit: {
     path: "/tickets/redeem",
-    async done({ ticketId, redeemedAt, door, seat }) {
-      await use(ticketId, redeemedAt, door);
-      if (at.counts) at.counts.admitted += 1;
-      return welcome(ticketId, seat);
-    },
+    done: async ({ ticketId, redeemedAt, door, seat }) => ({ ...welcome(ticketId, seat), isFirst: await enter(ticketId, redeemedAt, door) }),
     async alone(ticket, scan) {
       const verdict = judge(ticket);
-      if (verdict.kind === "welcome") await use(ticket.ticketId, scan.at, scan.door);
+      if (verdict.kind === "welcome") verdict.isFirst = await enter(ticket.ticketId, scan.at, scan.door);
       return verdict;
     },
   },
   leave: {
     path: "/tickets/leave",
     async done({ ticketId, seat }) {
-      await unuse(ticketId);
-      if (at.counts) at.counts.admitted -= 1;
+      await exit(ticketId, { hasLeft: true });
       return goodbye(ticketId, seat);
     },
     async alone(ticket) {
       const verdict = judge(ticket);
       if (verdict.kind === "welcome") return refused(t("This visitor is not inside."));
       if (verdict.kind !== "again") return verdict;
-      await unuse(ticket.ticketId);
+      await exit(ticket.ticketId, { hasLeft: true });
       return goodbye(ticket.ticketId, verdict.seat);
     },
   },
@@ -246,24 +276,32 @@ async function decide(scan, what, ticket) {
   }
 }
 
+const isDue = (scan) => !asking.has(scan.number) && !barred.has(scan.eventId);
+
 async function count() {
   const scans = await db.all("scans");
-  at.unsent = scans.filter((scan) => !asking.has(scan.number)).length;
+  at.unsent = scans.filter(isDue).length;
   changed();
 }
 
-async function use(ticketId, time, door) {
+/** Notes an admission. Returns true if this phone knows of no earlier one with the ticket. */
+async function enter(ticketId, time, door) {
+  const isFirst = !used.has(ticketId) && !list.get(ticketId)?.came;
   const one = { eventId: at.event.id, ticketId, at: time, door, known: Date.now() };
   used.set(ticketId, one);
   await db.put("used", one);
+  await addToCounts(isFirst ? 1 : 0, 1);
+  return isFirst;
 }
 
-async function unuse(ticketId) {
+/** Notes the end of an admission. `hasLeft`: it was no mistake. `wasFirst`: it was, and the ticket had not come before. */
+async function exit(ticketId, { hasLeft = false, wasFirst = false }) {
   used.delete(ticketId);
   const listed = list.get(ticketId);
-  if (listed) delete listed.redeemedAt;
+  if (listed) Object.assign(listed, { redeemedAt: undefined, came: !wasFirst, leftAt: hasLeft ? new Date().toISOString() : listed.leftAt });
   await db.remove("used", [at.event.id, ticketId]);
   if (listed) await db.put("list", listed);
+  await addToCounts(wasFirst ? -1 : 0, -1);
 }
 
 const isNow = ({ from, until }) => Date.parse(from) <= Date.now() && Date.now() < Date.parse(until);
@@ -321,31 +359,40 @@ async function record(verdict) {
 }
 
 /** Takes back an admission, now or as soon as there is a network. */
-export async function undo({ ticketId, scan: id, number }) {
+export async function undo({ ticketId, scan: id, number, isFirst }) {
   const eventId = at.event.id;
   const waiting = (await db.all("scans")).find((scan) => scan.id === id);
   // A scan that was never sent to the server needs no undoing there.
   if (waiting && !waiting.asked) await db.remove("scans", waiting.number);
   else await db.put("scans", { kind: "undo", id: api.name(), eventId, ticketId });
-  await unuse(ticketId);
+  await exit(ticketId, { wasFirst: isFirst });
   const entry = await db.get("history", number);
   await db.put("history", { ...entry, undone: true });
   await count();
   if (at.online) await look();
 }
 
-/** Sends the unsent scans in order. Other tabs of this page wait meanwhile. */
+/** True if the server refuses to take any scan of an event that this phone worked at before, as with another link. */
+const isBarred = (error, eventId) => eventId !== at.event?.id && ["not-allowed", "event-not-found"].includes(error.code);
+
+/** Sends the unsent scans in order, and returns true if there were any. Other tabs of this page wait meanwhile. */
 function send() {
   const act = async () => {
-    for (;;) {
-      const scans = (await db.all("scans")).filter((scan) => !asking.has(scan.number));
-      if (scans.length === 0) return;
+    for (let hasSent = false; ; hasSent = true) {
+      const scans = (await db.all("scans")).filter(isDue);
+      if (scans.length === 0) return hasSent;
       const isCode = (scan) => scan.kind === "admit" && scan.code && scan.eventId === scans[0].eventId;
       const end = scans.findIndex((scan) => !isCode(scan));
       const codes = scans.slice(0, end < 0 ? SCANS_MAX : Math.min(end, SCANS_MAX));
-      if (codes.length > 0) await sendCodes(codes);
-      else await sendOne(scans[0]);
-      for (const scan of codes.length > 0 ? codes : [scans[0]]) await db.remove("scans", scan.number);
+      try {
+        if (codes.length > 0) await sendCodes(codes);
+        else await sendOne(scans[0]);
+        for (const scan of codes.length > 0 ? codes : [scans[0]]) await db.remove("scans", scan.number);
+      } catch (error) {
+        // Those scans stay on the phone, and must not hold up the scans of this event.
+        if (!isBarred(error, scans[0].eventId)) throw error;
+        barred.add(scans[0].eventId);
+      }
       await count();
     }
   };
@@ -361,15 +408,17 @@ async function sendCodes(codes) {
   }
 }
 
-async function sendOne({ kind, id, eventId, ticketId, code, door, at: scannedAt }) {
+async function sendOne({ kind, id, eventId, ticketId, code, door, asked, at: scannedAt }) {
   try {
     if (kind === "undo") {
       await api.call("POST", `/tickets/${ticketId}/unredeem?eventId=${eventId}`, { id });
     } else {
-      await api.call("POST", WAYS[kind].path, { body: { ...(code ? { code } : { ticketId }), door, eventId }, id });
+      // A scan that was tried online keeps the body that it had then, since it keeps its key.
+      const time = kind === "leave" && !asked ? { scannedAt } : {};
+      await api.call("POST", WAYS[kind].path, { body: { ...(code ? { code } : { ticketId }), door, eventId, ...time }, id });
     }
   } catch (error) {
-    if (!(error instanceof api.Refused) || error.status === 401) throw error;
+    if (!(error instanceof api.Refused) || error.status === 401 || isBarred(error, eventId)) throw error;
     if (error.code === "ticket-not-redeemed") return;
     const status = { "ticket-redeemed": "CONFLICT", "ticket-void": "VOID" }[error.code] ?? "REFUSED";
     const { redeemedAt, door: first } = error.problem;
@@ -384,16 +433,27 @@ async function tellLate(scan, what) {
   await db.put("history", { kind: "late", eventId: scan.eventId, scannedAt, ...what });
 }
 
-/** Finds tickets of the door list by name, reference or seat: every search term must be the beginning of a word. */
-export function find(text, most = 30) {
-  const plain = (text) => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
-  const words = plain(text).split(/\s+/).filter(Boolean);
-  const found = [];
-  for (const ticket of words.length > 0 ? list.values() : []) {
-    const { section, row, seatNumber } = ticket.seat;
-    const all = ` ${plain(`${ticket.name} ${ticket.bookingReference} ${ticket.bookingReference.slice(4)} ${section} ${row} ${seatNumber}`)}`;
-    if (words.every((word) => all.includes(` ${word}`) || all.includes(`-${word}`))) found.push({ ...ticket, used: entry(ticket.ticketId) });
-    if (found.length >= most) break;
+function foldedOf(ticket) {
+  if (!folded.has(ticket)) {
+    const { name, foldedName = "", bookingReference, seat } = ticket;
+    const place = [seat.section, seat.row, seat.seatNumber].join(" ").replaceAll("-", " ");
+    folded.set(ticket, { person: words.record([name, foldedName], [bookingReference]), seat: words.record([place]) });
   }
-  return found;
+  return folded.get(ticket);
+}
+
+/**
+ * Finds tickets of the door list by name and reference as the desk does, and by the beginnings of the seat's words. Those
+ * in which each typed word begins a word come first.
+ */
+export function find(text, most = 30) {
+  const typed = words.searchWords(text);
+  const [best, others] = [[], []];
+  for (const ticket of typed.length > 0 ? list.values() : []) {
+    const { person, seat } = foldedOf(ticket);
+    if (!typed.every((word) => words.has(person, word, typed.length === 1) || words.begins(seat, word))) continue;
+    (typed.every((word) => words.begins(person, word) || words.begins(seat, word)) ? best : others).push(ticket);
+    if (best.length >= most) break;
+  }
+  return [...best, ...others].slice(0, most).map((ticket) => ({ ...ticket, used: entry(ticket.ticketId) }));
 }

@@ -1,6 +1,7 @@
 // The screen for volunteers: the camera, the verdict over all of it, and the visitors still to come.
 
 import { el, fill, svg } from "../shared/dom.js";
+import { invite } from "../shared/door-link.js";
 import { clock, count, day, number } from "../shared/format.js";
 import { ask, dialog, say } from "../shared/ui.js";
 import * as api from "./api.js";
@@ -9,13 +10,12 @@ import * as camera from "./camera.js";
 import * as db from "./db.js";
 import * as gate from "./gate.js";
 import { allowSound, signal, stayAwake } from "./signals.js";
+import * as typed from "./typed.js";
 
 /** Time after which a welcome disappears; all other verdicts wait for the volunteer. */
 const WELCOME_MS = 2_500;
 const UNDO_MS = 10 * 60_000;
 const HISTORY = 100;
-/** Shortest input that counts as a code: longer than anything that people type. */
-const CODE_CHARS_MIN = 60;
 
 /** Word and shape of each verdict, for people who see no colours. */
 const LOOKS = {
@@ -107,7 +107,7 @@ export function scanning({ leave }) {
 
   const look = () => {
     const text = search.value.trim();
-    const isCode = text.length >= CODE_CHARS_MIN || /^rwl\d/i.test(text);
+    const isCode = typed.hasCode(text);
     const tickets = isCode ? [] : gate.find(text);
     view.hidden = text.length > 1 && !isCode;
     found.hidden = !view.hidden;
@@ -122,7 +122,8 @@ export function scanning({ leave }) {
     };
     return el(
       "li.line.apart",
-      el("div.grow", el("p.strong", ticket.name || t("No name")), el("p.soft.small", `${places(ticket.seat)} · `, el("span.nowrap", ticket.bookingReference))),
+      el("div.grow", el("p.strong", ticket.name || t("No name")), el("p.soft.small", `${places(ticket.seat)} · `, el("span.nowrap", ticket.bookingReference)),
+        !first && ticket.leftAt && el("p.small", t("Came, and left at {0}", time(ticket.leftAt)))),
       ticket.status === "VOID" ? el("span.badge.danger", t("Not valid"))
         : first && gate.at.leaving ? el("button.main", { type: "button", onclick: admit }, t("Let out"))
         : first ? el("span.badge.warn", t("In since {0}", time(first.at)))
@@ -135,20 +136,37 @@ export function scanning({ leave }) {
     look();
   };
   search.addEventListener("input", look);
+  const keys = typed.followKeys(search);
+  const submit = async () => {
+    const text = search.value;
+    const { code, reference, barcodes = [], unknown } = typed.read(text, keys.take());
+    // The field is cleared before anything is awaited, since the next scan may follow at once.
+    clear();
+    if (reference) return judge(gate.admitBooking(reference));
+    if (code) return judge(gate.admit(code, true));
+    const known = await Promise.all(barcodes.map((barcode) => gate.isOldBarcode(barcode).catch(() => false)));
+    const barcode = barcodes[known.indexOf(true)] ?? (gate.find(text, 1).length === 0 && unknown);
+    if (barcode) return judge(gate.admit(barcode, true));
+    // It was a search. It stays selected, so that the next scan replaces it.
+    search.value ||= text;
+    search.focus();
+    if (search.value === text) search.select();
+    return look();
+  };
   search.addEventListener("keydown", (event) => {
     if (event.key === "Escape") clear();
-    if (event.key !== "Enter") return;
+    // Some scanners end a code with Tab.
+    if (event.key !== "Enter" && !(event.key === "Tab" && typed.intactCode(search.value))) return;
     event.preventDefault();
-    const text = search.value.trim();
-    if (text.length >= CODE_CHARS_MIN || /^rwl\d/i.test(text)) judge(gate.admit(text, true));
-    else if (/^bkg-\w{12}$/i.test(text)) judge(gate.admitBooking(text));
-    else return;
-    clear();
+    submit();
   });
-  // A scanner types wherever the focus is.
+  // A scanner types wherever the focus is. With AltGr, which some layouts need for codes, Windows reports Ctrl and Alt.
   const catchKeys = (event) => {
-    const isText = event.key.length === 1 && !event.ctrlKey && !event.metaKey && !event.altKey;
-    if (isText && !event.target.closest("input, dialog")) search.focus();
+    const isText = event.key?.length === 1 && !event.metaKey && event.ctrlKey === event.altKey;
+    if (!isText || event.target.closest("dialog")) return;
+    keys.note(event);
+    allowSound();
+    if (!event.target.closest("input")) search.focus();
   };
 
   // The camera.
@@ -211,32 +229,22 @@ export function scanning({ leave }) {
       el("p.soft.small", listedAt ? t("List of visitors from {0}", time(listedAt)) : t("The list of visitors is not on this phone yet.")),
       el(
         "div.stack.tight",
-        [["list", t("Update the list")], ["invite", t("Invite helpers")], ["place", t("Change event or door")], ["out", t("Sign out")]].map(([value, words]) =>
+        [["list", t("Update the list")], !api.link().key && ["invite", t("Invite helpers")], ["place", t("Change event or door")], ["out", t("Sign out")]].filter(Boolean).map(([value, words]) =>
           el("button", { type: "button", onclick: () => close(value) }, words)),
       ),
       el("div.line.end", el("button.main", { type: "button", onclick: () => close() }, t("Go on scanning"))),
     ]);
     if (chosen === "list") gate.prepare().then(() => say(t("The list is up to date.")), () => say(t("The server can't be reached now.")));
-    if (chosen === "invite") invite();
+    if (chosen === "invite") inviteHelpers();
     if (chosen === "place") end();
     if (chosen === "out") signOut();
   };
-  const invite = async () => {
-    const { event, door } = gate.at;
-    let link;
-    try {
-      link = await api.invitation(event, door);
-    } catch (error) {
-      return ask(t("No link can be made"), error.status === 403 ? t("Only an owner of the organisation can invite helpers.") : error.message, { action: t("All right"), keep: t("Close") });
-    }
-    const copy = () => navigator.clipboard.writeText(link).then(() => say(t("Copied.")), () => say(t("Select the link and copy it.")));
-    return dialog(t("Invite helpers"), (close) => [
-      el("p", t("Whoever opens this link on a phone can scan for this event until the day after it. Send it only to people whom you trust.")),
-      el("input", { value: link, readonly: true, "aria-label": t("Link"), onfocus: ({ target }) => target.select() }),
-      el("div.line.end", el("button", { type: "button", onclick: () => close() }, t("Close")),
-        navigator.share && el("button", { type: "button", onclick: () => navigator.share({ title: event.name, url: link }).catch(() => null) }, t("Share")),
-        el("button.main", { type: "button", onclick: copy }, t("Copy"))),
-    ]);
+  const inviteHelpers = () => {
+    const call = (method, path, options) => api.call(method, path, options).catch((error) => {
+      throw error instanceof api.Refused ? error : new api.Refused(0, { detail: t("The server can't be reached now.") });
+    });
+    const calls = { get: (path) => call("GET", path), post: (path, body) => call("POST", path, { body, id: api.name() }) };
+    invite(gate.at.event.id, gate.at.door, calls).catch((error) => say(error.message));
   };
   const signOut = async () => {
     const { unsent } = gate.at;
@@ -244,8 +252,7 @@ export function scanning({ leave }) {
       ? t("{0} of this phone were not sent yet. They stay on it until somebody signs in again.", count(unsent, "scan"))
       : t("The list of visitors is removed from this phone.");
     if (!(await ask(t("Sign out?"), text, { action: t("Sign out"), danger: unsent > 0 }))) return;
-    await api.signOut();
-    await db.forget();
+    await gate.signOut();
     end();
   };
 
@@ -269,10 +276,14 @@ export function scanning({ leave }) {
     fill(recent, t("Recent"), late > 0 && el("span.badge.danger", t("{0} to check", late)));
     way.textContent = gate.at.leaving ? t("Letting out") : t("Letting in");
     way.setAttribute("aria-pressed", String(gate.at.leaving));
-    fill(counts, now ? [el("strong", number(now.admitted)), t(" of {0} are in", number(now.sold))] : "");
+    // Counts that an earlier version of this page stored have no `inside`.
+    const inside = now?.inside ?? now?.admitted;
+    fill(counts, now && [el("strong", number(inside)), t(" of {0} are in", number(now.sold)), now.admitted > inside && el("span", t(" · {0} came", number(now.admitted)))]);
+    // Names that were removed from the phone must leave the screen, too.
+    if (!gate.at.listedAt) look();
   };
   const signIn = async () => {
-    await api.signOut();
+    await gate.signOut(true);
     end();
   };
 

@@ -11,6 +11,8 @@ let audio = null;
 
 /** Browsers play nothing before somebody has touched the page. */
 export function allowSound() {
+  // The mute switch of an iPhone silences Web Audio, unless the page plays media.
+  if (navigator.audioSession) navigator.audioSession.type = "playback";
   audio ??= new AudioContext();
   audio.resume();
 }
