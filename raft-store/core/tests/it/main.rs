@@ -5,6 +5,7 @@
 //! - `promises`: Rowlock's promises, each by its number
 //! - `best_available`: many parties that ask for the best seats at once
 //! - `mass_expiry`: thousands of holds that expire in the same second
+//! - `money`: several taxes, cash rounding, and refunds of an amount
 //! - `documents`: seat maps, venues and users
 //! - `imports`: orders that were sold in another system
 //! - `receipts`: receipts and their sequential numbers
@@ -24,6 +25,7 @@ mod fixture;
 mod goldens;
 mod imports;
 mod mass_expiry;
+mod money;
 mod promises;
 mod receipts;
 mod recorded;
