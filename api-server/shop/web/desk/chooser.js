@@ -110,11 +110,13 @@ export function chooser({ event, hall, signal, changed, types = [], may = "A", m
       return [
         ...[...chosen].map(([index, type]) => {
           const seat = hall.seats[index];
-          return { words: seatName(seat), places: 1, price: priceOf(seat, type), remove: () => toggle(seat), types: asOther(seat, type) };
+          return { words: seatName(seat), category: seat.category, type: type?.name, places: 1, price: priceOf(seat, type), remove: () => toggle(seat), types: asOther(seat, type) };
         }),
         ...[...people].map(([name, { area, type, quantity }]) => ({
           words: `${[area.name, type?.name].filter(Boolean).join(", ")} × ${quantity}`,
           places: quantity,
+          category: area.category,
+          type: type?.name,
           price: priceOf(area, type) * quantity,
           remove() {
             people.delete(name);

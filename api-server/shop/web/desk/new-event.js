@@ -7,6 +7,7 @@ import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { ownerField } from "./owner.js";
+import { orBeforeUpgrade } from "./upgrade.js";
 
 const KINDS = [t("Concert"), t("Theatre"), t("Comedy"), t("Musical"), t("Opera"), t("Dance"), t("Festival"), t("Sport"), t("Family"), t("Film"), t("Talk"), t("Party")];
 const CURRENCY = "rowlock.currency";
@@ -65,7 +66,7 @@ export default async function newEvent({ me, query }) {
         const event = await api.post("/events", asked(values, zone()));
         localStorage.setItem(CURRENCY, values.currency);
         const fee = Number(values.fee);
-        const isCharged = fee === 0 || (await api.put(`/events/${event.id}/fees`, { fees: [{ name: t("Booking fee"), perPlace: fee }] }).then(() => true, () => false));
+        const isCharged = fee === 0 || (await putFees(event.id, [{ name: t("Booking fee"), perPlace: fee, waivedIfFree: true }]).then(() => true, () => false));
         say(isCharged ? t("Saved. Look it over, then publish it.") : t("Saved, but without the booking fee: add it under Prices."));
         location.hash = `#/events/${event.id}`;
       },
@@ -109,4 +110,10 @@ function asked({ name, category, description, venueId, organisationId, date, ope
     imageUrl: imageUrl || undefined,
     prices: Object.fromEntries(prices.map(([key, value]) => [key.slice("prices.".length), Number(value)])),
   };
+}
+
+/** Sets the fees of an event. Returns false if the cluster can't spare free tickets yet, so that they pay too. */
+export function putFees(id, fees) {
+  const put = (all, isWhole) => api.put(`/events/${id}/fees`, { fees: all }).then(() => isWhole);
+  return orBeforeUpgrade(() => put(fees, true), () => put(fees.map((fee) => ({ ...fee, waivedIfFree: undefined })), false));
 }

@@ -1,13 +1,14 @@
 // One order: its tickets, buyer and payment, and everything that can be done for its buyer.
 
 import * as api from "../shared/api.js";
-import { el, fill } from "../shared/dom.js";
-import { count, money, sum, when } from "../shared/format.js";
+import { el } from "../shared/dom.js";
+import { money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { badge, dialog, doing, field, form, say } from "../shared/ui.js";
+import { badge, dialog, doing, form, say } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
-import { bookingBadge, placesOf, reload } from "./parts.js";
+import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
+import { refundAmount, refundList, refundTickets } from "./refund.js";
 import { personName } from "./who.js";
 
 const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invoice"), complimentary: t("Given away"), free: t("Nothing to pay") };
@@ -39,24 +40,19 @@ export default async function order({ order: id, me }) {
           el("p.soft", `${when(event.date, event.timeZone)} · ${event.venue.name}`),
           el(
             "table.bill",
-            el("tbody", placesOf(booking).map(row), extra(t("Discount"), booking.discount && -booking.discount), extra(t("Fees"), booking.fees)),
+            el("tbody", placesOf(booking).map(row), extra(t("Discount"), booking.discount && -booking.discount), extra(t("Fees"), booking.fees), taxesOnTop(booking).map(([words, tax]) => extra(words, tax)), extra(t("Cash rounding"), booking.cashRounding)),
             el("tfoot", booking.refunds && booking.paidAmount ? [end(t("Paid in all"), booking.paidAmount), end(t("Left after refunds"), booking.remainingAmount)] : end(t("Total"), booking.totalAmount)),
           ),
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.paymentId && el("p.small.soft", t("Paid online · {0}", booking.paymentId)),
+          me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Give money back"), () => refundAmount(booking))),
         ),
-        (booking.refunds ?? []).length > 0 && refunds(booking, event),
+        (booking.refunds ?? []).length > 0 && refundList(booking, event, me.manages(event)),
         papers.length > 0 && receipts(papers),
       ),
       el("div.stack", isSold && actions(booking, event, me, buyer), contact(booking, buyer, me)),
     ),
   );
-}
-
-function refunds(booking, event) {
-  const line = (refund) =>
-    el("tr", el("td", refund.reason, el("div.small.soft", when(refund.decidedAt, event.timeZone))), el("td", refund.status === "PAID" ? badge(t("Paid"), "good") : badge(t("On its way"), "warn")), el("td.number", money(refund.amount, booking.currency)));
-  return el("section.card.stack", el("h2", t("Refunds")), el("table.bill", el("tbody", booking.refunds.map(line))));
 }
 
 function receipts(papers) {
@@ -78,57 +74,9 @@ function actions(booking, event, me, buyer) {
         say(buyer?.email ? t("The tickets are on their way to {0}.", buyer.email) : t("The tickets are on their way."));
       }),
       el("a.button", { href: `#/orders/${booking.bookingReference}/exchange` }, t("Change seats")),
-      me.manages(event) && doing(t("Refund"), () => refund(booking, buyer), "danger"),
+      me.manages(event) && doing(t("Refund"), () => refundTickets(booking, buyer), "danger"),
     ),
   );
-}
-
-/** Asks which tickets go back, with the sum, before anything happens. */
-async function refund(booking, buyer) {
-  const lines = placesOf(booking);
-  const paidBack = el("p.strong", { role: "status" });
-  const atDesk = (booking.receipts ?? []).some(({ tender }) => ["cash", "card", "invoice"].includes(tender));
-  const done = await dialog(t("Refund tickets"), (close) => {
-    const fields = form(
-      {
-        action: t("Refund"),
-        kind: "danger",
-        cancel: () => close(null),
-        async send({ reason, block }) {
-          const places = chosen();
-          if (places.length === 0) throw new api.Problem(0, { detail: t("Choose at least one ticket.") });
-          const isAll = places.length === lines.flatMap((line) => line.places).length;
-          close(await api.post(`/bookings/${booking.bookingId}/refund`, { reason, block: block === "on", ...(!isAll && { places }) }));
-        },
-      },
-      el(
-        "fieldset",
-        el("legend", t("Which tickets?")),
-        lines.map(({ words, price, places }) => el("label.check", el("input", { type: "checkbox", name: "line", value: places.join(" "), checked: true }), el("span.grow", words), el("span.number", money(price, booking.currency)))),
-      ),
-      field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder: t("Ill"), hint: t("The buyer reads it, too.") }),
-      el("label.check", el("input", { type: "checkbox", name: "block" }), t("Hold the seats back instead of selling them again")),
-      paidBack,
-      atDesk && el("p.small.soft", t("This was paid at the desk: hand the money back there.")),
-    );
-    const chosen = () => [...fields.querySelectorAll("[name=line]:checked")].flatMap((input) => input.value.split(" ").map(Number));
-    const tell = () => {
-      const places = chosen();
-      const picked = lines.filter((line) => places.includes(line.places[0]));
-      const isAll = picked.length === lines.length;
-      const back = isAll ? booking.totalAmount : sum(picked.map(({ price }) => price), booking.currency);
-      const rest = isAll ? "" : booking.discount || booking.fees ? t(", with their fees and less their discount") : "";
-      const tickets = count(picked.reduce((all, { many }) => all + many, 0), "ticket");
-      fill(paidBack, picked.length === 0 ? "" : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(back, booking.currency), personName(buyer), rest));
-    };
-    fields.addEventListener("change", tell);
-    tell();
-    return fields;
-  });
-  if (!done) return;
-  const { amount } = done.refunds.at(-1);
-  say(t("{0} is refunded.", money(amount, done.currency)));
-  reload();
 }
 
 function contact(booking, buyer, me) {

@@ -79,8 +79,8 @@ function moneyTable(taken) {
 }
 
 function perCategory({ rows, currency }) {
-  const row = ({ name, tickets, gross }) => el("tr", el("td", name), el("td.number", number(tickets)), el("td.number", money(gross, currency)));
-  const head = el("thead", el("tr", el("th", t("Category")), el("th.number", t("Tickets")), el("th.number", t("Prices"))));
+  const row = ({ name, tickets, net }) => el("tr", el("td", name), el("td.number", number(tickets)), el("td.number", money(net, currency)));
+  const head = el("thead", el("tr", el("th", t("Category")), el("th.number", t("Tickets")), el("th.number", t("You keep"))));
   return rows.length > 0 && el("section.card.stack", el("h2", t("By category")), el("table.bill", head, el("tbody", rows.map(row))));
 }
 

@@ -2,7 +2,7 @@
 
 import { el, svg } from "../shared/dom.js";
 import { count, number, when } from "../shared/format.js";
-import { t } from "../shared/texts.js";
+import { locale, t } from "../shared/texts.js";
 import { badge } from "../shared/ui.js";
 import { graceNotice } from "./cancellation.js";
 
@@ -93,6 +93,9 @@ export const placesOf = (booking) => [
   ...booking.seats.map((seat) => ({ words: [t("{0}, row {1}, seat {2}", seat.section, seat.row, seat.seatNumber), seat.ticketType].filter(Boolean).join(" · "), price: seat.price, places: [seat.place], many: 1 })),
   ...(booking.areas ?? []).map((area) => ({ words: [area.quantity > 1 ? `${area.name} × ${area.quantity}` : area.name, area.ticketType].filter(Boolean).join(" · "), price: area.price * area.quantity, places: area.places, many: area.quantity })),
 ];
+
+/** Returns the taxes that a booking pays on top of its prices, as `[words, amount]`. */
+export const taxesOnTop = ({ taxes = [] }) => taxes.filter(({ included }) => !included).map(({ name, percent, tax }) => [`${name} ${percent.toLocaleString(locale)} %`, tax]);
 
 export const ticketCount = (booking) => booking.seats.length + (booking.areas ?? []).reduce((sum, area) => sum + area.quantity, 0);
 

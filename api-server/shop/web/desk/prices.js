@@ -6,7 +6,7 @@ import { money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { listForm } from "./list-form.js";
-import { amount } from "./new-event.js";
+import { amount, putFees } from "./new-event.js";
 import { eventHead } from "./parts.js";
 
 const SUMS = (currency) => [["perPlace", t("{0} per ticket", currency)], ["perBooking", t("{0} per order", currency)], ["percent", t("% of the price")]];
@@ -48,18 +48,20 @@ function fees(id, terms, currency, saved) {
     title: t("Fees"),
     about: t("On top of the prices, shown to buyers by name."),
     none: t("No fees: buyers pay the price alone."),
-    items: terms.fees.map((fee) => ({ name: fee.name, kind: sumOf(fee)[0], value: sumOf(fee)[1], categories: fee.categories })),
-    blank: () => ({ name: t("Booking fee"), kind: "perPlace", value: "", categories: [] }),
+    items: terms.fees.map((fee) => ({ name: fee.name, kind: sumOf(fee)[0], value: sumOf(fee)[1], categories: fee.categories, waivedIfFree: fee.waivedIfFree ?? false })),
+    blank: () => ({ name: t("Booking fee"), kind: "perPlace", value: "", categories: [], waivedIfFree: true }),
     add: t("Add a fee"),
     action: t("Save fees"),
     parts: ({ categories }) => [
       ["name", t("Name"), { required: true, maxlength: 255, hint: categories.length > 0 && t("Only for {0}.", categories.join(", ")) }],
       ["value", t("How much"), { type: "number", min: 0, step: "any", required: true, inputmode: "decimal" }],
       ["kind", t("Unit"), { choices: SUMS(currency) }],
+      ["waivedIfFree", t("Free tickets don't pay it"), { tick: true }],
     ],
     async save(all) {
-      await api.put(`/events/${id}/fees`, { fees: all.map(({ name, kind, value, categories }) => ({ name, [kind]: Number(value), categories })) });
-      saved();
+      const isWhole = await putFees(id, all.map(({ name, kind, value, categories, waivedIfFree }) => ({ name, [kind]: Number(value), categories, waivedIfFree })));
+      if (isWhole) saved();
+      else say(t("Saved, but free tickets pay the fees too until the server's upgrade is finalised."));
     },
   });
 }
@@ -123,21 +125,24 @@ function capacities(id, terms, saved) {
 }
 
 function taxes(id, terms, saved) {
+  const items = terms.taxes.map((tax) => ({ ...tax, additional: tax.additional ?? false }));
   return listForm({
     title: t("Taxes"),
-    about: t("For receipts and reports. Of several that fit, the first counts."),
+    about: t("For receipts and reports. Of several that fit, the first counts, and so do those that are marked as additional."),
     none: t("No taxes are shown."),
-    items: terms.taxes.map((tax) => ({ ...tax })),
-    blank: () => ({ name: t("VAT"), percent: "", included: true, categories: [], fees: [] }),
+    items,
+    blank: () => ({ name: t("VAT"), percent: "", included: items[0]?.included ?? true, categories: [], fees: [], additional: items.some((tax) => tax.categories.length + tax.fees.length === 0) }),
     add: t("Add a tax"),
     action: t("Save taxes"),
-    parts: ({ categories, fees }) => [
+    parts: ({ categories, fees, unreachable }) => [
       ["name", t("Name"), { required: true, maxlength: 255, hint: categories.length + fees.length > 0 && t("Only for {0}.", [...categories, ...fees].join(", ")) }],
-      ["percent", t("Percent"), { type: "number", min: 0, max: 100, step: "any", required: true, inputmode: "decimal" }],
+      ["percent", t("Percent"), { type: "number", min: 0, max: 100, step: "any", required: true, inputmode: "decimal", hint: unreachable && t("Never charged, unless it is additional.") }],
       ["included", t("The prices include it"), { tick: true }],
+      ["additional", t("Additional: charged besides another tax"), { tick: true }],
     ],
     async save(all) {
-      await api.put(`/events/${id}/taxes`, { taxes: all.map((tax) => ({ ...tax, percent: Number(tax.percent) })) });
+      await api.put(`/events/${id}/taxes`, { taxes: all.map(({ name, percent, included, categories, fees, additional }) => ({ name, percent: Number(percent), included, categories, fees, additional })) });
+      all.forEach((tax) => delete tax.unreachable);
       saved();
     },
   });

@@ -7,8 +7,9 @@ import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say, select } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
+import { inCash, sendRounded } from "./cash.js";
 import { PLACES_MAX, chooser } from "./chooser.js";
-import { eventHead, placesOf, ticketWords } from "./parts.js";
+import { eventHead, placesOf, taxesOnTop, ticketWords } from "./parts.js";
 import { printTickets } from "./print.js";
 
 const HELD = "rowlock.sale.";
@@ -19,7 +20,7 @@ export default async function sell({ event: id, me, signal }) {
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
   const ready = el("div.ready", { hidden: true });
   // An older server has no ticket types.
-  const { ticketTypes: types = [] } = await api.get(`/events/${id}/prices`).catch(() => ({}));
+  const { ticketTypes: types = [], cashStep } = await api.get(`/events/${id}/prices`).catch(() => ({}));
   const places = chooser({ event, hall, signal, types, changed: () => showChoice() });
   let booking = null;
   let clock = null;
@@ -90,9 +91,9 @@ export default async function sell({ event: id, me, signal }) {
     fill(
       side,
       el("div.line.apart", el("h2", t("Payment")), el("span.small.soft", { "aria-live": "off" }, t("Held for "), left)),
-      el("table.bill", el("tbody", placesOf(booking).map(({ words, price }) => row(words, price)), row(t("Discount"), booking.discount && -booking.discount), row(t("Fees"), booking.fees))),
+      el("table.bill", el("tbody", placesOf(booking).map(({ words, price }) => row(words, price)), row(t("Discount"), booking.discount && -booking.discount), row(t("Fees"), booking.fees), taxesOnTop(booking).map(([words, tax]) => row(words, tax)))),
       el("div.total", el("span", t("To pay")), el("span.number", money(booking.totalAmount, event.currency))),
-      payment(event, booking, showSold),
+      payment(event, booking, cashStep, showSold),
       release,
     );
   }
@@ -147,8 +148,9 @@ function best(event, hall, types, hold) {
   );
 }
 
-function payment(event, booking, done) {
+function payment(event, booking, cashStep, done) {
   const total = booking.totalAmount;
+  const due = (tender) => (tender === "cash" ? inCash(total, cashStep, event.currency) : total);
   const confirm = (sale) => api.post(`/bookings/${booking.bookingId}/confirm-direct`, sale);
   /** Sets the buyer before the sale, so that the tickets are sent to the buyer's address at once. */
   const name = async (values) => {
@@ -165,6 +167,7 @@ function payment(event, booking, done) {
   }
   const way = (value, words) => el("label.choice", el("input", { type: "radio", name: "tender", value, checked: value === "cash" }), words);
   const change = el("p.strong", { role: "status" });
+  const rounded = el("p.soft", t("Rounded for cash: {0}", money(due("cash"), event.currency)));
   const given = field(t("Cash received"), { type: "number", inputmode: "decimal", name: "given", min: 0, step: 10 ** -decimals(event.currency), optional: true });
   const reference = field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255, hint: t("Of your card terminal or your invoice, to find the payment later.") });
   const reason = field(t("Why is it free?"), { name: "reason", maxlength: 255, required: true, value: t("Guest list") });
@@ -175,10 +178,12 @@ function payment(event, booking, done) {
         const { tender, reference, reason } = values;
         await name(values);
         const isPaid = tender !== "complimentary";
-        done(await confirm(isPaid ? { tender, amount: total, reference: reference || `desk ${booking.bookingReference}` } : { tender, reason }));
+        const pay = (amount) => confirm({ tender, amount, reference: reference || `desk ${booking.bookingReference}` });
+        done(await (isPaid ? sendRounded(pay, due(tender), total) : confirm({ tender, reason })));
       },
     },
     el("fieldset", el("legend.unseen", t("Paid by")), el("div.choices.two", way("cash", t("Cash")), way("card", t("Card")), way("invoice", t("Invoice")), way("complimentary", t("Guest, free")))),
+    rounded,
     given,
     change,
     reference,
@@ -190,8 +195,9 @@ function payment(event, booking, done) {
     given.hidden = change.hidden = tender.value !== "cash";
     reference.hidden = !["card", "invoice"].includes(tender.value);
     reason.hidden = tender.value !== "complimentary";
-    it.querySelector("[type=submit]").textContent = tender.value === "complimentary" ? t("Give them away") : t("Paid {0}", money(total, event.currency));
-    const back = Number(cash.value) - total;
+    it.querySelector("[type=submit]").textContent = tender.value === "complimentary" ? t("Give them away") : t("Paid {0}", money(due(tender.value), event.currency));
+    rounded.hidden = due(tender.value) === total;
+    const back = Number(cash.value) - due("cash");
     change.textContent = cash.value === "" ? "" : back >= 0 ? t("Change: {0}", money(back, event.currency)) : t("{0} missing", money(-back, event.currency));
   };
   it.addEventListener("input", turn);

@@ -1,0 +1,144 @@
+// Refunds of an order: of tickets or of an amount, and how the money goes back.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { count, decimals, money, sum, when } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+import { badge, dialog, doing, field, form, say, select } from "../shared/ui.js";
+import { placesOf, reload } from "./parts.js";
+import { orBeforeUpgrade } from "./upgrade.js";
+import { personName } from "./who.js";
+
+const TENDERS = [["cash", t("In cash")], ["card", t("By card terminal")], ["invoice", t("By bank transfer")]];
+
+/** Returns the tender of the sale, or "" if it was not paid at the desk. */
+const saleTender = ({ paymentId, receipts = [] }) => (!paymentId && receipts.find(({ tender }) => TENDERS.some(([it]) => it === tender))?.tender) || "";
+
+function tenderField(booking) {
+  const sold = saleTender(booking);
+  const first = ["", sold ? t("Later") : t("The way it was paid")];
+  return field(t("How does the money go back?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you pay back yourself counts in your shift.") });
+}
+
+/** Sends a request with a tender. Before an upgrade is finalised, only the tender of the sale can be recorded. */
+const postWithTender = (booking, path, body, tender) => {
+  const post = (more) => api.post(`/bookings/${booking.bookingId}/${path}`, { ...body, ...more });
+  if (!tender) return post();
+  return tender === saleTender(booking) ? orBeforeUpgrade(() => post({ tender }), post) : post({ tender });
+};
+
+/** Says how much the new refunds are, rounded if they are handed over in cash. */
+function finish(booking, done) {
+  if (!done) return;
+  const added = done.refunds.slice(booking.refunds?.length ?? 0);
+  say(t("{0} is refunded.", money(sum(added.flatMap(({ amount, cashRounding = 0 }) => [amount, cashRounding]), done.currency), done.currency)));
+  reload();
+}
+
+const reasonField = (placeholder) => field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder, hint: t("The buyer reads it, too.") });
+
+/** Asks which tickets go back, with the sum, before anything happens. */
+export async function refundTickets(booking, buyer) {
+  const lines = placesOf(booking);
+  const paidBack = el("p.strong", { role: "status" });
+  const usedNotice = el("p.notice.warn", t("Somebody has come in with one of these tickets. It is refunded all the same."));
+  const used = new Set((booking.tickets ?? []).filter(({ status }) => status === "REDEEMED").map(({ place }) => place));
+  const done = await dialog(t("Refund tickets"), (close) => {
+    const fields = form(
+      {
+        action: t("Refund"),
+        kind: "danger",
+        cancel: () => close(null),
+        async send({ reason, block, tender }) {
+          const places = chosen();
+          if (places.length === 0) throw new api.Problem(0, { detail: t("Choose at least one ticket.") });
+          const isAll = places.length === lines.flatMap((line) => line.places).length;
+          const body = { reason, block: block === "on", ...(!isAll && { places }), ...(!usedNotice.hidden && { includeUsed: true }) };
+          try {
+            close(await postWithTender(booking, "refund", body, tender));
+          } catch (problem) {
+            // The visitor has left again, or came in after the page was loaded.
+            if (problem.code !== "ticket-redeemed") throw problem;
+            used.add(problem.body.place);
+            tell();
+            throw new api.Problem(problem.status, { detail: t("Nothing was refunded yet. Press Refund again to go on.") });
+          }
+        },
+      },
+      el(
+        "fieldset",
+        el("legend", t("Which tickets?")),
+        lines.map(({ words, price, places }) => el("label.check", el("input", { type: "checkbox", name: "line", value: places.join(" "), checked: true }), el("span.grow", words), el("span.number", money(price, booking.currency)))),
+      ),
+      reasonField(t("Ill")),
+      booking.paidAmount !== undefined && tenderField(booking),
+      el("label.check", el("input", { type: "checkbox", name: "block" }), t("Hold the seats back instead of selling them again")),
+      usedNotice,
+      paidBack,
+    );
+    const chosen = () => [...fields.querySelectorAll("[name=line]:checked")].flatMap((input) => input.value.split(" ").map(Number));
+    const tell = () => {
+      const places = chosen();
+      const picked = lines.filter((line) => places.includes(line.places[0]));
+      const isAll = picked.length === lines.length;
+      const back = isAll ? booking.totalAmount : Math.min(sum(picked.map(({ price }) => price), booking.currency), booking.totalAmount);
+      const rest = isAll ? "" : booking.discount || booking.fees ? t(", with their fees and less their discount") : "";
+      const tickets = count(picked.reduce((all, { many }) => all + many, 0), "ticket");
+      usedNotice.hidden = !places.some((place) => used.has(place));
+      fill(paidBack, picked.length === 0 ? "" : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(back, booking.currency), personName(buyer), rest));
+    };
+    fields.addEventListener("change", tell);
+    tell();
+    return fields;
+  });
+  finish(booking, done);
+}
+
+export async function refundAmount(booking) {
+  const { currency, remainingAmount } = booking;
+  const step = 10 ** -decimals(currency);
+  const done = await dialog(t("Refund an amount"), (close) => [
+    el("p.soft", t("The tickets stay as they are. Later refunds are lower by this amount.")),
+    form(
+      {
+        action: t("Refund"),
+        kind: "danger",
+        cancel: () => close(null),
+        send: async ({ amount, reason, tender }) => close(await postWithTender(booking, "refund", { amount: Number(amount), reason }, tender)),
+      },
+      field(t("Amount in {0}", currency), { type: "number", name: "amount", inputmode: "decimal", min: step, max: remainingAmount, step, required: true, hint: t("Up to {0}.", money(remainingAmount, currency)) }),
+      reasonField(t("Restricted view")),
+      tenderField(booking),
+    ),
+  ]);
+  finish(booking, done);
+}
+
+/** Records that a refund which is owed at the desk was paid. */
+async function settle(booking, refund) {
+  const done = await dialog(t("Pay back {0}", money(refund.amount, booking.currency)), (close) =>
+    form(
+      {
+        action: t("Paid back"),
+        cancel: () => close(null),
+        send: async ({ tender, reference }) => close(await postWithTender(booking, `refunds/${refund.number}/settle`, { reference: reference || `desk ${booking.bookingReference}` }, tender)),
+      },
+      field(t("How does the money go back?"), { as: select({ name: "tender" }, TENDERS, saleTender(booking)), hint: t("What you pay back yourself counts in your shift.") }),
+      field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255 }),
+    ),
+  );
+  if (done) reload();
+}
+
+/** The refunds of an order. A manager can pay those that are owed at the desk. */
+export function refundList(booking, event, manages) {
+  const state = (refund) => {
+    if (refund.status === "PAID") return badge(t("Paid"), "good");
+    if (refund.paidBy !== "DESK") return badge(t("On its way"), "warn");
+    return manages ? doing(t("Pay back"), () => settle(booking, refund)) : badge(t("Owed"), "warn");
+  };
+  const details = ({ decidedAt, tender, amount, cashRounding }) =>
+    [when(decidedAt, event.timeZone), TENDERS.find(([it]) => it === tender)?.[1], cashRounding && t("rounded to {0}", money(sum([amount, cashRounding], booking.currency), booking.currency))].filter(Boolean).join(" · ");
+  const line = (refund) => el("tr", el("td", refund.reason, el("div.small.soft", details(refund))), el("td", state(refund)), el("td.number", money(refund.amount, booking.currency)));
+  return el("section.card.stack", el("h2", t("Refunds")), el("table.bill", el("tbody", booking.refunds.map(line))));
+}
