@@ -6,8 +6,8 @@ use api_base::money;
 use api_base::places::{PlaceKind, places};
 use rowlock_client::Client;
 use rowlock_client::terms::{Fee, Sum};
-use rowlock_client::types::{Booking, EventId, TaxLine};
-use rowlock_proto::currency::steps;
+use rowlock_client::types::{Booking, EventId, TaxLine, Tender};
+use rowlock_proto::currency::{cash_step, steps};
 
 use crate::layout::Layout;
 
@@ -52,12 +52,27 @@ pub fn lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     lines.extend(on_top.map(|tax| Line { name: tax_name(tax), minor: tax.tax.into() }));
     let prices: i128 = places(booking).map(|place| i128::from(place.price)).sum();
     let sum = prices + lines.iter().map(|line| line.minor).sum::<i128>();
-    // Complimentary tickets have a price, but cost nothing.
     let rest = i128::from(booking.total) - sum;
     if rest != 0 {
-        lines.push(Line { name: t!("Complimentary").to_owned(), minor: rest });
+        lines.push(Line { name: name_of_rest(booking, rest).to_owned(), minor: rest });
     }
     lines
+}
+
+/// Names the difference between a booking's total and its prices, discount, fees and taxes.
+fn name_of_rest(booking: &Booking, rest: i128) -> &'static str {
+    let receipts = booking.extras.money.as_deref().map_or(&[][..], |money| &money.receipts);
+    let has = |tender| receipts.iter().any(|receipt| receipt.tender == tender);
+    // The euro is rounded to five cents in some countries, whatever `cash_step` says without a time zone.
+    let coin = cash_step(booking.currency.as_bytes(), "").max(5);
+    let has_refunds = booking.extras.refunds.iter().any(|refund| refund.amount != 0);
+    if has(Tender::Cash) && (!has_refunds || rest > -i128::from(coin)) {
+        t!("Cash rounding")
+    } else if has_refunds {
+        t!("Refunded amount")
+    } else {
+        t!("Complimentary")
+    }
 }
 
 /// Formats a tax with its rate, such as `VAT 10 %`.

@@ -51,6 +51,7 @@ pub mod risk_checks;
 pub mod sales;
 pub mod seller;
 pub mod supervisor;
+pub mod taxes;
 pub mod tokens;
 pub mod traces;
 pub mod user_lists;

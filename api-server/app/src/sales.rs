@@ -3,17 +3,20 @@
 //! Money is what was really moved, as the cluster records it for each booking: charges by providers and payments at
 //! the desk, refunds that were decided, and chargebacks. So the sums are those of the event (`GET
 //! /events/{id}/money`). Tickets are those that are valid now. By day, a booking counts on the day of its sale, a
-//! refund or chargeback on the day on which it came, by the clock of the venue. By category and by ticket type, money
-//! is the price of the places that are sold now, and nothing for those that were given away; amounts that belong to no
-//! place (fees, discounts, refunds) are only in the totals. By rate of tax, money is the price of the bookings that
-//! are sold now; untaxed amounts, and fees for returned places, have a line without a name.
+//! refund or chargeback on the day on which it came, by the clock of the venue. By category and by ticket type, a
+//! booking's money is split by the value of its places, with their discounts, fees and taxes. By rate of tax, money is
+//! the price of the bookings that are sold now; the rest of the net revenue has a line without a name.
+//!
+//! In every grouping the rows add up to the total.
 
 use std::collections::BTreeMap;
 
 use api_base::money::{decimal, signed};
-use api_base::places::{PlaceKind, places};
+use api_base::places::places;
 use api_base::time;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Chargeback, Event, Tender};
+use rowlock_proto::currency::split;
 
 use crate::http::table::Csv;
 use crate::layout::Layout;
@@ -30,6 +33,9 @@ pub enum GroupBy {
 
 /// A rate of tax: its name, thousandths of a percent, and whether prices include it.
 pub type Rate = (String, u32, bool);
+
+/// Name of the negative line that takes back what several rates count, so that the lines add up.
+const OVERLAP_NAME: &str = "(taxed more than once)";
 
 /// Amount paid at a rate, including the tax, and the tax.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -100,13 +106,13 @@ impl<'a> ReportBuilder<'a> {
         Self { event, layout, by, rows, total: Sums::default(), taxes }
     }
 
-    pub fn add(&mut self, booking: &Booking) {
+    pub fn add(&mut self, booking: &Booking, ledger: &Ledger) {
         let its = booking_sums(booking);
         if its == Sums::default() {
             return;
         }
         self.total.add(its);
-        self.add_taxes(booking, its);
+        self.add_taxes(booking, ledger, its);
         match self.by {
             GroupBy::Event | GroupBy::Tax => {}
             // The booking was charged but never sold: its income and refund count on the same day, and cancel out.
@@ -123,38 +129,91 @@ impl<'a> ReportBuilder<'a> {
                     self.row_mut(self.day(taken.at_ms)).charged_back += taken.order.amount;
                 }
             }
-            GroupBy::Category | GroupBy::TicketType if booking.state == BookingState::Confirmed => {
-                for place in places(booking) {
-                    // A place that was given away counts as 0, whatever its price.
-                    let price = if its.gross == 0 { 0 } else { place.price };
-                    let name = if self.by == GroupBy::Category {
-                        self.category_name_of(place.kind)
-                    } else {
-                        place.ticket_type.to_owned()
-                    };
-                    let row = self.row_mut(name);
-                    (row.tickets, row.gross) = (row.tickets + 1, row.gross + price);
-                }
-            }
-            GroupBy::Category | GroupBy::TicketType => {}
+            GroupBy::Category | GroupBy::TicketType => self.add_by_place(booking, ledger, its),
         }
     }
 
-    /// Adds the amounts at each rate that the booking pays for the places it still has.
-    fn add_taxes(&mut self, booking: &Booking, its: Sums) {
-        let mut rest = i128::from(its.return_fees);
+    /// Splits the money of a booking among the categories or ticket types of its places.
+    fn add_by_place(&mut self, booking: &Booking, ledger: &Ledger, its: Sums) {
+        let (layout, by) = (self.layout, self.by);
+        let name = |category: Option<u32>, ticket_type: &str| match by {
+            GroupBy::TicketType => ticket_type.to_owned(),
+            _ => category.map_or("", |it| layout.category_name(it)).to_owned(),
+        };
+        let is_valid = booking.state == BookingState::Confirmed;
+        // For each row: the value of the places that are still sold, and of those that were refunded.
+        let mut values: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+        for place in places(booking) {
+            let name = name(layout.category_of(place.kind), place.ticket_type);
+            if ledger.shares.is_empty() {
+                values.entry(name.clone()).or_default().0 += place.price;
+            }
+            if is_valid {
+                self.row_mut(name).tickets += 1;
+            }
+        }
+        for share in &ledger.shares {
+            let value = values.entry(name(Some(share.category), &share.ticket_type)).or_default();
+            *value = (value.0 + share.kept, value.1 + share.returned);
+        }
+        let (kept, returned): (Vec<u64>, Vec<u64>) = values.values().copied().unzip();
+        let is_empty = |weights: &[u64]| weights.iter().all(|&it| it == 0);
+        let (kept, returned) = (
+            if is_empty(&kept) { &returned } else { &kept },
+            if is_empty(&returned) { &kept } else { &returned },
+        );
+        let refunds = (0..).zip(&booking.extras.refunds);
+        let of_amounts = refunds.filter(|(number, _)| ledger.amount_refunds.contains(number));
+        let of_amounts: u64 = of_amounts.map(|(_, refund)| refund.amount).sum();
+        let price = if is_valid { booking.total } else { 0 };
+        // The rest are return fees, and refunds that a chargeback replaced.
+        let rest = its.gross.saturating_sub(price + its.refunded);
+        let [price, rest, of_amounts, of_places, charged_back, return_fees] = [
+            split(price, kept),
+            split(rest, returned),
+            split(of_amounts, kept),
+            split(its.refunded - of_amounts, returned),
+            split(its.charged_back, kept),
+            split(its.return_fees, returned),
+        ];
+        for (at, name) in values.into_keys().enumerate() {
+            let refunded = of_amounts[at] + of_places[at];
+            let sums = Sums {
+                gross: price[at] + rest[at] + refunded,
+                refunded,
+                charged_back: charged_back[at],
+                return_fees: return_fees[at],
+                ..Sums::default()
+            };
+            if sums != Sums::default() {
+                self.row_mut(name).add(sums);
+            }
+        }
+    }
+
+    /// Adds the amounts at each rate that the booking pays for the places it still has, and the rest of its revenue.
+    fn add_taxes(&mut self, booking: &Booking, ledger: &Ledger, its: Sums) {
+        let mut add = |rate: Rate, gross: i128, tax: i128| {
+            let sums = self.taxes.entry(rate).or_default();
+            (sums.gross, sums.tax) = (sums.gross + gross, sums.tax + tax);
+        };
+        let mut rest = its.net();
         if booking.state == BookingState::Confirmed {
-            rest += i128::from(booking.total);
             for line in &booking.extras.taxes {
-                let rate = (line.name.clone(), line.rate, line.included);
-                let sums = self.taxes.entry(rate).or_default();
-                sums.gross += i128::from(line.gross);
-                sums.tax += i128::from(line.tax);
+                add(
+                    (line.name.clone(), line.rate, line.included),
+                    line.gross.into(),
+                    line.tax.into(),
+                );
                 rest -= i128::from(line.gross);
+            }
+            if ledger.tax_overlap != 0 {
+                add((OVERLAP_NAME.to_owned(), 0, true), -i128::from(ledger.tax_overlap), 0);
+                rest += i128::from(ledger.tax_overlap);
             }
         }
         if rest != 0 {
-            self.taxes.entry((String::new(), 0, true)).or_default().gross += rest;
+            add((String::new(), 0, true), rest, 0);
         }
     }
 
@@ -165,17 +224,6 @@ impl<'a> ReportBuilder<'a> {
 
     fn row_mut(&mut self, name: String) -> &mut Sums {
         self.rows.entry(name).or_default()
-    }
-
-    fn category_name_of(&self, place: PlaceKind) -> String {
-        let category = match place {
-            PlaceKind::Seat(seat) => self.layout.place(seat).map(|place| place.seat.category),
-            PlaceKind::Area(area) => {
-                let area = usize::try_from(area).ok();
-                area.and_then(|area| self.layout.map.areas.get(area)).map(|area| area.category)
-            }
-        };
-        category.map_or("", |it| self.layout.category_name(u32::from(it))).to_owned()
     }
 
     pub fn build(self) -> Report {
@@ -264,13 +312,10 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
         GroupBy::Tax => return taxes_to_csv(csv, reports),
     }
     names.push("currency");
-    match by {
-        GroupBy::Category | GroupBy::TicketType => names.extend(["tickets", "gross"]),
-        GroupBy::Event | GroupBy::Day | GroupBy::Tax => {
-            names.extend(["bookings", "complimentary", "tickets", "gross", "refunded"]);
-            names.extend(["charged_back", "net", "return_fees"]);
-        }
+    if !by_place {
+        names.extend(["bookings", "complimentary"]);
     }
+    names.extend(["tickets", "gross", "refunded", "charged_back", "net", "return_fees"]);
     let mut out = csv.header(&names);
     for report in reports {
         for (name, sums) in &report.rows {
@@ -284,11 +329,9 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
                 cells.extend([sums.bookings.to_string(), sums.complimentary.to_string()]);
             }
             cells.extend([sums.tickets.to_string(), money(sums.gross)]);
-            if !by_place {
-                cells.extend([money(sums.refunded), money(sums.charged_back)]);
-                let net = csv.amount(signed(sums.net(), &report.currency));
-                cells.extend([net, money(sums.return_fees)]);
-            }
+            cells.extend([money(sums.refunded), money(sums.charged_back)]);
+            let net = csv.amount(signed(sums.net(), &report.currency));
+            cells.extend([net, money(sums.return_fees)]);
             out.push_str(&csv.line(&cells));
         }
     }

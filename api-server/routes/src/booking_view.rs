@@ -14,6 +14,7 @@ use api_payments::test_mode::strip_test_prefix;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Chargeback, Receipt, Refund, Tender};
 use rowlock_proto::SeatId;
 use serde::{Deserialize, Serialize};
@@ -50,8 +51,16 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     fees: Option<Amount>,
-    /// Price of the booking's current places, including fees and discount. It decreases when places are refunded or
-    /// released. If everything was refunded, it is the price of the places that were refunded last.
+    /// Difference from rounding a payment in cash. It is included in `totalAmount`, and carries no tax.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    cash_rounding: Option<Amount>,
+    /// Sum by which refunds of an amount have lowered `totalAmount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    price_reduction: Option<Amount>,
+    /// Price of the booking's current places, including fees and discount. It decreases with each refund, and when places
+    /// are released. If everything was refunded, it is the price of the places that were refunded last.
     #[schema(value_type = f64)]
     total_amount: Amount,
     /// Total paid for the booking, including amounts that were refunded since. This field and `remainingAmount` are
@@ -192,8 +201,8 @@ impl BookingView {
         let extras = &booking.extras;
         let amount = |minor| (minor != 0).then(|| Amount::new(minor, &booking.currency));
         let non_empty = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
-        let refunds = extras.refunds.iter();
-        let refunds = refunds.map(|refund| RefundView::of(refund, &booking.currency));
+        let refunds = (0..).zip(&extras.refunds);
+        let refunds = refunds.map(|(number, refund)| RefundView::of(booking, number, refund));
         let policy = extras.refund_policy;
         let (paid_minor, remaining_minor) = paid_and_remaining(booking);
         Self {
@@ -207,6 +216,8 @@ impl BookingView {
             areas: areas::of_booking(booking, layout),
             discount: amount(extras.discount),
             fees: amount(extras.fees),
+            cash_rounding: None,
+            price_reduction: None,
             total_amount: Amount::new(booking.total, &booking.currency),
             paid_amount: amount(paid_minor),
             remaining_amount: amount(paid_minor)
@@ -235,6 +246,28 @@ impl BookingView {
             return_fees: extras.money.as_ref().and_then(|money| amount(money.return_fees)),
             order_token: None,
         }
+    }
+
+    /// Adds cash rounding and the details of refunds. They take another read, which most bookings don't need. A failure
+    /// is ignored, because the request itself has already succeeded.
+    pub(crate) async fn with_ledger(mut self, app: &App, booking: &Booking) -> Self {
+        let Some(money) = booking.extras.money.as_deref() else { return self };
+        if self.refunds.is_empty() && money.receipts.iter().all(|it| it.tender != Tender::Cash) {
+            return self;
+        }
+        let found = app.inventory.booking_with_ledger(booking.id).await;
+        let ledger: Ledger = found.map(|found| found.value.1).unwrap_or_default();
+        let amount = |minor: i128| (minor != 0).then(|| Amount::signed(minor, &booking.currency));
+        self.cash_rounding = amount(ledger.cash_rounding.into());
+        self.price_reduction = amount(ledger.reduction.into());
+        for (view, refund) in self.refunds.iter_mut().zip(&booking.extras.refunds) {
+            view.amount_only = ledger.amount_refunds.contains(&view.number).then_some(true);
+            if let Some(payout) = ledger.payout(view.number) {
+                view.tender = Some(TenderKind::of(payout.tender));
+                view.cash_rounding = amount(i128::from(payout.amount) - i128::from(refund.amount));
+            }
+        }
+        self
     }
 }
 
@@ -271,7 +304,8 @@ pub(crate) async fn build_view(
     let layout = find::layout_of(app, booking.value.event).await?;
     let now_ms = booking.at.log_time_ms.max(time::now_ms());
     let is_manager = shows_manager_details(app, caller, &booking.value).await;
-    let mut view = BookingView::of(app, caller, &booking.value, &layout, now_ms, is_manager);
+    let view = BookingView::of(app, caller, &booking.value, &layout, now_ms, is_manager);
+    let mut view = view.with_ledger(app, &booking.value).await;
     if let Some(tickets) = &mut view.tickets {
         add_exits(app, &booking.value, tickets).await;
     }
@@ -405,10 +439,24 @@ impl ChargebackView {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RefundView {
+    /// The number of the refund in its booking.
+    number: u32,
     #[schema(value_type = f64)]
     amount: Amount,
     #[schema(value_type = values::RefundStatus)]
     status: &'static str,
+    #[schema(value_type = values::RefundPayer)]
+    paid_by: &'static str,
+    /// The tender in which the desk paid the refund, if it named one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tender: Option<TenderKind>,
+    /// Difference between the cash that was handed over and `amount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    cash_rounding: Option<Amount>,
+    /// Present, and true, for a refund of an amount, for which no places went back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    amount_only: Option<bool>,
     reason: String,
     decided_at: String,
     /// The refund's id at the payment provider. If all or part of the refund was made on the provider's own pages, the
@@ -422,9 +470,16 @@ pub(crate) struct RefundView {
 }
 
 impl RefundView {
-    pub(crate) fn of(refund: &Refund, currency: &str) -> Self {
-        let paid = !refund.reference.is_empty();
+    fn of(booking: &Booking, number: u32, refund: &Refund) -> Self {
+        let (paid, currency) = (!refund.reference.is_empty(), &booking.currency);
+        let money = booking.extras.money.as_deref();
+        let at_desk = money.is_some_and(|money| money.desk_refunds.contains(&number));
         Self {
+            number,
+            paid_by: if at_desk { "DESK" } else { "PROVIDER" },
+            tender: None,
+            cash_rounding: None,
+            amount_only: None,
             amount: Amount::new(refund.amount, currency),
             status: if paid { "PAID" } else { "OWED" },
             reason: refund.reason.clone(),

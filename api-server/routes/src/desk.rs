@@ -33,7 +33,8 @@ endpoints![hold, revenue, confirm];
 #[schema(as = DirectSale)]
 pub(crate) struct NewSale {
     tender: TenderKind,
-    /// The booking's total. Required for cash, card and invoice.
+    /// The booking's total. Required for cash, card and invoice. Cash may be rounded to the `cashStep` of
+    /// `GET /events/{eventId}/prices`, such as 35.90 for 35.88 in Swiss francs.
     #[schema(value_type = Option<f64>, minimum = 0)]
     amount: Option<Decimal>,
     /// The seller's own reference. Required for cash, card and invoice.

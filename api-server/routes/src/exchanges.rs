@@ -80,6 +80,9 @@ pub(crate) struct NewExchange {
 /// The exchange is atomic. `seatIds`, `bestAvailable` and `areas` name the new places. `give` and `givePlaces` name the
 /// places to give back, which by default are all of them.
 ///
+/// A new place of the same category and ticket type as an old one keeps the price that was paid for it, whatever it
+/// costs now.
+///
 /// If the new places of a paid booking cost less, the difference is refunded. For customers the booking's
 /// `refundPolicy` applies, and its fee is charged for each place given back. If the new places cost more, the exchange
 /// is refused and `difference` has the amount, unless an organiser states in `paid` how the difference was paid at the

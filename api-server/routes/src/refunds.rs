@@ -5,7 +5,8 @@ use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::payment::after_restore;
 use api_app::payment::refunds::{is_refused, pay_owed};
-use api_base::money::Amount;
+use api_app::receipts;
+use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
@@ -13,7 +14,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::life::RefundLine;
-use rowlock_client::types::Named;
+use rowlock_client::refunds::BookingRefund;
+use rowlock_client::types::{Booking, Named, Tender};
 use rowlock_client::{Answered, Principal};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -36,7 +38,7 @@ const LIMIT_MAX: u32 = 500;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewRefund {
-    /// Ids of the seats to refund. If neither `seatIds` nor `places` is present, the whole booking is refunded.
+    /// Ids of the seats to refund. If none of `seatIds`, `places` and `amount` is present, the whole booking is refunded.
     seat_ids: Option<Vec<String>>,
     /// Places to refund, by their number in the booking.
     places: Option<Vec<u32>>,
@@ -45,9 +47,88 @@ pub(crate) struct NewRefund {
     /// If true, the refunded places are blocked instead of going back on sale. Only organisers can set this.
     #[serde(default)]
     block: bool,
+    /// Refunds this amount instead of places, so the tickets stay valid. It is at most `remainingAmount`, and later
+    /// refunds are lower by it. Only organisers can set this.
+    #[schema(value_type = Option<f64>, exclusive_minimum = 0)]
+    amount: Option<Decimal>,
+    /// If true, tickets that were used at a door are refunded too. Only organisers can set this.
+    #[serde(default)]
+    include_used: bool,
+    /// The tender in which you pay the refund now, however the booking was paid. No payment provider is asked, and the
+    /// refund counts in your shift. Only organisers can set this.
+    tender: Option<RefundTender>,
+    /// The seller's own reference of the payment in `tender`.
+    #[schema(min_length = 1, max_length = 255)]
+    reference: Option<String>,
 }
 
-/// Refund a booking, or some of its places.
+/// The way in which a seller pays a refund. `invoice` is a bank transfer, or a credit on an invoice.
+#[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+enum RefundTender {
+    Cash,
+    Card,
+    Invoice,
+}
+
+impl RefundTender {
+    const fn tender(self) -> Tender {
+        match self {
+            Self::Cash => Tender::Cash,
+            Self::Card => Tender::Card,
+            Self::Invoice => Tender::Invoice,
+        }
+    }
+}
+
+/// Reference of a refund that was paid at the desk, if the seller gives none.
+const DESK_REFERENCE: &str = "paid at the desk";
+
+impl NewRefund {
+    /// Returns true if the request has a field that only `Client::refund_booking` can carry out.
+    const fn has_options(&self) -> bool {
+        self.amount.is_some() || self.include_used || self.tender.is_some()
+    }
+
+    fn validate(self, booking: &Booking) -> Result<BookingRefund, Problem> {
+        check_text("reason", &self.reason, REASON_BYTES_MAX)?;
+        let mut order = BookingRefund::default();
+        if let Some(amount) = &self.amount {
+            if self.seat_ids.is_some() || self.places.is_some() || self.block || self.include_used {
+                let detail = "refunds no places: leave out seatIds, places, block and includeUsed";
+                return Err(Problem::field("amount", detail));
+            }
+            let amount = amount.minor(&booking.currency);
+            order.amount = amount.map_err(|error| Problem::field("amount", error))?;
+            if order.amount == 0 {
+                return Err(Problem::field("amount", "must be more than 0"));
+            }
+        }
+        // Pass seat ids rather than place numbers: by the time of a retry the seats have left the
+        // booking, and the cluster recognises the request by their ids.
+        if let Some(ids) = &self.seat_ids {
+            order.seats = parse_seat_ids(booking.event, ids)?;
+            order.seats.sort_unstable();
+        }
+        if let Some(places) = self.places.filter(|it| !it.is_empty() || order.seats.is_empty()) {
+            order.places = validate_places(places)?;
+        }
+        order.paid = match (self.tender, self.reference) {
+            (None, None) => None,
+            (None, Some(_)) => return Err(Problem::field("reference", "requires tender")),
+            (Some(tender), reference) => {
+                let reference = reference.unwrap_or_else(|| DESK_REFERENCE.to_owned());
+                check_text("reference", &reference, REASON_BYTES_MAX)?;
+                Some((tender.tender(), reference))
+            }
+        };
+        (order.reason, order.block, order.include_used) =
+            (self.reason, self.block, self.include_used);
+        Ok(order)
+    }
+}
+
+/// Refund a booking, some of its places, or an amount.
 ///
 /// Organisers can refund any booking. Customers can return their own places, as far as the booking's `refundPolicy`
 /// allows. The refund is recorded before the payment provider is asked, so it is paid even if the provider is down. A
@@ -57,12 +138,13 @@ pub(crate) struct NewRefund {
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
-        (status = 403, description = "not-allowed: `block` is for organisers"),
+        (status = 403, description = "not-allowed: `block`, `amount`, `includeUsed` and `tender` are for organisers"),
         (status = 404, description = "booking-not-found: also if it is another customer's"),
-        (status = 409, description = "booking-state-conflict, ticket-redeemed; to customers also not-returnable, \
+        (status = 409, description = "booking-state-conflict, ticket-redeemed, upgrade-not-finalized; for an amount \
+            booking-disputed, refund-limit-reached; to customers also not-returnable, \
             return-too-late, ticket-passed-on, ticket-void, booking-disputed, sale-paused, \
             event-state-conflict: the event is cancelled, and everything is refunded anyway"),
-        (status = 422, description = "seat-unknown, place-unknown, idempotency-key-reused")))]
+        (status = 422, description = "seat-unknown, place-unknown, refund-too-much, invalid, idempotency-key-reused")))]
 pub(crate) async fn refund(
     State(app): State<App>,
     caller: Caller,
@@ -70,38 +152,34 @@ pub(crate) async fn refund(
     Path(id): Path<String>,
     body: Json<NewRefund>,
 ) -> Result<Response, Problem> {
-    let needs_staff = body.value.block;
+    let has_options = body.value.has_options();
+    let needs_staff = body.value.block || has_options;
     let (found, is_staff) =
         access::own_or_managed_booking(&app, &id, &caller, Permission::Manage, needs_staff).await?;
     after_restore::check_booking(&app, &found).await;
-    let booking = found.value;
+    let booking = &found.value;
     let request = key.request(&caller.subject, &format!("POST /bookings/{}/refund", booking.id));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let new = body.value;
-    check_text("reason", &new.reason, REASON_BYTES_MAX)?;
-    // Pass seat ids rather than place numbers: by the time of a retry the seats have left the
-    // booking, and the cluster recognises the request by their ids.
-    let mut seats = match &new.seat_ids {
-        Some(ids) => parse_seat_ids(booking.event, ids)?,
-        None => Vec::new(),
-    };
-    seats.sort_unstable();
-    let places = match new.places {
-        Some(places) if !places.is_empty() || seats.is_empty() => validate_places(places)?,
-        Some(_) | None => Vec::new(),
-    };
-    let named = Named { places: &places, seats: &seats };
-    let (user, reason) = (caller.user, new.reason.as_str());
-    let decided = if is_staff {
-        let seller = Principal::seller(user);
-        let key = request.key();
-        app.inventory.refund_places(booking.id, named, reason, new.block, seller, key).await
-    } else if new.block {
-        return Err(Problem::new(ErrorCode::NotAllowed, "only organisers can block places"));
+    let order = body.value.validate(booking)?;
+    if needs_staff && !is_staff {
+        let detail = "only organisers can set block, amount, includeUsed and tender";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    }
+    if order.amount != 0 {
+        // The receipt of the sale lists the price as it was before.
+        receipts::store_due(&app, &found).await?;
+    }
+    let named = Named { places: &order.places, seats: &order.seats };
+    let (id, user, key, reason) = (booking.id, caller.user, request.key(), order.reason.as_str());
+    let seller = Principal::seller(user);
+    let decided = if has_options {
+        app.inventory.refund_booking(id, order, seller, key).await
+    } else if is_staff {
+        app.inventory.refund_places(id, named, reason, order.block, seller, key).await
     } else {
-        app.inventory.return_places(booking.id, named, reason, user, request.key()).await
+        app.inventory.return_places(id, named, reason, user, key).await
     };
-    let decided = decided.map_err(|error| Problem::of_booking(error, &booking))?;
+    let decided = decided.map_err(|error| Problem::of_booking(error, booking))?;
     // A refund that can't be paid now stays owed. The reconciler pays it later.
     let _work = app.running_payments.enter(booking.id);
     let paid = pay_owed(&app, &decided.value.booking).await;
@@ -196,6 +274,9 @@ pub(crate) struct RefundSettlement {
     /// The seller's own reference of the payment.
     #[schema(min_length = 1, max_length = 255)]
     reference: String,
+    /// The tender in which the refund was paid, for the caller's shift. By default, that of the sale. Cash counts
+    /// rounded to the currency's coins.
+    tender: Option<RefundTender>,
 }
 
 /// Record that a refund was paid at the desk.
@@ -211,7 +292,8 @@ pub(crate) struct RefundSettlement {
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found, refund-not-found"),
-        (status = 409, description = "booking-state-conflict: the payment provider pays it, or it was paid already"),
+        (status = 409, description = "booking-state-conflict: the payment provider pays it, or it was paid already; \
+            upgrade-not-finalized"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn settle(
     State(app): State<App>,
@@ -227,7 +309,7 @@ pub(crate) async fn settle(
     let route = format!("POST /bookings/{}/refunds/{number}/settle", booking.id);
     let request = key.request(&caller.subject, &route);
     app.recent_requests.check(&request, body.fingerprint)?;
-    let reference = body.value.reference;
+    let RefundSettlement { reference, tender } = body.value;
     check_text("reference", &reference, REASON_BYTES_MAX)?;
     let index = usize::try_from(number).map_err(|_| missing())?;
     let refund = booking.extras.refunds.get(index).ok_or_else(missing)?;
@@ -253,7 +335,12 @@ pub(crate) async fn settle(
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     let seller = Principal::seller(caller.user);
-    let settled =
-        app.inventory.settle_refund(booking.id, number, &reference, seller, request.key());
-    booking_response(&app, &caller, settled.await?).await
+    let (id, key) = (booking.id, request.key());
+    let settled = match tender {
+        None => app.inventory.settle_refund(id, number, &reference, seller, key).await,
+        Some(it) => {
+            app.inventory.settle_at_desk(id, number, (it.tender(), reference), seller, key).await
+        }
+    };
+    booking_response(&app, &caller, settled?).await
 }

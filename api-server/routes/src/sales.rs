@@ -37,10 +37,11 @@ struct EventSalesView {
     name: String,
     currency: String,
     total: SumsView,
-    /// Ordered by name. Empty in a report by event or tax.
+    /// Ordered by name. They add up to `total`. Empty in a report by event or tax.
     rows: Vec<RowView>,
-    /// Price of the currently sold bookings, by tax rate. Amounts that have no rate, such as return fees, are in a line
-    /// without a name. Missing if the event has no taxes.
+    /// Price of the currently sold bookings, by tax rate. The rest, such as return fees and chargebacks, is in a line
+    /// without a name. An amount with several taxes is in the line of each, and the negative line `(taxed more than
+    /// once)` takes that back. So `gross` adds up to the total's `net`. Missing if the event has no taxes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     taxes: Vec<TaxLineView>,
 }
@@ -58,8 +59,8 @@ struct RowView {
 #[serde(rename_all = "camelCase")]
 #[schema(as = SalesSums)]
 struct SumsView {
-    /// Number of bookings sold, including those refunded later. This field, `complimentary` and the refund totals are
-    /// missing in rows by category or ticket type.
+    /// Number of bookings sold, including those refunded later. This field and `complimentary` are missing in rows by
+    /// category or ticket type.
     #[serde(skip_serializing_if = "Option::is_none")]
     bookings: Option<u64>,
     /// Number of complimentary bookings.
@@ -67,7 +68,8 @@ struct SumsView {
     complimentary: Option<u64>,
     /// Valid tickets.
     tickets: u64,
-    /// Total income. In rows by category or ticket type, it is the price of the currently sold places.
+    /// Total income. In rows by category or ticket type, a booking's discount, fees, taxes and refunds count with its
+    /// places.
     #[schema(value_type = f64)]
     gross: Amount,
     /// Refunds, paid or still owed.
@@ -90,7 +92,7 @@ struct SumsView {
 
 impl SumsView {
     fn of(sums: &Sums, currency: &str, with_booking_totals: bool) -> Self {
-        let amount = |minor| with_booking_totals.then(|| Amount::new(minor, currency));
+        let amount = |minor| Some(Amount::new(minor, currency));
         Self {
             bookings: with_booking_totals.then_some(sums.bookings),
             complimentary: with_booking_totals.then_some(sums.complimentary),
@@ -98,7 +100,7 @@ impl SumsView {
             gross: Amount::new(sums.gross, currency),
             refunded: amount(sums.refunded),
             charged_back: amount(sums.charged_back),
-            net: with_booking_totals.then(|| Amount::signed(sums.net(), currency)),
+            net: Some(Amount::signed(sums.net(), currency)),
             return_fees: amount(sums.return_fees),
         }
     }
@@ -193,10 +195,10 @@ async fn event_report(
     let mut counter = ReportBuilder::new(&event, &layout, by);
     let mut after = 0;
     loop {
-        let page = app.inventory.bookings(event.id, after, PAGE_BOOKINGS).await?.value;
-        for booking in &page.items {
+        let page = app.inventory.bookings_with_ledgers(event.id, after, PAGE_BOOKINGS).await?.value;
+        for (booking, ledger) in &page.items {
             after = after.max(booking.id.locator().seq());
-            counter.add(booking);
+            counter.add(booking, ledger);
         }
         if !page.more || page.items.is_empty() {
             return Ok(counter.build());

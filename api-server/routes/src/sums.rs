@@ -84,14 +84,20 @@ pub(crate) struct FeeView {
     #[serde(flatten)]
     sum: SumView,
     categories: Vec<String>,
+    /// Present, and true, if places that cost nothing don't pay the fee.
+    #[serde(rename = "waivedIfFree", skip_serializing_if = "Option::is_none")]
+    waived_if_free: Option<bool>,
 }
 
 impl FeeView {
-    pub(crate) fn of(fee: &Fee, managed: &ManagedEvent) -> Self {
-        Self {
+    /// `waived` has the indexes of the fees that free places don't pay.
+    pub(crate) fn list(fees: &[Fee], waived: &[u32], managed: &ManagedEvent) -> Vec<Self> {
+        let view = |(at, fee): (u32, &Fee)| Self {
             name: fee.name.clone(),
             sum: SumView::of(fee.sum, &managed.event.spec.currency),
             categories: managed.category_names(&fee.categories),
-        }
+            waived_if_free: waived.contains(&at).then_some(true),
+        };
+        (0..).zip(fees).map(view).collect()
     }
 }

@@ -3,6 +3,7 @@
 use api_app::app::App;
 use api_app::http::{Caller, Json, Path, reply};
 use api_app::sales::{Rate, Taxed};
+use api_app::taxes::Taxes;
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use axum::extract::State;
@@ -47,12 +48,15 @@ struct NewTax {
     /// Names of the fees that the tax applies to.
     #[serde(default)]
     fees: Vec<String>,
+    /// If true, the tax is charged besides the first other one that matches, such as a provincial tax besides a federal
+    /// one. Each is computed on the net price.
+    additional: Option<bool>,
 }
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewTaxes {
-    /// The tax rates. If several match a place or a fee, the first one applies.
+    /// The tax rates. If several match a place or a fee, the first one applies, and so do those that are `additional`.
     #[schema(min_items = 0, max_items = 16)]
     taxes: Vec<NewTax>,
 }
@@ -68,17 +72,26 @@ pub(crate) struct TaxView {
     /// Price categories that the tax applies to. If both this list and `fees` are empty, it applies to everything.
     categories: Vec<String>,
     fees: Vec<String>,
+    /// Present, and true, if the tax is charged besides the first other one that matches.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    additional: Option<bool>,
+    /// Present, and true, if the tax is never charged, since earlier ones take all that it applies to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unreachable: Option<bool>,
 }
 
 impl TaxView {
-    pub(crate) fn of(tax: &Tax, managed: &ManagedEvent) -> Self {
-        Self {
+    pub(crate) fn list(taxes: Taxes<'_>, managed: &ManagedEvent) -> Vec<Self> {
+        let view = |(at, tax): (u32, &Tax)| Self {
             name: tax.name.clone(),
             percent: Amount::rate(tax.rate),
             included: tax.included,
             categories: managed.category_names(&tax.categories),
             fees: tax.fees.clone(),
-        }
+            additional: taxes.additional.contains(&at).then_some(true),
+            unreachable: taxes.is_unreachable(at).then_some(true),
+        };
+        (0..).zip(taxes.all).map(view).collect()
     }
 }
 
@@ -86,6 +99,9 @@ impl TaxView {
 #[schema(as = Taxes)]
 pub(crate) struct TaxesView {
     taxes: Vec<TaxView>,
+    /// A sentence for each tax that is never charged. Missing if there is none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 /// Amount paid at one rate of tax. In a refund, the price of the returned places.
@@ -97,7 +113,7 @@ pub(crate) struct TaxLineView {
     percent: Amount,
     /// True if the prices include the tax.
     included: bool,
-    /// Amount including the tax. It can be negative in the refund of an exchange.
+    /// The net amount plus this tax, so lines overlap if a price has several taxes. It can be negative in the refund of an exchange.
     #[schema(value_type = f64)]
     gross: Amount,
     #[schema(value_type = f64)]
@@ -135,12 +151,15 @@ impl TaxLineView {
 /// The tax at each rate is computed once for the whole booking, and rounded half up. The tax of a refund is the
 /// difference between the booking's tax with and without the refunded places, so the taxes of partial refunds add up to
 /// the booking's tax.
+///
+/// To charge several taxes on one price, set `additional` on the later ones. A tax that can never be charged is named
+/// in `warnings`. If any tax of the request has the field `additional`, it is refused instead.
 #[utoipa::path(put, path = "/events/{eventId}/taxes", tag = "terms", security(("bearer" = [])),
     request_body = NewTaxes, params(("eventId" = String, Path)),
     responses((status = 200, description = "The taxes", body = TaxesView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
-        (status = 409, description = "event-state-conflict, terms-full"),
+        (status = 409, description = "event-state-conflict, terms-full, upgrade-not-finalized"),
         (status = 422, description = "invalid")))]
 pub(crate) async fn set(
     State(app): State<App>,
@@ -165,9 +184,32 @@ pub(crate) async fn set(
         Ok(Tax { name, rate, included, categories, fees })
     };
     let taxes = parse_list("taxes", &body.value.taxes, TAXES_MAX, tax)?;
-    let view = TaxesView { taxes: taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect() };
-    let event = managed.event.id;
-    let changed = app.inventory.set_taxes(event, taxes, caller.user, key::request_key()).await;
+    let asked = || (0..).zip(&body.value.taxes);
+    let additional: Vec<u32> =
+        asked().filter(|(_, it)| it.additional == Some(true)).map(|(at, _)| at).collect();
+    let rules = Taxes { all: &taxes, additional: &additional };
+    let mut warnings = Vec::new();
+    for (at, tax) in asked().filter(|(at, _)| rules.is_unreachable(*at)) {
+        let (field, name) = (format!("taxes[{at}]"), &tax.name);
+        let detail = match tax.additional {
+            Some(true) => {
+                format!("({name}) repeats an earlier tax, and is charged only once: remove it")
+            }
+            Some(false) | None => format!(
+                "({name}) is never charged, since earlier taxes take all that it applies to: set `additional` to \
+                charge both, or put it first"
+            ),
+        };
+        // Programs that don't know `additional` may send such a list, and must keep working.
+        if asked().any(|(_, it)| it.additional.is_some()) {
+            return Err(Problem::field(&field, detail));
+        }
+        warnings.push(format!("{field} {detail}"));
+    }
+    let view = TaxesView { taxes: TaxView::list(rules, &managed), warnings };
+    let (event, key) = (managed.event.id, key::request_key());
+    let changed =
+        app.inventory.set_additional_taxes(event, taxes, additional, caller.user, key).await;
     let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use api_app::app::App;
 use api_app::http::{Caller, Json, Path, reply};
+use api_app::taxes::Taxes;
 use api_base::money::Decimal;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -110,6 +111,10 @@ struct NewFee {
     /// Names of the price categories that the fee applies to. If omitted, it applies to all.
     #[serde(default)]
     categories: Vec<String>,
+    /// If true, places that cost nothing don't pay the fee: those of a free category or ticket type, and those that a
+    /// promotion makes free. A fee per booking is charged if any place costs something.
+    #[serde(default)]
+    waived_if_free: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -133,7 +138,7 @@ pub(crate) struct FeesView {
     responses((status = 200, description = "The fees", body = FeesView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
-        (status = 409, description = "event-state-conflict, terms-full"),
+        (status = 409, description = "event-state-conflict, terms-full, upgrade-not-finalized"),
         (status = 422, description = "invalid")))]
 pub(crate) async fn set_fees(
     State(app): State<App>,
@@ -161,9 +166,11 @@ pub(crate) async fn set_fees(
         let detail = format!("must keep {name}, which a tax names: change the taxes first");
         return Err(Problem::field("fees", detail));
     }
-    let view = FeesView { fees: fees.iter().map(|fee| FeeView::of(fee, &managed)).collect() };
-    let event = managed.event.id;
-    let changed = app.inventory.set_fees(event, fees, caller.user, key::request_key()).await;
+    let waived = (0..).zip(&body.value.fees).filter(|(_, fee)| fee.waived_if_free);
+    let waived: Vec<u32> = waived.map(|(at, _)| at).collect();
+    let view = FeesView { fees: FeeView::list(&fees, &waived, &managed) };
+    let (event, key) = (managed.event.id, key::request_key());
+    let changed = app.inventory.set_waivable_fees(event, fees, waived, caller.user, key).await;
     let at = managed.position_of(changed)?;
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }
@@ -265,8 +272,9 @@ pub(crate) async fn get(
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after = query.get("cursor").map(str::parse::<u32>).transpose().map_err(unknown)?;
     let after = after.unwrap_or(0);
-    let found = app.inventory.terms(managed.event.id, after, limit).await?;
-    let terms = found.value;
+    let found = app.inventory.terms_with_price_rules(managed.event.id, after, limit).await?;
+    let taxes = TaxView::list(Taxes::of(&found.value), &managed);
+    let (terms, price_rules) = found.value;
     let currency = &managed.event.spec.currency;
     let promotions = terms.promotions.iter();
     let channels = terms.channels.iter();
@@ -274,8 +282,8 @@ pub(crate) async fn get(
     let view = TermsView {
         event_id: managed.event.id.to_string(),
         limits: LimitsView::of(terms.limits),
-        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &managed)).collect(),
-        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect(),
+        fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
+        taxes,
         ticket_types: TicketTypeView::list_of_terms(&terms, &managed),
         capacities: CapacityView::list_of_terms(&terms, &managed.event.spec.time_zone),
         refund_policy: terms.refund_policy.map(|policy| RefundPolicyView::of(policy, currency)),

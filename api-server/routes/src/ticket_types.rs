@@ -8,6 +8,7 @@ use api_app::http::caller::MaybeCaller;
 use api_app::http::{Caller, Json, Path, reply};
 use api_app::layout::Layout;
 use api_app::max_age::MaxAge;
+use api_app::taxes::Taxes;
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::ticket_days::remove_expired_types;
@@ -17,6 +18,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::key;
 use rowlock_client::terms::{EventTerms, TicketType, TypePrice};
+use rowlock_proto::currency::cash_step;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -222,8 +224,12 @@ struct PricesView {
     ticket_types: Vec<TicketTypeView>,
     /// Fees that are charged on top of the prices.
     fees: Vec<FeeView>,
-    /// The tax rates. If several match a place or a fee, the first one applies.
+    /// The tax rates. If several match a place or a fee, the first one applies, and so do those that are `additional`.
     taxes: Vec<TaxView>,
+    /// A total that is paid in cash may be rounded half up to a multiple of this. Missing if coins can pay any amount.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    cash_step: Option<Amount>,
 }
 
 /// Get the prices of an event.
@@ -242,17 +248,21 @@ pub(crate) async fn prices(
     let reads = MaxAge::default_for(caller.is_some()).reads(&app, id);
     let event = reads.visible_event(caller.as_ref()).await?.value;
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
-    let found = reads.read(|client| async move { client.terms(id, 0, 0).await }).await?;
-    let (mut terms, managed) = (found.value, ManagedEvent { event, layout });
+    let found =
+        reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await }).await?;
+    let managed = ManagedEvent { event, layout };
+    let taxes = TaxView::list(Taxes::of(&found.value), &managed);
+    let ((mut terms, price_rules), spec) = (found.value, &managed.event.spec);
     remove_expired_types(&mut terms, found.at.log_time_ms.max(time::now_ms()));
-    let spec = &managed.event.spec;
+    let cash_step = cash_step(spec.currency.as_bytes(), &spec.time_zone);
     let view = PricesView {
         event_id: managed.event.id.to_string(),
         currency: spec.currency.clone(),
         prices: prices_by_category(&spec.prices, &managed.layout, &spec.currency),
         ticket_types: TicketTypeView::list_of_terms(&terms, &managed),
-        fees: terms.fees.iter().map(|fee| FeeView::of(fee, &managed)).collect(),
-        taxes: terms.taxes.iter().map(|tax| TaxView::of(tax, &managed)).collect(),
+        fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
+        taxes,
+        cash_step: (cash_step > 1).then(|| Amount::new(cash_step, &spec.currency)),
     };
     Ok(reads.with_age_header(reply::json_at(StatusCode::OK, found.at, &view)))
 }

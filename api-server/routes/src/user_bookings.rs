@@ -212,7 +212,7 @@ async fn read_details(
     if now.buyer {
         let is_manager = shows_manager_details(app, caller, &found.value).await;
         let details = BookingView::of(app, caller, &found.value, &layout, now_ms, is_manager);
-        view.details = Some(details);
+        view.details = Some(details.with_ledger(app, &found.value).await);
     } else {
         view.tickets = Some(transferred_tickets(app, &found.value, &layout, caller.user));
     }

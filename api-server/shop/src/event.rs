@@ -6,6 +6,7 @@ use api_app::http::Path;
 use api_app::layout::Layout;
 use api_app::max_age::MaxAge;
 use api_app::seller::Seller;
+use api_app::taxes::Taxes;
 use api_app::{bill, find};
 use api_base::i18n::{number, t};
 use api_base::places::{AreaId, PlaceKind};
@@ -53,10 +54,14 @@ async fn render(
     let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
     let room = WaitingRoom::find_open(&reads, visitor, event).await?;
     let seller = Seller::of(app, event).await;
-    let terms = reads.read(|client| async move { client.terms(id, 0, 0).await }).await;
-    // If the fees can't be read, the page omits them and the sale continues.
-    let fees = terms.map(|found| found.value.fees).unwrap_or_default();
-    let fees = bill::fee_note(&fees, &layout, &event.spec.currency);
+    let terms =
+        reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await }).await;
+    // If the fees and taxes can't be read, the page omits them and the sale continues.
+    let notes = terms.map(|found| {
+        let fees = bill::fee_note(&found.value.0.fees, &layout, &event.spec.currency);
+        [fees, Taxes::of(&found.value).note(&layout)]
+    });
+    let notes = notes.unwrap_or_default();
     let now_ms = time::now_ms();
     let state = events::status(event, place_counts::places_left(event, now_ms), now_ms);
     // With an access code, a visitor can buy before the public sale opens and after it sells out.
@@ -99,7 +104,7 @@ async fn render(
             }
             (seat_picker::render(event, &layout, &seats.states, section, None))
         }
-        (render_details(event, &fees, may_hold))
+        (render_details(event, &notes, may_hold))
     };
     Ok(reads.with_age_header(template::page(
         visitor,
@@ -156,7 +161,7 @@ fn render_heading(event: &Event, state: &str, seller: Option<&Seller>) -> Markup
 
 /// Renders the event's details that the heading omits. They go below the seats, so that the seats
 /// come first on a phone.
-fn render_details(event: &Event, fees: &str, may_hold: bool) -> Markup {
+fn render_details(event: &Event, [fees, taxes]: &[String; 2], may_hold: bool) -> Markup {
     let (spec, lifecycle) = (&event.spec, &event.life);
     let clock = |ms| time::display_time(ms, &spec.time_zone);
     let place = format!("{}, {}, {}", spec.venue_name, spec.city, spec.country);
@@ -174,6 +179,7 @@ fn render_details(event: &Event, fees: &str, may_hold: bool) -> Markup {
                     a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
             }
             @if !fees.is_empty() { p #fees { (fees) } }
+            @if !taxes.is_empty() { p #taxes { (taxes) } }
             h2 { (t!("About the event")) }
             @if !spec.description.is_empty() { p.lines { (spec.description) } }
             dl.facts {

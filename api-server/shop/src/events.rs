@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use api_app::app::App;
+use api_app::max_age::MaxAge;
+use api_app::taxes::Taxes;
 use api_base::i18n::t;
 use api_base::money::{self, Decimal};
 use api_base::position::with_age;
@@ -36,10 +38,12 @@ pub(crate) async fn list(
         let event = app.events.get(&app.replicas, hit.id).await.ok();
         cards.push((hit, event));
     }
+    let prices = cards.iter().map(|(hit, event)| price_range(&app, hit, event.as_deref()));
+    let prices = futures_util::future::join_all(prices).await;
     let content = html! {
         h1 { (t!("Events")) }
         (search_form(&app, &query))
-        (result_list(&cards, query.get("date_from").is_some()))
+        (result_list(&cards, &prices, query.get("date_from").is_some()))
         (pagination_links(&query, &search_query, found.total))
     };
     let page = template::page(&visitor, StatusCode::OK, t!("Events"), &content);
@@ -80,7 +84,25 @@ fn search_form(app: &App, query: &Query) -> Markup {
 /// Search results, each with the event's current data if that could be read.
 type Cards<'a> = [(&'a Hit, Option<Arc<Event>>)];
 
-fn result_list(found: &Cards<'_>, has_date_filter: bool) -> Markup {
+/// Returns the lowest and the highest price of an event with the taxes that come on top. Returns `None` if none do, or
+/// if they can't be read.
+async fn price_range(app: &App, hit: &Hit, event: Option<&Event>) -> Option<(u64, u64)> {
+    let (id, reads) = (hit.id, MaxAge::default_for(false).reads(app, hit.id));
+    let terms = reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await });
+    let terms = terms.await.ok()?.value;
+    let taxes = Some(Taxes::of(&terms)).filter(|taxes| taxes.has_any_on_top())?;
+    let layout = app.layouts.get(&app.inventory, id.slot(), event?.spec.map).await.ok()?;
+    // The cached event may have old prices.
+    let spec = reads.read(|client| async move { client.event(id).await }).await.ok()?.value.spec;
+    let taxed = |category: u8| {
+        let price = *spec.prices.get(usize::from(category))?;
+        Some(taxes.price_with_taxes(price, category.into(), &spec.currency))
+    };
+    let prices: Vec<u64> = layout.categories_with_places().into_iter().filter_map(taxed).collect();
+    Some((*prices.iter().min()?, *prices.iter().max()?))
+}
+
+fn result_list(found: &Cards<'_>, prices: &[Option<(u64, u64)>], has_date_filter: bool) -> Markup {
     html! {
         @if found.is_empty() {
             p.empty {
@@ -93,7 +115,9 @@ fn result_list(found: &Cards<'_>, has_date_filter: bool) -> Markup {
             }
         }
         ul.plain.events {
-            @for (found, event) in found { li { (result_card(found, event.as_deref())) } }
+            @for ((found, event), prices) in found.iter().zip(prices) {
+                li { (result_card(found, event.as_deref(), *prices)) }
+            }
         }
     }
 }
@@ -135,13 +159,13 @@ pub(crate) fn date_icon(ms: u64, zone: &str) -> Markup {
     html! { span.leaf aria-hidden="true" { span { (weekday) } b { (day) } span { (month) } } }
 }
 
-fn result_card(hit: &Hit, event: Option<&Event>) -> Markup {
+fn result_card(hit: &Hit, event: Option<&Event>, taxed: Option<(u64, u64)>) -> Markup {
     let card = hit.card.parse();
-    let price = |amount: &money::Amount| {
-        let minor = Decimal::from_text(amount.digits()).minor(&card.currency).unwrap_or(0);
-        money::display_short(minor, &card.currency)
-    };
-    let (min, max) = (price(&card.price_range.min), price(&card.price_range.max));
+    let minor =
+        |it: &money::Amount| Decimal::from_text(it.digits()).minor(&card.currency).unwrap_or(0);
+    let (min, max) =
+        taxed.unwrap_or_else(|| (minor(&card.price_range.min), minor(&card.price_range.max)));
+    let [min, max] = [min, max].map(|price| money::display_short(price, &card.currency));
     let (can_buy, label, class) = sale_badge(hit, event);
     let begins_ms = time::parse(&card.date).unwrap_or(0);
     html! {

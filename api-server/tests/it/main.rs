@@ -45,6 +45,7 @@ mod manual_refunds;
 mod members;
 mod messages;
 mod metrics;
+mod money;
 mod multi_day_events;
 mod notify;
 mod order_search;

@@ -56,7 +56,7 @@ async fn sales_report_totals_match_event_revenue() {
     let rows = by_category.at("/events/0/rows").as_array().unwrap();
     let tickets: u64 = rows.iter().map(|row| row["tickets"].as_u64().unwrap()).sum();
     assert_eq!(tickets, 3, "{}", by_category.text);
-    assert!(rows.iter().all(|row| row.get("refunded").is_none()), "{}", by_category.text);
+    assert!(rows.iter().all(|row| row.get("bookings").is_none()), "{}", by_category.text);
 }
 
 /// Asserts that the sums of a report match those of the event.
@@ -164,7 +164,7 @@ async fn sales_report_exports_as_csv() {
     let by_day = server.get(&format!("{path}&by=day"), "organiser").await;
     assert!(by_day.text.starts_with("event,name,day,currency,bookings,"), "{}", by_day.text);
     let by_category = server.get(&format!("{path}&by=category"), "organiser").await;
-    assert!(by_category.text.starts_with("event,name,category,currency,tickets,gross\r\n"));
+    assert!(by_category.text.starts_with("event,name,category,currency,tickets,gross,refunded,"));
 }
 
 #[tokio::test]

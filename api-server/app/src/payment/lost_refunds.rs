@@ -8,6 +8,7 @@
 //!   the customer gets the sum of both.
 //! - A part was refunded, and nothing says for which tickets: the order is put under review, which bars all of them.
 //! - A part was refunded in the provider's dashboard: it stands for no ticket, as without a restore.
+//! - An amount was refunded, and no places: the tickets stay valid, and an error in the log names the booking.
 //! - The cluster has version 1, which can't record a return fee: the booking then shows the full price as refunded.
 
 use api_base::places::places;
@@ -45,7 +46,7 @@ enum Finding<'a> {
     Refund(Lost<'a>),
     /// One of our refunds is lost, and its tickets are unknown.
     TicketsUnknown,
-    /// A part was refunded in the provider's dashboard.
+    /// A part was refunded in the provider's dashboard, or a refund of an amount is lost.
     Manual,
 }
 
@@ -117,6 +118,12 @@ fn compare<'a>(booking: &Booking, charge: &'a Charge, since_ms: u64) -> Finding<
         return Finding::Nothing;
     }
     let present: Vec<u32> = places(booking).map(|place| place.number).collect();
+    // Our note says that every ticket stayed, so even a refund of the whole charge was one of an amount.
+    let keeps_tickets = |it: &Ours<'_>| it.is_lost && it.places.as_ref().is_some_and(Vec::is_empty);
+    let of_amounts = ours.iter().filter(|it| keeps_tickets(it)).map(|it| it.entry.amount);
+    if of_amounts.sum::<u64>() >= excess {
+        return Finding::Manual;
+    }
     let mut unknown = ours.iter().filter(|it| it.is_lost && it.places.is_none()).peekable();
     let is_ours = unknown.peek().is_some();
     let follows_exchange = unknown.any(|it| it.has_note);
