@@ -36,6 +36,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v1-zones.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-buyer-rules.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-grace-period.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v2-sale-ends.txt"),
 ];
 
 /// Golden files without a state: a batch for every command, and a feed row for every kind of change.
