@@ -156,7 +156,7 @@ async fn only_channels_and_promotions_that_last_until_the_start_follow_the_date(
     let evening = json!({"opensAt": "2099-01-02T16:00:00Z", "closesAt": "2099-01-02T18:00:00Z"});
     show.put("channels/evening", evening).await;
     for (code, until) in [("EARLY", "2098-12-02T00:00:00Z"), ("ALWAYS", "2099-01-02T17:00:00Z")] {
-        let promotion = json!({"code": code, "percent": 10, "validUntil": until});
+        let promotion = json!({"code": code, "percent": 10, "until": until});
         expect(201, show.server.post(&show.path("/promotions"), "organiser", promotion).await);
     }
     show.move_to("2099-01-09T18:00:00+01:00").await;
@@ -165,8 +165,8 @@ async fn only_channels_and_promotions_that_last_until_the_start_follow_the_date(
         ("/channels/0/closesAt", "2098-12-01T00:00:00Z"),
         ("/channels/1/opensAt", "2099-01-09T16:00:00Z"),
         ("/channels/1/closesAt", "2099-01-09T18:00:00Z"),
-        ("/promotions/0/validUntil", "2098-12-02T00:00:00Z"),
-        ("/promotions/1/validUntil", "2099-01-09T17:00:00Z"),
+        ("/promotions/0/until", "2098-12-02T00:00:00Z"),
+        ("/promotions/1/until", "2099-01-09T17:00:00Z"),
     ] {
         assert_eq!(terms.text_at(name), time, "{name}");
     }
