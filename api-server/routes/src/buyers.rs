@@ -89,6 +89,16 @@ pub fn parse_guest(email: &str, name: &str) -> Result<Buyer, Problem> {
     Ok(buyer)
 }
 
+/// Returns the booking's buyer with the name and postal address from a form.
+pub fn with_address(booking: &Booking, name: &str, address: &str) -> Result<Buyer, Problem> {
+    let known = booking.extras.buyer.as_deref().cloned().unwrap_or_default();
+    // Browsers send line breaks as CRLF.
+    let (name, address) = (name.trim().to_owned(), address.trim().replace("\r\n", "\n"));
+    let buyer = Buyer { name, address, ..known };
+    check_buyer(&buyer)?;
+    Ok(buyer)
+}
+
 fn require_email(buyer: &Buyer) -> Result<(), Problem> {
     if buyer.email.is_empty() {
         return Err(Problem::field("buyer.email", "is needed: the tickets are sent there"));

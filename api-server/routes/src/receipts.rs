@@ -68,13 +68,14 @@ impl IssuedReceiptView {
 
 /// List receipts and credit notes.
 ///
-/// A receipt or credit note gets its number when it is first requested, and never changes after that.
+/// A receipt or credit note gets its number when it is first requested, and never changes after that. The list
+/// is empty for free and complimentary tickets.
 #[utoipa::path(get, path = "/bookings/{bookingId}/receipts", tag = "bookings",
     security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
     responses((status = 200, description = "All of them", body = IssuedReceiptsView),
         (status = 404, description = "booking-not-found"),
-        (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
+        (status = 409, description = "booking-state-conflict: the booking is not sold, or this server has no name of a seller")))]
 pub(crate) async fn list(
     State(app): State<App>,
     caller: Caller,
@@ -122,6 +123,9 @@ pub async fn pdf_download(
     };
     let found = access::visible_booking(app, id, caller, Permission::Sell).await?;
     let all = receipts::of_booking(app, &found).await?;
+    if all.is_empty() {
+        return Err(receipts::nothing_paid_problem());
+    }
     let issued = all.iter().find(|issued| issued.subject == subject).ok_or_else(|| {
         Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund or payment")
     })?;

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState};
 
 use crate::visitor::Visitor;
-use crate::{card_form, template};
+use crate::{card_form, receipt_address, template};
 
 /// Renders a form for each way to pay the booking.
 pub(crate) fn payment_forms(
@@ -26,6 +26,7 @@ pub(crate) fn payment_forms(
         @if booking.total == 0 {
             (free_form(visitor, booking))
         } @else {
+            @if booking.state == BookingState::Held { (receipt_address::form(visitor, booking)) }
             @if let Some(cards) = cards { (card_form::pay_form(visitor, booking, cards)) }
             (other_method_forms(app, visitor, booking, cards.is_some()))
         }

@@ -23,6 +23,7 @@ mod my_tickets;
 mod order_summary;
 mod payment;
 mod payment_return;
+mod receipt_address;
 mod redirects;
 mod reference;
 mod returns;
@@ -100,6 +101,10 @@ pub fn router(app: &App) -> Router<App> {
         .route(
             "/bookings/{bookingId}/buyer",
             get(redirects::to_parent).merge(post(guest::set_buyer)),
+        )
+        .route(
+            "/bookings/{bookingId}/address",
+            get(redirects::to_parent).merge(post(receipt_address::set)),
         )
         .route(
             "/bookings/{bookingId}/promotion",

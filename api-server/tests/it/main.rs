@@ -62,6 +62,7 @@ mod protocol;
 mod provider_webhooks;
 mod providers;
 mod rate_limits;
+mod receipt_contents;
 mod receipts;
 mod reconcile;
 mod refunds;

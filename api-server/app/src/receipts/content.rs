@@ -1,19 +1,22 @@
 //! The stored content of a receipt or credit note. New fields need a default, since older receipts lack them.
 
 use api_base::i18n::{Language, t};
-use api_base::places::places;
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::test_mode::is_test_payment;
 use rowlock_client::Error;
 use rowlock_client::organisations::Organisation;
-use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, BookingState, Event, TaxLine, Tender};
+use rowlock_proto::currency::cash_step;
 use serde::{Deserialize, Serialize};
 
+use super::lines::{History, Line, line, push, reason_text, to_signed};
 use crate::app::App;
-use crate::layout::{Layout, SeatLabel};
-use crate::{bill, find};
+use crate::find;
+
+/// Edition of new receipts. A receipt is always printed in its own edition, so that it never changes. Edition 1 added
+/// net amounts, and renamed the German credit note.
+const EDITION: u8 = 1;
 
 /// The payment or refund that a receipt is for. Each has exactly one receipt; that of a refund is a credit note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,9 +60,8 @@ pub(super) struct Due {
     pub(super) subject: Subject,
     amount: u64,
     at_ms: u64,
-    /// Means of payment at the desk; `None` if the money went through a payment provider.
+    /// Means of a payment at the desk; `None` for other payments, and for refunds.
     tender: Option<Tender>,
-    reason: String,
 }
 
 /// Returns the receipts that a booking has to have, in the order of their keys.
@@ -73,33 +75,20 @@ pub(super) fn due_receipts(booking: &Booking) -> Vec<Due> {
     if !is_direct {
         let (subject, amount, at_ms) =
             (Subject::Sale, booking.extras.charged, booking.confirmed_ms);
-        all.push(Due { subject, amount, at_ms, tender: None, reason: String::new() });
+        all.push(Due { subject, amount, at_ms, tender: None });
     }
     let payments = money.map_or(&[][..], |money| &money.receipts);
     all.extend((0..).zip(payments).map(|(number, it)| {
         let is_sale = is_direct && number == 0;
         let subject = if is_sale { Subject::Sale } else { Subject::Payment(number) };
-        let (amount, at_ms, reason) = (it.amount, it.at_ms, String::new());
-        Due { subject, amount, at_ms, tender: Some(it.tender), reason }
+        Due { subject, amount: it.amount, at_ms: it.at_ms, tender: Some(it.tender) }
     }));
-    let at_desk = money.map_or(&[][..], |money| &money.desk_refunds);
     all.extend((0..).zip(&booking.extras.refunds).map(|(number, it)| {
-        let subject = Subject::Refund(number);
-        let tender = at_desk.contains(&number.into()).then_some(Tender::Cash);
-        let (amount, at_ms, reason) = (it.amount, it.decided_ms, it.reason.clone());
-        Due { subject, amount, at_ms, tender, reason }
+        let (subject, amount, at_ms) = (Subject::Refund(number), it.amount, it.decided_ms);
+        Due { subject, amount, at_ms, tender: None }
     }));
     all.retain(|due| due.amount != 0);
     all
-}
-
-/// A line of a receipt. Amounts are in minor units, and negative if they are deducted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Line {
-    pub description: String,
-    pub quantity: u32,
-    pub amount: i64,
 }
 
 /// Amount that was paid at one rate of tax.
@@ -109,7 +98,7 @@ pub struct Tax {
     pub name: String,
     /// The tax rate, in thousandths of a percent.
     pub rate: u32,
-    /// The amount including the tax.
+    /// The amount including this tax. Several taxes may apply to one amount, so these don't add up.
     pub gross: i64,
     pub tax: i64,
 }
@@ -134,6 +123,14 @@ pub struct Content {
     pub total: i64,
     /// Method and time of the payment.
     pub payment: String,
+    /// The reason of a refund.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) reason: String,
+    /// True if the refund was not yet paid when its credit note was issued.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) owed: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) edition: u8,
     /// True if the booking was paid in test mode.
     pub test: bool,
     /// Language of all texts. Older receipts have none, and are in English.
@@ -161,8 +158,7 @@ impl Content {
 /// Input for new receipts of a booking.
 pub(super) struct Inputs<'a> {
     pub(super) event: &'a Event,
-    pub(super) layout: &'a Layout,
-    pub(super) fees: &'a [Fee],
+    pub(super) history: History<'a>,
     pub(super) seller: Vec<String>,
     pub(super) buyer: Vec<String>,
     pub(super) language: Language,
@@ -172,123 +168,120 @@ pub(super) struct Inputs<'a> {
 impl Inputs<'_> {
     /// Returns the content of a receipt that is `due`. `before` holds the taxes on the receipts of the booking's other
     /// payments, or is `None` if several payments have no receipt yet.
-    pub(super) fn content(&self, booking: &Booking, due: &Due, before: Option<&[Tax]>) -> Content {
-        let (spec, amount) = (&self.event.spec, to_signed(due.amount));
-        let language = self.language;
-        let lines = language.sync_scope(|| match due.subject {
-            Subject::Sale => self.sale_lines(booking, amount),
-            Subject::Payment(_) => vec![line(t!("Difference to dearer places"), 1, amount)],
-            Subject::Refund(_) if due.reason.is_empty() => {
-                vec![line(t!("Refunded amount"), 1, amount)]
-            }
-            Subject::Refund(_) => vec![line(&t!("Refund: {0}", due.reason), 1, amount)],
-        });
-        let payment = language.sync_scope(|| {
-            let method = match (due.subject, due.tender) {
-                (Subject::Refund(_), None) => t!("Refunded the way it was paid"),
-                (Subject::Refund(_), Some(_)) => t!("Refunded at the desk"),
-                (_, None) => t!("Paid online"),
-                (_, Some(Tender::Cash)) => t!("Paid in cash"),
-                (_, Some(Tender::Card)) => t!("Paid by card"),
-                (_, Some(Tender::Invoice)) => t!("Paid on invoice"),
-                (_, Some(Tender::Free | Tender::Complimentary)) => t!("Paid with a free ticket"),
+    pub(super) fn content(&self, due: &Due, before: Option<&[Tax]>) -> Content {
+        let (spec, booking) = (&self.event.spec, self.history.booking);
+        self.language.sync_scope(|| {
+            let money = match due.subject {
+                Subject::Sale | Subject::Payment(_) => self.payment(due, before),
+                Subject::Refund(number) => self.refund(number),
             };
-            format!("{method}, {}", time::display_date(due.at_ms, &spec.time_zone))
-        });
-        Content {
-            issued_ms: self.now_ms,
-            time_zone: spec.time_zone.clone(),
-            event: spec.name.clone(),
-            date: language.sync_scope(|| time::display_long(spec.date_ms, &spec.time_zone)),
-            venue: format!("{}, {}", spec.venue_name, spec.city),
-            seller: self.seller.clone(),
-            buyer: self.buyer.clone(),
-            booking: booking.id.reference().to_string(),
-            currency: booking.currency.clone(),
-            lines,
-            taxes: taxes_of(booking, due.subject, amount, before),
-            total: amount,
-            payment,
-            test: is_test_payment(&booking.intent),
-            language: language.tag().to_owned(),
-            restores: 0,
-        }
+            Content {
+                issued_ms: self.now_ms,
+                time_zone: spec.time_zone.clone(),
+                event: spec.name.clone(),
+                date: time::display_long(spec.date_ms, &spec.time_zone),
+                venue: format!("{}, {}", spec.venue_name, spec.city),
+                seller: self.seller.clone(),
+                buyer: self.buyer.clone(),
+                booking: booking.id.reference().to_string(),
+                currency: booking.currency.clone(),
+                test: is_test_payment(&booking.intent),
+                language: self.language.tag().to_owned(),
+                edition: EDITION,
+                ..money
+            }
+        })
     }
 
-    /// Returns lines for the places, discounts and fees that make up the price. Places that were returned or exchanged
-    /// before the receipt was issued are combined into one line.
-    fn sale_lines(&self, booking: &Booking, paid: i64) -> Vec<Line> {
-        let mut lines: Vec<Line> = Vec::new();
-        for place in places(booking) {
-            let label = SeatLabel::of_place(self.layout, place.kind);
-            // Isolates each name, so that a right-to-left one doesn't reorder the text around it.
-            let name = |name: &str| format!("\u{2068}{name}\u{2069}");
-            let (section, row, seat) =
-                (name(&label.section), name(&label.row), name(&label.seat_number));
-            let label_text = if label.row.is_empty() {
-                label.section
-            } else {
-                t!("{0}, row {1}, seat {2}", section, row, seat)
-            };
-            let label_text = match place.ticket_type {
-                "" => label_text,
-                it => format!("{label_text}, {}", name(it)),
-            };
-            let amount = to_signed(place.price);
-            match lines.last_mut().filter(|it| it.description == label_text) {
-                Some(line) => {
-                    line.quantity += 1;
-                    line.amount += amount;
-                }
-                None => lines.push(line(&label_text, 1, amount)),
-            }
-        }
-        let rest = bill::lines(booking, self.layout, self.fees);
-        lines.extend(rest.into_iter().map(|it| {
-            let amount = i64::try_from(it.minor).unwrap_or(0);
-            line(&it.name, 1, amount)
-        }));
-        let gone = paid - lines.iter().map(|line| line.amount).sum::<i64>();
-        if gone != 0 {
-            lines.push(line(t!("Places that were returned or exchanged since"), 1, gone));
-        }
-        lines
+    /// Returns the parts of a receipt that are about money.
+    fn payment(&self, due: &Due, before: Option<&[Tax]>) -> Content {
+        let total = to_signed(due.amount);
+        let lines = if due.subject == Subject::Sale {
+            self.history.sale(total)
+        } else {
+            vec![line(t!("Difference to dearer places"), total)]
+        };
+        let method = match due.tender {
+            None => t!("Paid online"),
+            Some(Tender::Cash) => t!("Paid in cash"),
+            Some(Tender::Card) => t!("Paid by card"),
+            // Nobody here knows whether the invoice was paid.
+            Some(Tender::Invoice) => t!("On invoice"),
+            Some(Tender::Free | Tender::Complimentary) => t!("Paid with a free ticket"),
+        };
+        let day = time::display_date(due.at_ms, &self.event.spec.time_zone);
+        let taxes = before.map(|before| payment_taxes(self.history.booking, total, before));
+        let (taxes, payment) = (taxes.unwrap_or_default(), format!("{method}, {day}"));
+        Content { lines, taxes, total, payment, ..Content::default() }
+    }
+
+    /// Returns the parts of a credit note that are about money. It names no day of payment, which is not recorded.
+    fn refund(&self, number: u16) -> Content {
+        let (history, index) = (&self.history, usize::from(number));
+        let Some(refund) = history.booking.extras.refunds.get(index) else {
+            return Content::default();
+        };
+        let payout = history.ledger.payout(number.into());
+        let total = to_signed(payout.map_or(refund.amount, |payout| payout.amount));
+        let mut lines = history.refund(index);
+        push(&mut lines, t!("Cash rounding"), total - to_signed(refund.amount));
+        let owed = refund.reference.is_empty();
+        let payment = match (payout.map(|it| it.tender), history.is_paid_at_desk(index), owed) {
+            (Some(Tender::Cash), ..) => t!("Refunded in cash"),
+            (Some(Tender::Card), ..) => t!("Refunded to a card"),
+            (Some(_), ..) => t!("Refunded by bank transfer or as a credit"),
+            (None, true, true) => t!("To be refunded at the desk"),
+            (None, true, false) => t!("Refunded at the desk"),
+            (None, false, true) => t!("To be refunded the way it was paid"),
+            (None, false, false) => t!("Refunded the way it was paid"),
+        };
+        let (payment, reason) = (payment.to_owned(), reason_text(&refund.reason).to_owned());
+        let taxes = refund_taxes(history, index);
+        Content { lines, taxes, total, payment, reason, owed, ..Content::default() }
     }
 }
 
-/// Returns the taxes contained in a payment or refund; empty if they are unknown. A payment's taxes are the booking's
-/// current taxes, plus the refunded ones, minus those on the receipts of its other payments (`before`).
-fn taxes_of(booking: &Booking, subject: Subject, amount: i64, before: Option<&[Tax]>) -> Vec<Tax> {
-    let refunds = &booking.extras.refunds;
-    let mut taxes: Vec<Tax> = Vec::new();
-    let mut add = |name: &str, rate: u32, gross: i64, tax: i64| match taxes
-        .iter_mut()
-        .find(|it| (it.name.as_str(), it.rate) == (name, rate))
-    {
+fn add_tax(taxes: &mut Vec<Tax>, name: &str, rate: u32, (gross, tax): (i64, i64)) {
+    match taxes.iter_mut().find(|it| (it.name.as_str(), it.rate) == (name, rate)) {
         Some(known) => (known.gross, known.tax) = (known.gross + gross, known.tax + tax),
         None => taxes.push(Tax { name: name.to_owned(), rate, gross, tax }),
-    };
-    let mut line = |it: &TaxLine| add(&it.name, it.rate, it.gross, it.tax);
-    if let Subject::Refund(number) = subject {
-        refunds.iter().skip(number.into()).take(1).flat_map(|it| &it.taxes).for_each(line);
-        return taxes;
     }
+}
+
+/// Returns the taxes in a payment; empty if they are unknown. They are the booking's current taxes, plus the refunded
+/// ones, minus those on the receipts of its other payments (`before`).
+fn payment_taxes(booking: &Booking, amount: i64, before: &[Tax]) -> Vec<Tax> {
     let has_places = booking.state == BookingState::Confirmed;
-    booking.extras.taxes.iter().filter(|_| has_places).for_each(&mut line);
-    refunds.iter().flat_map(|it| &it.taxes).for_each(&mut line);
-    let Some(before) = before else { return Vec::new() };
-    before.iter().for_each(|it| add(&it.name, it.rate, -it.gross, -it.tax));
+    let current = booking.extras.taxes.iter().filter(|_| has_places);
+    let refunded = booking.extras.refunds.iter().flat_map(|it| &it.taxes);
+    let mut taxes = Vec::new();
+    for TaxLine { name, rate, gross, tax, .. } in current.chain(refunded) {
+        add_tax(&mut taxes, name, *rate, (*gross, *tax));
+    }
+    before.iter().for_each(|it| add_tax(&mut taxes, &it.name, it.rate, (-it.gross, -it.tax)));
     taxes.retain(|it| (it.gross, it.tax) != (0, 0));
-    let is_known = taxes.iter().map(|it| it.gross).sum::<i64>() <= amount;
+    // Cash may have been rounded down. The euro is rounded to five cents in some countries.
+    let most = amount + to_signed(cash_step(booking.currency.as_bytes(), "").max(5));
+    let is_known = taxes.iter().map(|it| it.gross).sum::<i64>() <= most
+        || taxes.iter().all(|it| it.gross <= most);
     if is_known { taxes } else { Vec::new() }
 }
 
-fn line(description: &str, quantity: u32, amount: i64) -> Line {
-    Line { description: description.to_owned(), quantity, amount }
-}
-
-fn to_signed(minor: u64) -> i64 {
-    i64::try_from(minor).unwrap_or(i64::MAX)
+/// Returns the taxes in a refund. The parts of one that both the provider and the desk pay share them in proportion.
+fn refund_taxes(history: &History<'_>, number: usize) -> Vec<Tax> {
+    let parts = history.parts(number);
+    let (first, whole) = (parts.start, i128::from(history.amount(parts)));
+    let of_first = i128::from(history.amount(first..first + 1));
+    let share = |minor: i64| {
+        let part = (i128::from(minor) * of_first).checked_div(whole).unwrap_or(0);
+        let part = i64::try_from(part).unwrap_or(minor);
+        if number == first { part } else { minor - part }
+    };
+    let mut taxes = Vec::new();
+    for it in history.booking.extras.refunds.get(first).into_iter().flat_map(|it| &it.taxes) {
+        add_tax(&mut taxes, &it.name, it.rate, (share(it.gross), share(it.tax)));
+    }
+    taxes
 }
 
 fn non_empty_lines<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<String> {
@@ -315,19 +308,24 @@ pub(super) async fn seller(app: &App, event: &Event) -> Result<(Vec<String>, Lan
     Ok((non_empty_lines(lines), language))
 }
 
-/// Returns the buyer's name and email address. Empty for a sale at the desk, since that booking belongs to the clerk's
-/// account.
+/// Returns the buyer's name, postal address and email address. The account of the booking's user stands in for a buyer
+/// without a name, unless it is that of the clerk who made the sale.
 pub(super) async fn buyer(app: &App, booking: &Booking) -> Result<Vec<String>, Problem> {
-    if booking.extras.money.as_ref().is_some_and(|money| money.direct) {
-        return Ok(Vec::new());
-    }
-    match app.inventory.user(booking.user).await {
-        Ok(found) => {
-            let user = found.value.user;
-            let name = format!("{} {}", user.first_name, user.last_name);
-            Ok(non_empty_lines([name.as_str(), &user.email]))
+    let mut buyer = booking.extras.buyer.as_deref().cloned().unwrap_or_default();
+    if buyer.name.is_empty() && !app.inventory.order(booking.id).await?.value.desk {
+        match app.inventory.user(booking.user).await {
+            Ok(found) => {
+                let user = found.value.user;
+                buyer.name = format!("{} {}", user.first_name, user.last_name);
+                if buyer.email.is_empty() {
+                    buyer.email = user.email;
+                }
+            }
+            // Guests have no account.
+            Err(Error::Refused(_)) => {}
+            Err(error) => return Err(error.into()),
         }
-        Err(Error::Refused(_)) => Ok(Vec::new()),
-        Err(error) => Err(error.into()),
     }
+    let lines = std::iter::once(buyer.name.as_str()).chain(buyer.address.lines());
+    Ok(non_empty_lines(lines.chain([buyer.email.as_str()])))
 }

@@ -16,6 +16,7 @@
 //!   is stored after a restore is numbered under a key of its own, so it can't inherit that number.
 
 mod content;
+mod lines;
 mod pdf;
 
 use rowlock_client::Answered;
@@ -30,8 +31,14 @@ use api_base::time;
 
 pub(crate) use self::content::Content;
 pub use self::content::Subject;
+use self::lines::{History, Notes, RefundNote};
 use crate::app::App;
 use crate::{bill, find};
+
+/// A refund's note is stored at this key plus the refund's number. The keys of receipts are lower.
+const FIRST_NOTE: u32 = 3 << 16;
+/// Limit of notes of one booking, which share its room with the receipts.
+const NOTES_MAX: u32 = 128;
 
 /// A receipt that has its number.
 #[derive(Debug)]
@@ -72,18 +79,18 @@ fn number_key(subject: Subject, content: &Content) -> u32 {
     subject.key() | (u32::from(content.restores) << 20)
 }
 
-/// Returns all receipts of a booking, in the order of their subjects. Issues those that are due.
+/// Returns all receipts of a booking, in the order of their subjects. Issues those that are due. A booking that
+/// was sold without money has none.
 pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issued>, Problem> {
     let booking = &found.value;
     let event = app.inventory.event(booking.event).await?.value;
+    let due = content::due_receipts(booking);
+    if due.is_empty() {
+        return if booking.state.was_sold() { Ok(Vec::new()) } else { Err(nothing_paid_problem()) };
+    }
     if !has_seller(app, &event) {
         let what = "there are no receipts, since this server does not know who sells; whoever runs it names them in \
                     the setting `seller`";
-        return Err(Problem::new(ErrorCode::BookingStateConflict, what));
-    }
-    let due = content::due_receipts(booking);
-    if due.is_empty() {
-        let what = "there is no receipt, since nothing was paid";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
     let receipts = store_missing_receipts(app, found, &event, &due).await?;
@@ -112,6 +119,33 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
     Ok(issued.collect())
 }
 
+pub fn nothing_paid_problem() -> Problem {
+    Problem::new(ErrorCode::BookingStateConflict, "there is no receipt, since nothing was paid")
+}
+
+/// Records which places a refund was for, and which fee was kept, for its credit note. Call it after each command that
+/// may have made a refund, with the booking before and after it. A failure only makes the credit note less detailed.
+pub async fn note_refund(app: &App, before: &Booking, after: &Booking) {
+    let number = u32::try_from(before.extras.refunds.len()).unwrap_or(u32::MAX);
+    if after.extras.refunds.len() <= before.extras.refunds.len() || number >= NOTES_MAX {
+        return;
+    }
+    let stored = async {
+        let event = app.events.get(&app.inventory, before.event).await?;
+        let layout = find::layout_of(app, before.event).await?;
+        let fees = bill::load_fees_for_bill(&app.inventory, before).await;
+        let (_, language) = content::seller(app, &event).await?;
+        let note = language.sync_scope(|| RefundNote::new(before, after, &layout, &fees));
+        let content = serde_json::to_vec(&note).map_err(|error| serde_problem(&error))?;
+        app.inventory.keep_paper(before.id, Paper { place: FIRST_NOTE + number, content }).await?;
+        Ok::<_, Problem>(())
+    };
+    if let Err(problem) = Box::pin(stored).await {
+        let (booking, code) = (before.id, problem.code().as_str());
+        tracing::info!(%booking, code, "the credit note of a refund will not name its places");
+    }
+}
+
 /// Stores the receipts that are due for a paid booking. Call it before an exchange into more expensive places, because
 /// afterwards the taxes can't be attributed to the individual payments.
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
@@ -133,7 +167,8 @@ async fn store_missing_receipts(
     due: &[content::Due],
 ) -> Result<Vec<(Subject, Content)>, Problem> {
     let booking = &found.value;
-    let receipts = decode_receipts(app.inventory.papers(booking.id).await?.value)?;
+    let stored = app.inventory.papers(booking.id).await?.value;
+    let (notes, receipts) = (decode_notes(&stored), decode_receipts(stored)?);
     let is_new = |subject| !receipts.iter().any(|(known, _)| *known == subject);
     let new: Vec<_> = due.iter().filter(|due| is_new(due.subject)).collect();
     if new.is_empty() {
@@ -144,8 +179,10 @@ async fn store_missing_receipts(
     let (seller, language) = content::seller(app, event).await?;
     let buyer = content::buyer(app, booking).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
-    let (layout, fees) = (&layout, &fees);
-    let inputs = content::Inputs { event, layout, fees, seller, buyer, language, now_ms };
+    let (_, ledger) = app.inventory.booking_with_ledger(booking.id).await?.value;
+    let current = language.sync_scope(|| lines::itemise(booking, &layout, &fees));
+    let history = History { booking, ledger: &ledger, notes: &notes, current };
+    let inputs = content::Inputs { event, history, seller, buyer, language, now_ms };
     let is_payment = |subject| !matches!(subject, Subject::Refund(_));
     let payments = receipts.iter().filter(|(subject, _)| is_payment(*subject));
     let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();
@@ -158,7 +195,7 @@ async fn store_missing_receipts(
         restores = 0;
     }
     for due in new {
-        let mut content = inputs.content(booking, due, is_alone.then_some(before.as_slice()));
+        let mut content = inputs.content(due, is_alone.then_some(before.as_slice()));
         content.restores = restores;
         let content = serde_json::to_vec(&content).map_err(|error| serde_problem(&error))?;
         let receipt = Paper { place: due.subject.key(), content };
@@ -171,11 +208,20 @@ async fn store_missing_receipts(
 fn decode_receipts(stored: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
     let mut receipts = Vec::with_capacity(stored.len());
     for Paper { place, content } in stored {
+        let Some(subject) = Subject::from_key(place) else { continue };
         let content: Content = serde_json::from_slice(&content).map_err(|it| serde_problem(&it))?;
-        receipts.extend(Subject::from_key(place).map(|subject| (subject, content)));
+        receipts.push((subject, content));
     }
     receipts.sort_by_key(|(subject, _)| subject.key());
     Ok(receipts)
+}
+
+fn decode_notes(stored: &[Paper]) -> Notes {
+    let note = |paper: &Paper| {
+        let number = paper.place.checked_sub(FIRST_NOTE).filter(|number| *number < NOTES_MAX)?;
+        Some((number as usize, serde_json::from_slice(&paper.content).ok()?))
+    };
+    stored.iter().filter_map(note).collect()
 }
 
 fn serde_problem(error: &serde_json::Error) -> Problem {

@@ -4,7 +4,7 @@ use api_base::i18n::{Language, decimal, t};
 use api_base::money::{self, rate};
 use api_documents::pdf::{Document, Line};
 
-use super::{Issued, Subject};
+use super::{Content, Issued, Subject};
 
 const WIDTH: f32 = 595.0;
 const HEIGHT: f32 = 842.0;
@@ -29,7 +29,7 @@ pub(super) fn pdf(issued: &Issued) -> Vec<u8> {
 }
 
 fn render(issued: &Issued) -> Vec<u8> {
-    let (kind, content) = (document_title(issued.subject), &issued.content);
+    let (kind, content) = (document_title(issued), &issued.content);
     let title = format!("{kind} {}", issued.number);
     let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
     if content.test {
@@ -58,24 +58,44 @@ fn render(issued: &Issued) -> Vec<u8> {
     }
     page.draw_rule();
     page.write_row(
-        if issued.corrects.is_some() { t!("Refunded") } else { t!("Total") },
+        if issued.corrects.is_some() && !content.owed { t!("Refunded") } else { t!("Total") },
         "",
         &amount(content.total),
         (12.0, true),
         INK,
     );
-    for tax in &content.taxes {
-        let words = t!("{0} {1} % in {2}", tax.name, decimal(&rate(tax.rate)), amount(tax.gross));
-        page.write_row(&words, "", &amount(tax.tax), SMALL, PALE);
-    }
+    write_taxes(&mut page, content);
     page.y -= 14.0;
+    if !content.reason.is_empty() {
+        page.write_text(&t!("Reason: {0}", content.reason), TEXT, INK);
+    }
     page.write_text(&content.payment, TEXT, INK);
     page.document.finish(&title)
 }
 
-fn document_title(subject: Subject) -> &'static str {
-    match subject {
+/// Writes the net amount and the taxes, which add up to the total.
+fn write_taxes(page: &mut Page, content: &Content) {
+    let amount = |minor: i64| money::display(minor, &content.currency);
+    if content.edition > 0 && !content.taxes.is_empty() {
+        let net = content.total - content.taxes.iter().map(|it| it.tax).sum::<i64>();
+        page.write_row(t!("Net amount"), "", &amount(net), SMALL, PALE);
+    }
+    for tax in &content.taxes {
+        let percent = decimal(&rate(tax.rate));
+        let words = match content.edition {
+            0 => t!("{0} {1} % in {2}", tax.name, percent, amount(tax.gross)),
+            _ => t!("{0} {1} % on {2}", tax.name, percent, amount(tax.gross - tax.tax)),
+        };
+        page.write_row(&words, "", &amount(tax.tax), SMALL, PALE);
+    }
+}
+
+fn document_title(issued: &Issued) -> &'static str {
+    let is_old_german = issued.content.edition == 0 && Language::current() == Language::German;
+    match issued.subject {
         Subject::Sale | Subject::Payment(_) => t!("Receipt"),
+        // The title at the time of issue. In German tax law it also means a self-billed invoice.
+        Subject::Refund(_) if is_old_german => "Gutschrift",
         Subject::Refund(_) => t!("Credit note"),
     }
 }
