@@ -160,6 +160,7 @@ pub(crate) async fn exchange(
     if done.value.refund.is_none() {
         return booking_response(&app, &caller, done.map(|done| done.booking)).await;
     }
+    receipts::note_refund(&app, &booking, &done.value.booking).await;
     // A refund that can't be paid now stays owed. The reconciler pays it later.
     let _work = app.running_payments.enter(id);
     let paid = pay_owed(&app, &done.value.booking).await;

@@ -180,6 +180,7 @@ pub(crate) async fn refund(
         app.inventory.return_places(id, named, reason, user, key).await
     };
     let decided = decided.map_err(|error| Problem::of_booking(error, booking))?;
+    receipts::note_refund(&app, booking, &decided.value.booking).await;
     // A refund that can't be paid now stays owed. The reconciler pays it later.
     let _work = app.running_payments.enter(booking.id);
     let paid = pay_owed(&app, &decided.value.booking).await;

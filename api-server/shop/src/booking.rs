@@ -3,6 +3,7 @@
 use api_app::app::App;
 use api_app::http::{IdempotencyKey, Path};
 use api_app::payment::refunds::pay_owed;
+use api_app::receipts::note_refund;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_documents::tickets::pdf::PageSize;
@@ -46,6 +47,7 @@ pub(crate) async fn return_tickets(
         }
     };
     if let Ok(decided) = &returned {
+        note_refund(&app, booking, &decided.value.booking).await;
         // A refund that can't be paid now stays owed. The reconciler pays it later.
         let _work = app.running_payments.enter(booking.id);
         pay_owed(&app, &decided.value.booking).await;

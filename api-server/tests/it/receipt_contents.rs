@@ -187,7 +187,6 @@ async fn german_credit_note_is_all_german_and_an_issued_one_stays() {
     let old = desk_sale(&server, &event, 1, "cash", Value::Null).await;
     let path = format!("/events/{event}/cancel");
     assert_eq!(server.call(Method::POST, &path, "organiser", "", None).await.status, 200);
-    server.cluster.tend().await;
     let issued = json!({"issuedMs": 1_700_000_000_000_u64, "currency": "EUR", "language": "de",
         "total": 5000, "taxes": [{"name": "VAT", "rate": 19_000, "gross": 5000, "tax": 798}]});
     let issued = Paper { place: 2 << 16, content: issued.to_string().into_bytes() };
@@ -278,7 +277,7 @@ async fn begin(server: &Server, venue: &str, story: &Story) -> (String, Vec<Stri
         let code = json!({"code": "WELCOME", "percent": 15});
         server.post(&format!("/events/{event}/promotions"), "organiser", code).await;
         let (path, code) = (format!("/bookings/{id}/promotion"), json!({"code": "WELCOME"}));
-        held = server.call(Method::PUT, &path, "alice", "", Some(code)).await;
+        held = server.post(&path, "alice", code).await;
     }
     let due = held.at("/totalAmount").as_f64().expect(&held.text);
     match story.tender {
