@@ -120,6 +120,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let email_queue_dir = config.data.as_ref().filter(|_| mailer.is_configured());
     let options = Options {
         rate_limit: config.rate_limit.then_some(config.trusted_proxies),
+        guest_places_max: config.guest_places_max,
         verified_buyers: config.verified_buyers,
         proof_of_work_from: config.proof_of_work_from,
         mailer,
@@ -171,6 +172,9 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let mut lists = user_lists::start(&app, &background);
     let mut notifiers = notify::start(&app, &transports, &background);
     let mut calls = webhooks::start(&app, &background);
+    if let Some(days) = config.keep_buyers_days {
+        tokio::spawn(api_app::personal_data::expire_daily(&app, days, &background));
+    }
     if let Some(visits) = app.visits.clone() {
         let stop = background.clone();
         let keep = move |_| visits::write_periodically(Arc::clone(&visits), stop.clone()).boxed();

@@ -6,19 +6,23 @@
 //! organisation's API key has its own role in the organisation; a user's API key has no role in any. A door
 //! link is a key whose role counts for one event only.
 //!
+//! A desk sale belongs to the event's organiser. Its user, the clerk, has rights to it only while they may sell.
+//!
 //! A refusal does not reveal whether the resource exists: it says "not found" if the token's role has the permission,
 //! and "not allowed" otherwise.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_base::places::places;
 use api_base::problem::Problem;
 use api_search::EventScope;
+use rowlock_client::buyers::Order;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::{
-    Booking, Event, EventId, EventState, OrganisationId, TicketId, VenueEntry,
+    Booking, Event, EventId, EventState, OrganisationId, TicketId, UserId, VenueEntry,
 };
-use rowlock_client::{Answered, Error};
+use rowlock_client::{Answered, CLUSTER, Error};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
@@ -233,15 +237,57 @@ pub async fn booking_of_ticket(
     authorise_resource(app, caller, permission, found, |booking| booking.event, missing).await
 }
 
+/// True if the booking is the caller's. A desk sale is its clerk's only while the clerk may sell for the event.
+pub async fn owns(app: &App, caller: &Caller, order: &Order) -> Result<bool, Problem> {
+    let is_user = caller.owns(order);
+    if is_user && order.desk && caller.order.is_none() {
+        return is_allowed_for_event(app, caller, Permission::Sell, order.event).await;
+    }
+    Ok(is_user)
+}
+
+/// Returns the user whose tickets of a booking the caller may use. That is the caller, except for a desk sale: all who
+/// may sell for its event stand for its clerk, and a clerk who may not stands for nobody.
+pub async fn holder(app: &App, caller: &Caller, order: &Order) -> Result<UserId, Problem> {
+    let is_clerk = caller.user == order.user;
+    let has_own_ticket = !is_clerk && places(order).any(|it| it.holder(order) == caller.user);
+    if !order.desk || caller.order.is_some() || has_own_ticket {
+        return Ok(caller.user);
+    }
+    Ok(match is_allowed_for_event(app, caller, Permission::Sell, order.event).await? {
+        true => order.user,
+        false if is_clerk => CLUSTER,
+        false => caller.user,
+    })
+}
+
+/// Returns the booking of a ticket, and the user whose tickets of it the caller may use.
+pub async fn ticket_with_holder(
+    app: &App,
+    ticket: TicketId,
+    caller: &Caller,
+) -> Result<(Answered<Booking>, UserId), Problem> {
+    let found = find::order_of_ticket(app, ticket).await?;
+    let holder = holder(app, caller, &found.value).await?;
+    Ok((found.map(|order| order.booking), holder))
+}
+
 /// Returns the caller's booking with this id or reference. Another user's booking is reported as not found.
 pub async fn own_booking(
     app: &App,
     id: &str,
     caller: &Caller,
 ) -> Result<Answered<Booking>, Problem> {
-    match find::booking(app, id).await {
-        Ok(found) if !caller.owns(&found.value) => Err(Problem::booking_not_found()),
-        found => found,
+    Ok(own_order(app, id, caller).await?.map(|order| order.booking))
+}
+
+/// Like `own_booking`, and says whether it is a desk sale.
+pub async fn own_order(app: &App, id: &str, caller: &Caller) -> Result<Answered<Order>, Problem> {
+    let found = find::order(app, id).await?;
+    if owns(app, caller, &found.value).await? {
+        Ok(found)
+    } else {
+        Err(Problem::booking_not_found())
     }
 }
 
@@ -252,11 +298,11 @@ pub async fn visible_booking(
     caller: &Caller,
     permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
-    let found = find::booking(app, id).await?;
-    if caller.owns(&found.value)
+    let found = find::order(app, id).await?;
+    if owns(app, caller, &found.value).await?
         || is_allowed_for_event(app, caller, permission, found.value.event).await?
     {
-        return Ok(found);
+        return Ok(found.map(|order| order.booking));
     }
     Err(Problem::booking_not_found())
 }
@@ -270,8 +316,20 @@ pub async fn own_or_managed_booking(
     permission: Permission,
     needs_permission: bool,
 ) -> Result<(Answered<Booking>, bool), Problem> {
-    let found = find::booking(app, id).await?;
-    let holds = caller.owns(&found.value);
+    let (found, may) = own_or_managed_order(app, id, caller, permission, needs_permission).await?;
+    Ok((found.map(|order| order.booking), may))
+}
+
+/// Like `own_or_managed_booking`, and says whether it is a desk sale.
+pub async fn own_or_managed_order(
+    app: &App,
+    id: &str,
+    caller: &Caller,
+    permission: Permission,
+    needs_permission: bool,
+) -> Result<(Answered<Order>, bool), Problem> {
+    let found = find::order(app, id).await?;
+    let holds = owns(app, caller, &found.value).await?;
     let may = match is_allowed_for_event(app, caller, permission, found.value.event).await {
         Err(_) if holds && !needs_permission => false,
         may => may?,
@@ -441,22 +499,4 @@ pub async fn authorise_organisation(
         return Err(problem.with("field", json!(FIELD)));
     }
     Ok(organisation)
-}
-
-/// Refuses buyers without a confirmed email address, if the shop requires one: otherwise one person could open many
-/// accounts with invented addresses, and enter a draw with each.
-pub async fn require_verified_buyer(app: &App, caller: &Caller) -> Result<(), Problem> {
-    let is_customer = matches!(caller.role, Role::Customer | Role::Founder);
-    if !app.verified_buyers || !is_customer || caller.organisation_role.is_some() {
-        return Ok(());
-    }
-    let is_verified = match &caller.profile {
-        Some(profile) => profile.email_verified == Some(true),
-        None => app.inventory.account(caller.user).await?.value.verified_ms != 0,
-    };
-    if is_verified {
-        return Ok(());
-    }
-    let what = "confirm your email address first; POST /users/me/verification sends the link again";
-    Err(Problem::new(ErrorCode::NotAllowed, what))
 }

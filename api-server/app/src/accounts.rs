@@ -13,8 +13,8 @@ use crate::auth::sessions::{self, Session, check_password};
 use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
 use crate::http::{Caller, IdempotencyKey};
-use crate::organisations;
 use crate::passwords::{self, BYTES_MAX};
+use crate::{organisations, personal_data};
 
 /// Data that a user registers with.
 #[derive(Clone)]
@@ -170,6 +170,8 @@ pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Pro
         let entry = app.inventory.user(user).await?.value;
         check_password(app, &entry, password).await?;
         organisations::leave_all(app, user).await?;
+        let buyers = Box::pin(personal_data::delete_buyers_of_account(app, user)).await;
+        buyers.map_err(Problem::after_side_effect)?;
         let deleted = app.inventory.delete_user(user).await;
         app.sessions.invalidate(user);
         deleted.map_err(|error| Problem::from(error).after_side_effect())?;

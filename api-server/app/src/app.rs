@@ -17,6 +17,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::broadcasters::Broadcasters;
+use crate::caches::buyer_rules::BuyerRulesCache;
 use crate::caches::events::EventCache;
 use crate::caches::idempotency::IdempotencyCache;
 use crate::caches::members::OrganisationCache;
@@ -26,6 +27,7 @@ use crate::caches::sessions::SessionCache;
 use crate::email_budget::{self, EmailBudget};
 use crate::email_queue::EmailQueue;
 use crate::expiry_tracker::ExpiryTracker;
+use crate::guest_holds::GuestHolds;
 use crate::http::address::Network;
 use crate::http::idempotency::RecentRequests;
 use crate::http::rate_limit::Limiter;
@@ -52,12 +54,17 @@ const EMAILS_MAX: usize = 1_024;
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
 
+/// Default limit of places that guests hold for one event from one IP address. It allows the largest possible order.
+pub const GUEST_PLACES_DEFAULT: u32 = 100;
+
 /// Optional parts and settings of a server.
 #[derive(Debug)]
 pub struct Options {
     /// Enables rate limits by user and address, and lists the proxies whose forwarding headers are trusted. With
     /// `None`, only the limits per account apply, such as those on password guesses and emails.
     pub rate_limit: Option<Vec<Network>>,
+    /// Limit of places that guests hold for one event from one IP address. It needs `rate_limit`.
+    pub guest_places_max: u32,
     /// Buyers need a confirmed email address.
     pub verified_buyers: bool,
     /// Number of waiting room entries per minute above which each entry needs a proof of work; `None` means never.
@@ -96,6 +103,7 @@ impl Default for Options {
         let public_url = "http://localhost:8080".to_owned();
         Self {
             rate_limit: None,
+            guest_places_max: GUEST_PLACES_DEFAULT,
             verified_buyers: false,
             proof_of_work_from: None,
             mailer: Arc::new(NullMailer),
@@ -152,6 +160,8 @@ pub struct Parts {
     pub(crate) pending_refunds: PendingRefunds,
     pub(crate) pending_restore: PendingRestore,
     pub limiter: Arc<Limiter>,
+    pub(crate) guest_holds: GuestHolds,
+    pub buyer_rules: BuyerRulesCache,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -222,6 +232,8 @@ impl App {
             pending_refunds: PendingRefunds::default(),
             pending_restore: PendingRestore::default(),
             limiter: Arc::new(Limiter::new(options.rate_limit)),
+            guest_holds: GuestHolds::new(options.guest_places_max),
+            buyer_rules: BuyerRulesCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

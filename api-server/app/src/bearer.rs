@@ -2,7 +2,7 @@
 //! key.
 
 use axum::extract::{MatchedPath, Request, State};
-use axum::http::{HeaderMap, Method, header};
+use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
@@ -82,19 +82,17 @@ fn route_of(request: &Request) -> &str {
     path.strip_prefix(BASE).unwrap_or(path)
 }
 
-fn check_order_token(
-    GuestAccess { caller, is_read_only }: GuestAccess,
-    request: &Request,
-) -> Credentials {
+fn check_order_token(access: GuestAccess, request: &Request) -> Credentials {
     let path = request.uri().path();
     let path = path.strip_prefix(BASE).unwrap_or(path);
-    let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    if !caller.order.is_some_and(|order| orders::is_path_of_booking(path, order)) {
+    // The export has only this booking.
+    let is_about = |order| path == "/users/me/export" || orders::is_path_of_booking(path, order);
+    if !access.caller.order.is_some_and(is_about) {
         Credentials::OutOfScope("this token is for one booking only".to_owned())
-    } else if is_read_only && !reads {
-        Credentials::OutOfScope("what was bought at the desk is changed there".to_owned())
+    } else if access.allows(request.method(), path) {
+        Credentials::Valid(access.caller)
     } else {
-        Credentials::Valid(caller)
+        Credentials::OutOfScope("what was bought at the desk is changed there".to_owned())
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use api_base::problem::Problem;
 use futures_util::stream::{self, StreamExt};
+use rowlock_client::buyers::Order;
 use rowlock_client::organisations::Organisation;
 use rowlock_client::types::{
     Booking, BookingId, Event, EventId, OrganisationId, TicketId, UserId, VenueEntry, VenueId,
@@ -54,10 +55,15 @@ pub async fn venue(app: &App, id: &str) -> Result<Answered<VenueEntry>, Problem>
 
 /// Returns the booking with this id or reference, without checking who owns it.
 pub async fn booking(app: &App, id: &str) -> Result<Answered<Booking>, Problem> {
+    Ok(order(app, id).await?.map(|order| order.booking))
+}
+
+/// Like `booking`, and says whether it is a desk sale.
+pub async fn order(app: &App, id: &str) -> Result<Answered<Order>, Problem> {
     let found = if let Ok(id) = id.parse::<BookingId>() {
-        app.inventory.booking(id).await
+        app.inventory.order(id).await
     } else if let Ok(BookingReference(locator)) = id.parse() {
-        app.inventory.booking_by_locator(locator).await
+        app.inventory.order_by_locator(locator).await
     } else {
         return Err(Problem::booking_not_found());
     };
@@ -69,7 +75,14 @@ pub async fn booking(app: &App, id: &str) -> Result<Answered<Booking>, Problem> 
 
 /// Returns the booking of the ticket, without checking who owns it.
 pub async fn booking_of_ticket(app: &App, ticket: TicketId) -> Result<Answered<Booking>, Problem> {
-    match app.inventory.booking_by_locator(ticket.locator()).await {
+    Ok(order_of_ticket(app, ticket).await?.map(|order| order.booking))
+}
+
+pub(crate) async fn order_of_ticket(
+    app: &App,
+    ticket: TicketId,
+) -> Result<Answered<Order>, Problem> {
+    match app.inventory.order_by_locator(ticket.locator()).await {
         // The whole ticket id must match, since it contains a part that can't be guessed from another ticket's id.
         Ok(found) if found.value.id.ticket(ticket.item()) == ticket => Ok(found),
         Ok(_) | Err(Error::Refused(_)) => Err(Problem::ticket_not_found()),

@@ -52,6 +52,11 @@ tokio::task_local! {
     static CLIENT_PREFIX: Option<u128>;
 }
 
+/// Returns the address prefix of the client of this POST request; `None` if limits by address are off.
+pub(crate) fn client_prefix() -> Option<u128> {
+    CLIENT_PREFIX.try_with(|from| *from).ok().flatten()
+}
+
 /// Makes the client's address prefix available to the checks of this request.
 pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Response {
     let from = match *request.method() {

@@ -116,6 +116,11 @@ pub fn are_tickets_withheld(booking: &Booking) -> bool {
     booking.extras.risk.as_ref().is_some_and(|note| note.bars_tickets())
 }
 
+/// Returns the number of places that the booking still has.
+pub fn place_count(booking: &Booking) -> u32 {
+    u32::try_from(places(booking).count()).unwrap_or(u32::MAX)
+}
+
 /// Every place that the booking still has, seats first.
 pub fn places(booking: &Booking) -> impl Iterator<Item = BookedPlace<'_>> {
     let extras = &booking.extras;

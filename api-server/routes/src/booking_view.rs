@@ -15,7 +15,9 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
 use rowlock_client::ledger::Ledger;
-use rowlock_client::types::{Booking, BookingState, Chargeback, Receipt, Refund, Tender};
+use rowlock_client::types::{
+    AreaLine, Booking, BookingExtras, BookingState, Chargeback, Receipt, Refund, Tender, UserId,
+};
 use rowlock_proto::SeatId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -115,6 +117,14 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     return_fees: Option<Amount>,
+    /// True if the booking was made at the desk. It then belongs to the organiser, and `userId` is only the clerk.
+    /// Only in the answer to `GET /bookings/{bookingId}`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) at_desk: bool,
+    /// HOLDER if the caller was given tickets of somebody else's booking. Only those are shown, and all amounts are 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<values::BookingRole>)]
+    role: Option<&'static str>,
     /// Present only for guest bookings, which are made without a token. Send it as `Authorization: Bearer` to pay, and
     /// with all other requests about the booking and its tickets. Anyone who has this token can use the tickets.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -244,6 +254,8 @@ impl BookingView {
             refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
             risk: extras.risk.as_deref().filter(|_| is_manager).map(RiskView::of),
             return_fees: extras.money.as_ref().and_then(|money| amount(money.return_fees)),
+            at_desk: false,
+            role: None,
             order_token: None,
         }
     }
@@ -269,6 +281,39 @@ impl BookingView {
         }
         self
     }
+
+    /// Builds the view of a booking's `part_given_to` the caller.
+    pub(crate) fn of_given_tickets(
+        app: &App,
+        caller: &Caller,
+        part: &Booking,
+        layout: &Layout,
+    ) -> Self {
+        let view = Self::of(app, caller, part, layout, 0, false);
+        Self { payment_id: None, role: Some("HOLDER"), ..view }
+    }
+}
+
+/// Returns the places of somebody else's booking whose tickets `user` holds, as a booking without prices or a buyer.
+pub(crate) fn part_given_to(booking: &Booking, user: UserId) -> Option<Booking> {
+    let is_given = booking.state == BookingState::Confirmed && booking.user != user;
+    let (voids, risk) = (booking.extras.voids.clone(), booking.extras.risk.clone());
+    let extras = BookingExtras { voids, risk, ..BookingExtras::default() };
+    let (seats, prices) = (Vec::new(), Vec::new());
+    let mut part = Booking { user, seats, prices, total: 0, extras, ..booking.clone() };
+    for place in places(booking).filter(|place| is_given && place.holder(booking) == user) {
+        match place.kind {
+            PlaceKind::Seat(seat) => {
+                part.seats.push(seat);
+                part.prices.push(0);
+            }
+            PlaceKind::Area(area) => part.extras.areas.push(AreaLine { area, count: 1, price: 0 }),
+        }
+        part.extras.numbers.push(place.number);
+        part.extras.types.push(place.ticket_type.to_owned());
+        part.extras.tickets.extend(place.ticket.cloned());
+    }
+    (!part.extras.numbers.is_empty()).then_some(part)
 }
 
 /// Builds the response to a new hold as of its creation time, so that a retry gets the same
@@ -313,7 +358,10 @@ pub(crate) async fn build_view(
     // to read the buyer's name is ignored, because the request itself has already succeeded.
     view.buyer = PersonView::of_buyer(&booking.value);
     if booking.value.user != caller.user {
-        if view.buyer.is_none() {
+        // The user of a desk sale is the clerk, not its buyer.
+        if view.buyer.is_none()
+            && app.inventory.order(booking.value.id).await.is_ok_and(|order| !order.value.desk)
+        {
             view.buyer = PersonView::of(app, booking.value.user).await.ok();
         }
         // Hide the codes, or a seller could enter with the buyer's tickets.

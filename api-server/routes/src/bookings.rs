@@ -5,6 +5,7 @@ use std::time::Instant;
 use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::auth::orders;
+use api_app::buyers::{GuestPlaces, cart_size, require_eligible};
 use api_app::http::body::BOOKING_BYTES_MAX;
 use api_app::http::idempotency::Request;
 use api_app::http::rate_limit::{self, Policy};
@@ -15,6 +16,7 @@ use api_base::problem::Problem;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use rowlock_client::buyers::Order;
 use rowlock_client::types::{Booking, BookingId, BookingState, Cart, EventId, Position, UserId};
 use rowlock_client::{Answered, Error, key};
 use rowlock_proto::ErrorCode;
@@ -24,7 +26,7 @@ use utoipa::ToSchema;
 
 use crate::areas::AreaRequest;
 use crate::best_available::BestAvailable;
-use crate::booking_view::{BookingView, build_view, hold_response};
+use crate::booking_view::{BookingView, build_view, hold_response, part_given_to};
 use crate::buyers::{self, NewBuyer};
 use crate::cart::parse_cart;
 use crate::codes;
@@ -69,8 +71,10 @@ pub async fn hold(
     code: Option<&str>,
     request: &Request,
 ) -> Result<Answered<Booking>, Problem> {
-    access::require_verified_buyer(app, caller).await?;
+    require_eligible(app, caller, event).await?;
     risk_checks::before_hold(app, caller.user, event).await?;
+    let size = cart_size(&cart);
+    let reserved = GuestPlaces::reserve(app, caller, (event, None), request.key(), size).await?;
     let attempt = async {
         let (inventory, user, key) = (&app.inventory, caller.user, request.key());
         let held = if let Some(code) = code {
@@ -88,10 +92,12 @@ pub async fn hold(
         }
     };
     let held = with_metrics(app, caller, event, attempt);
-    match code {
+    let held = match code {
         Some(_) => risk_checks::limit_code_guesses(app, caller, event, held).await,
         None => held.await,
-    }
+    };
+    reserved.settle(app, held.as_ref().map(|held| &held.value));
+    held
 }
 
 /// Awaits a hold request and records its latency and result in the metrics.
@@ -132,20 +138,23 @@ pub(crate) async fn with_metrics(
 ///
 /// Guests without an account send a `buyer` with an email address instead of a token. The response then has an
 /// `orderToken`, which is the bearer token for all further requests about this booking. The buyer also receives that
-/// token by email, as a link.
+/// token by email, as a link. Guests count towards the limits per user by their email address, and the places that
+/// they hold are limited by IP address.
 #[utoipa::path(post, path = "/bookings", tag = "bookings", security(("bearer" = [])),
     request_body = NewBooking,
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 201, description = "The seats are held", body = BookingView),
         (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
-        (status = 403, description = "not-allowed: userId is not the caller; access-code-unknown; queue-pass-needed; \
-            order-refused: the caller held too often and did not pay"),
+        (status = 401, description = "not-signed-in: also if the event sells only to accounts"),
+        (status = 403, description = "not-allowed: userId is not the caller, or the event needs a confirmed email \
+            address; access-code-unknown; queue-pass-needed; order-refused: the caller held too often and did not pay"),
         (status = 409, description = "seat-taken, not-enough-seats, not-together, sale-not-open, \
             sale-paused, sale-closed, booking-limit-reached, limit-exceeded, order-limit-exceeded, held-limit-exceeded, \
             too-many-lapsed-holds, ticket-type-limit, ticket-type-expired, capacity-reached, single-seat-left, seat-kept, quota-kept, channel-full, \
             channel-closed, access-code-used-up, waitlist-first"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
-            area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
+            area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused"),
+        (status = 429, description = "rate-limited: also if guests hold too many places from this IP address")))]
 pub(crate) async fn create(
     State(app): State<App>,
     CallerOrGuest(caller): CallerOrGuest,
@@ -223,7 +232,8 @@ pub(crate) async fn create(
 
 /// Get a booking.
 ///
-/// Available to the booking's buyer and to the event's sellers.
+/// Available to the booking's buyer and to the event's sellers. A user who was given some of its tickets gets only
+/// those, without prices.
 #[utoipa::path(get, path = "/bookings/{bookingId}", tag = "bookings", security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
     responses((status = 200, description = "The booking. QR codes are only shown to those who hold the tickets",
@@ -234,9 +244,29 @@ pub(crate) async fn get(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let found = access::visible_booking(&app, &id, &caller, Permission::Sell).await?;
-    let view = build_view(&app, &caller, &found).await?;
-    Ok(reply::json_at(StatusCode::OK, found.at, &view))
+    order_response(&app, &caller, find::order(&app, &id).await?).await
+}
+
+/// Responds with as much of a booking as the caller may see.
+pub(crate) async fn order_response(
+    app: &App,
+    caller: &Caller,
+    found: Answered<Order>,
+) -> Result<Response, Problem> {
+    let (order, at) = (&found.value, found.at);
+    let view = if access::owns(app, caller, order).await?
+        || access::is_allowed_for_event(app, caller, Permission::Sell, order.event).await?
+    {
+        let at_desk = order.desk;
+        let mut view = build_view(app, caller, &found.map(|order| order.booking)).await?;
+        view.at_desk = at_desk;
+        view
+    } else {
+        let part = part_given_to(order, caller.user).ok_or_else(Problem::booking_not_found)?;
+        let layout = find::layout_of(app, order.event).await?;
+        BookingView::of_given_tickets(app, caller, &part, &layout)
+    };
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 /// Release a hold.

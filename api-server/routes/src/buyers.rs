@@ -7,18 +7,22 @@ use api_app::auth::person::{check_email, check_name, check_phone};
 use api_app::auth::{emails, orders};
 use api_app::http::rate_limit::{self, Policy};
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::personal_data;
 use api_base::problem::Problem;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use rowlock_client::buyers::Order;
 use rowlock_client::types::{Booking, BookingState, Buyer};
-use rowlock_client::{Answered, Error, key};
+use rowlock_client::{Answered, Error, Position, key};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, booking_response, build_view};
 use crate::endpoint::endpoints;
+use crate::new_codes;
 use crate::user_bookings::BookingSummaryView;
 
 endpoints![send_links, list_guest_bookings, set, resend, remove];
@@ -121,7 +125,12 @@ pub(crate) async fn set_on_new_hold(
         }
         Ok::<_, Error>(())
     };
-    update.await.map_err(|error| Problem::from(error).after_side_effect())
+    let updated = update.await;
+    if matches!(updated, Err(Error::Refused(_))) {
+        // The buyer's address is over a limit. If the release fails, the hold expires by itself.
+        drop(app.inventory.release(held.value.id, held.value.user, key::request_key()).await);
+    }
+    updated.map_err(|error| Problem::from(error).after_side_effect())
 }
 
 /// Sets the buyer of a guest's hold.
@@ -144,7 +153,8 @@ pub async fn set_guest_buyer(
 ///
 /// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
-/// or corrected after the sale, the tickets are sent to it, and the link in earlier emails stops working.
+/// after the sale, the tickets are sent to it. If it replaces another, the unused tickets get new codes, and the link in
+/// earlier emails stops working. An address that is replaced or left out is told so.
 ///
 /// Guests can correct their own details before they pay. The response then has a new `orderToken`.
 #[utoipa::path(put, path = "/bookings/{bookingId}/buyer", tag = "bookings", security(("bearer" = [])),
@@ -153,6 +163,8 @@ pub async fn set_guest_buyer(
     responses((status = 200, description = "The booking", body = BookingView),
         (status = 403, description = "not-allowed: the booking belongs to a customer with an account"),
         (status = 404, description = "booking-not-found"),
+        (status = 409, description = "limit-exceeded, held-limit-exceeded, too-many-lapsed-holds: the hold would put \
+            the address over a limit per user"),
         (status = 422, description = "invalid"),
         (status = 429, description = "rate-limited")))]
 pub(crate) async fn set(
@@ -162,7 +174,7 @@ pub(crate) async fn set(
     body: Json<NewBuyer>,
 ) -> Result<Response, Problem> {
     let (found, is_staff) =
-        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
+        access::own_or_managed_order(&app, &id, &caller, Permission::Sell, false).await?;
     let (buyer, before) = (body.value.validate()?, found.value);
     if caller.order.is_some() {
         require_email(&buyer)?;
@@ -182,18 +194,72 @@ pub(crate) async fn set(
         rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
     }
     let is_staff = is_staff && before.user != caller.user;
+    if is_staff && is_new && !before.desk && orders::buyer_email(&before).is_none() {
+        require_no_account(&app, &before).await?;
+    }
     let set = app.inventory.set_buyer(before.id, Some(buyer), caller.principal(is_staff)).await?;
-    let (old, new) = (orders::buyer_email(&before), orders::buyer_email(&set.value));
-    if set.value.state == BookingState::Confirmed && new.is_some() {
-        if old != new {
-            emails::send_booking_link(&app, &set.value, old);
+    let done = Box::pin(follow_change(&app, &caller, &before, set)).await;
+    booking_response(&app, &caller, done.map_err(Problem::after_side_effect)?).await
+}
+
+/// Refuses to send the tickets of an account elsewhere. Its booking may name a buyer just for the receipt.
+async fn require_no_account(app: &App, booking: &Booking) -> Result<(), Problem> {
+    match app.inventory.user(booking.user).await {
+        Err(Error::Refused(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+        Ok(_) => {
+            let detail =
+                "the tickets go to the customer's account; only they can name another address";
+            Err(Problem::new(ErrorCode::NotAllowed, detail))
         }
+    }
+}
+
+/// Writes to the old and the new address of a buyer, updates their lists, and returns the booking as it is then.
+async fn follow_change(
+    app: &App,
+    caller: &Caller,
+    before: &Order,
+    set: Answered<Booking>,
+) -> Result<Answered<Booking>, Problem> {
+    let after = &set.value;
+    let (old, new) = (orders::buyer_email(before), orders::buyer_email(after));
+    let is_sold = after.state == BookingState::Confirmed;
+    if old != new {
+        report_change(app, caller, before, after);
+        if is_sold {
+            emails::send_booking_link(app, after);
+        }
+    }
+    let shard = app.inventory.shard_of(after.id.slot());
+    // From version 2 on, the cluster replaces the codes together with the address.
+    let needs_codes = is_sold
+        && old.zip(new).is_some_and(|(old, new)| old != new)
+        && app.inventory.cluster_version(shard).await? == ClusterVersion::V1;
+    if needs_codes {
+        let tickets = new_codes::tickets_of(after, after.user);
+        new_codes::raise_versions(app, after, after.user, &tickets, key::request_key()).await?;
+    }
+    if is_sold && new.is_some() {
         // List the booking under its buyer's address even if the address is unchanged: this may be
         // a retry of a request that failed at this step.
-        let listed = Box::pin(app.inventory.list_again(before.id)).await;
-        listed.map_err(|error| Problem::from(error).after_side_effect())?;
+        app.inventory.list_again(after.id).await?;
     }
-    booking_response(&app, &caller, set).await
+    if let Some(old) = old.filter(|_| old != new && after.state.was_paid()) {
+        personal_data::forget_unused_address(app, old).await;
+    }
+    if needs_codes { Ok(app.inventory.booking(after.id).await?) } else { Ok(set) }
+}
+
+/// Logs who changed or deleted a buyer's address, and tells the old one, unless the buyer did it with their link.
+fn report_change(app: &App, caller: &Caller, before: &Order, after: &Booking) {
+    let by_link = caller.order.is_some();
+    tracing::info!(booking = %after.id, by = %caller.user, by_link, "a buyer's email address was changed");
+    // A clerk who corrects a typo before the sale has sent nothing to the wrong address.
+    let is_draft = before.desk && !after.state.was_paid();
+    if let Some(old) = orders::buyer_email(before).filter(|_| !by_link && !is_draft) {
+        emails::send_address_change(app, after, old);
+    }
 }
 
 /// Send the tickets of a booking again.
@@ -214,7 +280,7 @@ pub(crate) async fn resend(
     Path(id): Path<String>,
 ) -> Result<StatusCode, Problem> {
     let (found, is_staff) =
-        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
+        access::own_or_managed_order(&app, &id, &caller, Permission::Sell, false).await?;
     emails::require_mailer(&app)?;
     if !is_staff {
         let user = found.value.user.to_string();
@@ -231,7 +297,9 @@ pub(crate) async fn resend(
 
 /// Delete the buyer from a booking.
 ///
-/// The booking and its tickets stay as they are. The link in the buyer's emails stops working.
+/// The booking and its tickets stay as they are, and so do receipts that were issued. The link in the buyer's emails
+/// stops working. Guests and buyers at the desk can call this with their `orderToken`. If somebody else does, the buyer
+/// is told.
 #[utoipa::path(delete, path = "/bookings/{bookingId}/buyer", tag = "bookings", security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
     responses((status = 204, description = "Nothing is known of the buyer any more"),
@@ -242,14 +310,23 @@ pub(crate) async fn remove(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
+    Ok(reply::no_content(delete_buyer(&app, &caller, &id).await?))
+}
+
+/// Deletes the buyer of a booking that the caller owns or sells.
+pub async fn delete_buyer(app: &App, caller: &Caller, id: &str) -> Result<Position, Problem> {
     let (found, is_staff) =
-        access::own_or_managed_booking(&app, &id, &caller, Permission::Sell, false).await?;
-    if found.value.extras.buyer.is_none() {
-        return Ok(reply::no_content(found.at));
+        access::own_or_managed_order(app, id, caller, Permission::Sell, false).await?;
+    let before = &found.value;
+    if before.extras.buyer.is_none() {
+        return Ok(found.at);
     }
-    let is_staff = is_staff && found.value.user != caller.user;
-    let removed = app.inventory.set_buyer(found.value.id, None, caller.principal(is_staff)).await?;
-    Ok(reply::no_content(removed.at))
+    let principal = caller.principal(is_staff && before.user != caller.user);
+    let deleted = personal_data::delete_buyer(app, before, principal).await?;
+    if orders::buyer_email(before).is_some() {
+        report_change(app, caller, before, &deleted.value);
+    }
+    Ok(deleted.at)
 }
 
 #[derive(Deserialize, ToSchema)]

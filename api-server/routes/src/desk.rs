@@ -108,8 +108,8 @@ pub(crate) struct DeskBooking {
 
 /// Hold places at the desk.
 ///
-/// Holds either all requested places or none. The booking belongs to the seller, who then sells it with
-/// `POST /bookings/{bookingId}/confirm-direct`.
+/// Holds either all requested places or none. Sell them with `POST /bookings/{bookingId}/confirm-direct`. The booking
+/// belongs to the organiser: its `userId` is the seller, who loses it together with the right to sell.
 ///
 /// The desk bypasses the waiting room and the limits per user. It can also sell while the sale is paused and before it
 /// opens. Limits per order apply, and places that are reserved for a channel need its access code.
@@ -177,7 +177,7 @@ pub(crate) async fn hold(
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, \
-            payment-in-progress, sale-paused, sale-closed"),
+            payment-in-progress, sale-paused, sale-closed, limit-exceeded, promotion-used-up"),
         (status = 422, description = "amount-mismatch, invalid, idempotency-key-reused")))]
 pub(crate) async fn confirm(
     State(app): State<App>,
@@ -197,6 +197,9 @@ pub(crate) async fn confirm(
         return Err(Permission::Sell.not_allowed());
     }
     let sale = body.value.validate(&booking)?;
+    if !is_staff {
+        api_app::buyers::before_purchase(&app, &caller, &booking).await?;
+    }
     let principal = caller.principal(is_staff);
     let sold = app.inventory.confirm_direct(booking.id, sale, principal, request.key()).await;
     let sold = sold.map_err(|error| match error.code() {

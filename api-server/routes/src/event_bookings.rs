@@ -20,6 +20,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use futures_util::stream::{self, StreamExt};
 use rowlock_client::Error;
+use rowlock_client::buyers::Order;
 use rowlock_client::types::{Booking, EventId, Page, UserId};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -157,9 +158,9 @@ pub(crate) async fn read_page(
     let size = u32::try_from(size).unwrap_or(u32::MAX);
     let mut bookings = Vec::new();
     let has_more = loop {
-        let Page { items, more } = app.inventory.bookings(event, after, size).await?.value;
+        let Page { items, more } = app.inventory.orders(event, after, size).await?.value;
         let is_empty = items.is_empty();
-        let mut items = items.into_iter();
+        let mut items = items.into_iter().map(without_clerk);
         while bookings.len() < max
             && let Some(booking) = items.next()
         {
@@ -174,6 +175,15 @@ pub(crate) async fn read_page(
         }
     };
     Ok(BookingPage { bookings, next: has_more.then_some(after) })
+}
+
+/// Gives an empty buyer to a desk sale that has none, so that lists don't name the clerk in its place.
+fn without_clerk(order: Order) -> Booking {
+    let (is_desk, mut booking) = (order.desk, order.booking);
+    if is_desk {
+        booking.extras.buyer.get_or_insert_default();
+    }
+    booking
 }
 
 /// Pairs each booking with its buyer.

@@ -2,11 +2,13 @@
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
+use api_app::buyers::{GuestPlaces, cart_size};
 use api_app::http::body::BOOKING_BYTES_MAX;
 use api_app::http::scopes::Scope;
 use api_app::http::{Caller, IdempotencyKey, Json, Path};
 use api_app::payment::refunds::pay_owed;
 use api_app::receipts;
+use api_base::places::place_count;
 use api_base::problem::Problem;
 use axum::extract::State;
 use axum::response::Response;
@@ -26,22 +28,18 @@ use crate::seat_ids::parse_seat_ids;
 
 endpoints![exchange];
 
+/// Returns the number of places that the booking has after the exchange.
+fn places_after(booking: &Booking, order: &ExchangeOrder) -> u32 {
+    let kept = match u32::try_from(order.give.len() + order.give_seats.len()).unwrap_or(u32::MAX) {
+        0 => 0,
+        named => place_count(booking).saturating_sub(named),
+    };
+    kept.saturating_add(cart_size(&order.take))
+}
+
 /// Returns true if the exchange gives back more places of a paid booking than it takes, which amounts to a refund.
 fn reduces_places(booking: &Booking, order: &ExchangeOrder) -> bool {
-    let ExchangeOrder { give, give_seats, take, .. } = order;
-    let standing =
-        |areas: &[(u32, u32)]| areas.iter().map(|(_, count)| *count as usize).sum::<usize>();
-    let taken_count = take.seats.len()
-        + take.best.as_ref().map_or(0, |best| best.quantity as usize)
-        + standing(&take.areas);
-    let returned_count = match give.len() + give_seats.len() {
-        0 => {
-            let areas: Vec<_> = booking.extras.areas.iter().map(|it| (it.area, it.count)).collect();
-            booking.seats.len() + standing(&areas)
-        }
-        named => named,
-    };
-    booking.state == BookingState::Confirmed && returned_count > taken_count
+    booking.state == BookingState::Confirmed && places_after(booking, order) < place_count(booking)
 }
 
 /// Returns true if the caller manages the event and, for an API key, has the refund scope.
@@ -93,7 +91,7 @@ pub(crate) struct NewExchange {
 /// The tickets of the old places become void, and the new places get new tickets. If an old ticket was transferred, its
 /// holder gets the new one. A hold keeps its expiry time. Only organisers can exchange complimentary tickets or other
 /// users' places, and they can do so even while nothing is on sale. An exchange for fewer places counts as a refund,
-/// and requires permission to refund.
+/// and requires permission to refund. If somebody else makes the exchange, the buyer gets the new tickets by email.
 #[utoipa::path(post, path = "/bookings/{bookingId}/exchange", tag = "bookings",
     security(("bearer" = [])), request_body = NewExchange,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
@@ -152,11 +150,16 @@ pub(crate) async fn exchange(
         return Err(Permission::Manage.not_allowed());
     }
     let principal = caller.principal(is_staff);
+    let held = if booking.state == BookingState::Held { places_after(&booking, &order) } else { 0 };
+    let reserved =
+        GuestPlaces::reserve(&app, &caller, (event, Some(id)), request.key(), held).await?;
     let done = app.inventory.exchange_places(id, event, order, principal, request.key()).await;
     let done = done.map_err(|error| match error.code() {
         Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
         Some(_) | None => Problem::of_booking(error, &booking),
-    })?;
+    });
+    reserved.settle(&app, done.as_ref().map(|done| &done.value.booking));
+    let done = done?;
     if done.value.refund.is_none() {
         return booking_response(&app, &caller, done.map(|done| done.booking)).await;
     }

@@ -4,7 +4,7 @@ use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::Layout;
 use api_app::payment::pay::{self, Paid, Payment};
-use api_app::{access, find};
+use api_app::{access, buyers, find};
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::time;
@@ -93,11 +93,12 @@ struct PendingPaymentView {
         (status = 403, description = "order-refused: the fraud score is too high; nothing was charged"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, payment-in-progress, \
-            sale-paused, sale-closed"),
+            sale-paused, sale-closed; limit-exceeded, promotion-used-up: other orders with this email address were \
+            paid meanwhile"),
         (status = 503, description = "payment-provider-down: nothing was charged, and the places are still held"),
         (status = 422, description = "amount-mismatch, payment-method-unknown, card-number-refused, \
             idempotency-key-reused; invalid: the payment method can't charge exactly this \
-            amount")))]
+            amount, or a guest has given no email address")))]
 pub(crate) async fn pay(
     State(app): State<App>,
     caller: Caller,
@@ -112,6 +113,7 @@ pub(crate) async fn pay(
     // Load the layout before the payment: a failure afterwards would wrongly report that nothing
     // was done.
     let layout = find::layout_of(&app, found.event).await?;
+    buyers::before_purchase(&app, &caller, &found).await?;
     let payment = Payment {
         booking,
         user: caller.user,

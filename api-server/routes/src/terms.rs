@@ -11,6 +11,7 @@ use api_base::query::Query;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use rowlock_client::buyers::BuyerRules;
 use rowlock_client::key;
 use rowlock_client::terms::{AccessCode, Fee, Limits};
 use serde::{Deserialize, Serialize};
@@ -36,7 +37,7 @@ const FEES_MAX: usize = 32;
 const CODES_DEFAULT: u32 = 100;
 const CODES_MAX: u32 = 1_000;
 
-/// Limits per user and per order. If a field is omitted, that limit does not apply.
+/// Limits per user and per order. Guests count by their email address. If a field is omitted, that limit does not apply.
 #[derive(Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schema(as = EventLimits)]
@@ -52,15 +53,24 @@ pub(crate) struct LimitsView {
     /// Refuses holds that leave a single seat between others, where that can be avoided.
     #[serde(default)]
     no_single_seats: bool,
+    /// Refuses guests. The desk still sells to anybody. Needs a finalised upgrade, like `verifiedOnly`.
+    #[serde(default)]
+    accounts_only: bool,
+    /// Refuses guests, and users who have not confirmed their email address. It also applies to the waiting room and the
+    /// waitlist.
+    #[serde(default)]
+    verified_only: bool,
 }
 
 impl LimitsView {
-    const fn of(limits: Limits) -> Self {
+    const fn of(limits: Limits, rules: BuyerRules) -> Self {
         Self {
             max_places_per_order: optional_limit(limits.places_per_order_max),
             max_held_places: optional_limit(limits.held_places_max),
             max_lapsed_holds: optional_limit(limits.lapsed_holds_max),
             no_single_seats: limits.no_single_seats,
+            accounts_only: rules.accounts_only,
+            verified_only: rules.verified_only,
         }
     }
 }
@@ -73,7 +83,7 @@ impl LimitsView {
     responses((status = 200, description = "The limits", body = LimitsView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
-        (status = 409, description = "event-state-conflict"),
+        (status = 409, description = "event-state-conflict, upgrade-not-finalized"),
         (status = 422, description = "invalid")))]
 pub(crate) async fn set_limits(
     State(app): State<App>,
@@ -90,9 +100,17 @@ pub(crate) async fn set_limits(
         no_single_seats: new.no_single_seats,
     };
     let event = managed.event.id;
+    let rules = BuyerRules { accounts_only: new.accounts_only, verified_only: new.verified_only };
+    // The rules go first, so that nothing changes if the cluster's version refuses them.
+    if app.inventory.buyer_rules(event).await? != rules {
+        let set =
+            app.inventory.set_buyer_rules(event, rules, caller.user, key::request_key()).await;
+        app.buyer_rules.invalidate(event);
+        managed.position_of(set)?;
+    }
     let changed = app.inventory.set_limits(event, limits, caller.user, key::request_key()).await;
     let at = managed.position_of(changed)?;
-    Ok(reply::json_at(StatusCode::OK, at, &LimitsView::of(limits)))
+    Ok(reply::json_at(StatusCode::OK, at, &LimitsView::of(limits, rules)))
 }
 
 /// A fee on top of the prices: exactly one of `perPlace`, `perBooking` and `percent`.
@@ -281,7 +299,7 @@ pub(crate) async fn get(
     let next = u32::try_from(terms.codes.len()).unwrap_or(u32::MAX).saturating_add(after);
     let view = TermsView {
         event_id: managed.event.id.to_string(),
-        limits: LimitsView::of(terms.limits),
+        limits: LimitsView::of(terms.limits, app.inventory.buyer_rules(managed.event.id).await?),
         fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
         taxes,
         ticket_types: TicketTypeView::list_of_terms(&terms, &managed),

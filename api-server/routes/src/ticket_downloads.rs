@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use api_app::app::App;
-use api_app::find;
 use api_app::http::{Caller, Path, reply};
 use api_app::language::print_language;
 use api_app::layout::{Layout, SeatLabel};
 use api_app::seller::Seller;
+use api_app::{access, find};
 use api_base::i18n::{Language, t};
 use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item};
 use api_base::problem::Problem;
@@ -60,13 +60,14 @@ pub(crate) async fn download_ticket(
         return ticket_page(&app, &caller, &id, false).await;
     }
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
-    let booking = find::booking_of_ticket(&app, ticket).await?.value;
+    let (Answered { value: booking, .. }, holder) =
+        access::ticket_with_holder(&app, ticket, &caller).await?;
     let found = app.inventory.event(booking.event).await?;
     let number = u32::from(ticket.item());
     let by_type = DaysByType::read(&app.inventory, &booking).await?;
     let days = by_type.of(places(&booking).filter(|place| place.number == number));
     if format == "ics"
-        && was_holder_at_cancelled_event(&booking, &found.value, caller.user, Some(number))
+        && was_holder_at_cancelled_event(&booking, &found.value, holder, Some(number))
     {
         return Ok(calendar_response(
             &found,
@@ -76,7 +77,7 @@ pub(crate) async fn download_ticket(
         ));
     }
     let event = &found.value;
-    let place = require_valid_ticket(&booking, ticket, caller.user)?;
+    let place = require_valid_ticket(&booking, ticket, holder)?;
     let layout = find::layout_of(&app, booking.event).await?;
     let language = print_language(&app, event).await;
     let printed =
@@ -153,7 +154,8 @@ fn wallet_details<'a>(
 
 /// Download all tickets of a booking.
 ///
-/// One file with the tickets that the caller holds.
+/// One file with the tickets that the caller holds. The tickets of a desk sale are available to all of the event's
+/// sellers.
 #[utoipa::path(get, path = "/bookings/{bookingId}/download", tag = "bookings",
     security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
@@ -188,11 +190,12 @@ pub async fn ticket_page(
     in_shop: bool,
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
-    let booking = find::booking_of_ticket(app, ticket).await?.value;
-    let place = require_valid_ticket(&booking, ticket, caller.user)?;
+    let (Answered { value: booking, .. }, holder) =
+        access::ticket_with_holder(app, ticket, caller).await?;
+    let place = require_valid_ticket(&booking, ticket, holder)?;
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
-    let view = ticket_view(app, &booking, &layout, place, caller.user);
+    let view = ticket_view(app, &booking, &layout, place, holder);
     let seller = Seller::of(app, &event).await;
     // A user who received the ticket by transfer can't see the booking.
     let is_buyer = booking.user == caller.user;
@@ -233,7 +236,12 @@ fn render_ticket(
                 style { (maud::PreEscaped(style)) }
             }
             body {
-                @if let Some(back) = back { nav { a href=(back) { (t!("← My tickets")) } } }
+                @if let Some(back) = back {
+                    nav {
+                        a href=(back) { (t!("← My tickets")) } " · "
+                        a href={ "/bookings/" (booking.id) "/new-codes" } { (t!("Get new codes")) }
+                    }
+                }
                 main {
                     article {
                         @if view.test { p.test { "TEST" } }
@@ -272,12 +280,13 @@ pub async fn booking_file(
     format: &str,
     paper: PageSize,
 ) -> Result<Response, Problem> {
-    let booking = find::booking(app, id).await?.value;
+    let order = find::order(app, id).await?.value;
+    let (holder, booking) = (access::holder(app, caller, &order).await?, order.booking);
     let found = app.inventory.event(booking.event).await?;
     let reference = booking.id.reference().to_string();
     let by_type = DaysByType::read(&app.inventory, &booking).await?;
-    if format == "ics" && was_holder_at_cancelled_event(&booking, &found.value, caller.user, None) {
-        let had = places(&booking).filter(|place| place.holder(&booking) == caller.user);
+    if format == "ics" && was_holder_at_cancelled_event(&booking, &found.value, holder, None) {
+        let had = places(&booking).filter(|place| place.holder(&booking) == holder);
         return Ok(calendar_response(
             &found,
             &by_type.of(had),
@@ -285,8 +294,8 @@ pub async fn booking_file(
             vec![t!("Booking {0}", reference)],
         ));
     }
-    let held: Vec<_> = places_held_by(&booking, caller.user).collect();
-    if held.is_empty() && booking.user != caller.user {
+    let held: Vec<_> = places_held_by(&booking, holder).collect();
+    if held.is_empty() && booking.user != holder {
         return Err(Problem::booking_not_found());
     }
     if booking.state != BookingState::Confirmed || held.is_empty() {
@@ -340,7 +349,10 @@ fn was_holder_at_cancelled_event(
 }
 
 /// Returns the places whose valid tickets this user holds.
-fn places_held_by(booking: &Booking, user: UserId) -> impl Iterator<Item = BookedPlace<'_>> {
+pub(crate) fn places_held_by(
+    booking: &Booking,
+    user: UserId,
+) -> impl Iterator<Item = BookedPlace<'_>> {
     let valid = booking.state == BookingState::Confirmed && !are_tickets_withheld(booking);
     places(booking).filter(move |place| {
         valid && place.holder(booking) == user && !is_void(booking, place.number)

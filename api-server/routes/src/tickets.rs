@@ -1,10 +1,10 @@
 //! Tickets of confirmed bookings: views and transfers.
 
 use api_app::app::App;
-use api_app::find;
 use api_app::http::path::BASE;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::{Layout, SeatLabel};
+use api_app::{access, find};
 use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::time;
@@ -214,16 +214,16 @@ pub(crate) async fn get(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
-    let found = find::booking_of_ticket(&app, ticket).await?;
+    let (found, holder) = access::ticket_with_holder(&app, ticket, &caller).await?;
     let layout = find::layout_of(&app, found.value.event).await?;
     let place = place_of(&found.value, ticket);
-    let place = place.filter(|place| place.holder(&found.value) == caller.user);
+    let place = place.filter(|place| place.holder(&found.value) == holder);
     let mut view = ticket_view(
         &app,
         &found.value,
         &layout,
         place.ok_or_else(Problem::ticket_not_found)?,
-        caller.user,
+        holder,
     );
     add_exits(&app, &found.value, std::slice::from_mut(&mut view)).await;
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
@@ -268,7 +268,12 @@ pub(crate) async fn transfer(
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/transfer"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let Answered { value: booking, at } = find::booking_of_ticket(&app, ticket).await?;
+    let (found, acts_as) = access::ticket_with_holder(&app, ticket, &caller).await?;
+    // Of the sellers, only the clerk who made a desk sale passes its tickets on.
+    if acts_as != caller.user {
+        return Err(Problem::ticket_not_found());
+    }
+    let Answered { value: booking, at } = found;
     let place = place_of(&booking, ticket).ok_or_else(Problem::ticket_not_found)?;
     let (holder, version) = (place.holder(&booking), place.version());
     let holds = holder == caller.user;

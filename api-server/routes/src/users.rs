@@ -186,8 +186,9 @@ pub(crate) struct AccountDeletion {
 
 /// Delete my account.
 ///
-/// Deletes the name, email address, phone number and password. Bookings stay, under an id that does
-/// not identify the user. If the request fails halfway, repeating it finishes the work.
+/// Deletes the name, email address, phone number and password. If the address is verified, it also deletes the buyer
+/// from bookings that were made with it as a guest or at the desk. Bookings stay, under an id that does not identify
+/// the user, and so do receipts that were issued. If the request fails halfway, repeating it finishes the work.
 #[utoipa::path(delete, path = "/users/me", tag = "accounts", security(("bearer" = [])),
     request_body = AccountDeletion,
     responses((status = 204, description = "The account is deleted"),

@@ -98,7 +98,7 @@ pub async fn enter(
     key: RequestKey,
     proof: Option<&str>,
 ) -> Result<Answered<QueuePlace>, Problem> {
-    access::require_verified_buyer(app, caller).await?;
+    api_app::buyers::require_eligible(app, caller, event).await?;
     app.proof_of_work.check(&app.tokens, (caller.user, event), proof)?;
     match app.inventory.join_queue(event, caller.user, key).await {
         Ok(joined) => Ok(joined),

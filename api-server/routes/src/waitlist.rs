@@ -204,7 +204,7 @@ pub async fn enter(
     wish: Wish,
     key: RequestKey,
 ) -> Result<Answered<Waiter>, Problem> {
-    access::require_verified_buyer(app, caller).await?;
+    api_app::buyers::require_eligible(app, caller, event.id).await?;
     match app.inventory.join_waitlist(event.id, wish, caller.user, key).await {
         Ok(joined) => Ok(joined),
         // The cluster also uses this code for the limit of seats per user. The value of `limit`

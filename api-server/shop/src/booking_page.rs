@@ -29,8 +29,8 @@ pub(crate) async fn render(
     id: &str,
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
-    let found = access::own_booking(app, id, caller).await?;
-    let booking = &found.value;
+    let found = access::own_order(app, id, caller).await?;
+    let booking = &found.value.booking;
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
@@ -61,8 +61,7 @@ pub(crate) async fn render(
             (t!("Checkout"), render_checkout(app, visitor, (booking, &event), (&order, &payment)))
         }
         BookingState::Confirmed => {
-            let is_desk =
-                caller.order.is_some() && booking.extras.money.as_ref().is_some_and(|it| it.direct);
+            let is_desk = caller.order.is_some() && orders::is_changed_at_desk(&found.value);
             let returns =
                 (!is_desk).then(|| returns::return_form(visitor, booking, &event, &layout));
             let content = html! {
@@ -99,7 +98,20 @@ pub(crate) async fn render(
             (t!("Refunded"), content)
         }
     };
-    let content = html! { (template::optional_notice(notice)) (content) };
+    let content = html! {
+        (template::optional_notice(notice))
+        (content)
+        @if booking.state.was_paid() {
+            p.line.narrow.small {
+                @if booking.state == BookingState::Confirmed {
+                    a href={ "/bookings/" (booking.id) "/new-codes" } { (t!("Get new codes")) }
+                }
+                @if caller.order.is_some() {
+                    a href={ "/bookings/" (booking.id) "/data" } { (t!("Your data")) }
+                }
+            }
+        }
+    };
     let mut page = template::page(visitor, Notice::status_of(notice), title, &content);
     visitor.update_hold_cookie(&mut page, booking);
     Ok(match &cards {

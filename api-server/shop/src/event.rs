@@ -7,7 +7,7 @@ use api_app::layout::Layout;
 use api_app::max_age::MaxAge;
 use api_app::seller::Seller;
 use api_app::taxes::Taxes;
-use api_app::{bill, find};
+use api_app::{bill, buyers, find};
 use api_base::i18n::{number, t};
 use api_base::places::{AreaId, PlaceKind};
 use api_base::problem::Problem;
@@ -18,7 +18,7 @@ use api_routes::seats;
 use axum::extract::State;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{Event, SeatState, Seats};
+use rowlock_client::types::{Event, EventId, SeatState, Seats};
 use rowlock_proto::ErrorCode;
 
 use crate::order_summary::place_label;
@@ -70,7 +70,7 @@ async fn render(
         && room.as_ref().is_none_or(WaitingRoom::is_admitted);
     let section = selection.section.as_deref();
     let held = visitor.held.filter(|(_, event)| *event == seats.event.id);
-    let takes_guests = orders::require_guest_checkout(app).is_ok();
+    let (takes_guests, requirement) = requirement_notice(app, visitor, event.id).await;
     let unavailable = unavailable_places(selection, seats, &layout);
     let content = html! {
         @if let Some((booking, _)) = held {
@@ -90,6 +90,7 @@ async fn render(
         (render_heading(event, state, seller.as_ref()))
         @if let Some(room) = &room { (room.banner(event.id)) }
         @if may_hold {
+            (requirement)
             (seat_form(visitor, (seats, &layout), selection, visitor.caller.is_some() || takes_guests))
         } @else {
             @if has_presale {
@@ -112,6 +113,37 @@ async fn render(
         &event.spec.name,
         &content,
     )))
+}
+
+/// Returns whether the event sells to guests, and a notice if the visitor can't buy yet.
+async fn requirement_notice(app: &App, visitor: &Visitor, event: EventId) -> (bool, Markup) {
+    let rules = buyers::rules_best_effort(app, event).await;
+    let is_unconfirmed = match visitor.account.as_ref().filter(|_| rules.verified_only) {
+        Some(account) => buyers::is_verified(app, account).await.is_ok_and(|is| !is),
+        None => false,
+    };
+    let notice = html! {
+        @if is_unconfirmed {
+            p.notice.warn {
+                span { (t!("Tickets for this event need a confirmed email address. Open the link in our email.")) " "
+                    a href="/account" { (t!("Send it again")) } }
+            }
+        } @else if rules.accounts_only && visitor.account.is_none() {
+            @let next = encode(&visitor.here);
+            p.notice {
+                span {
+                    @if rules.verified_only {
+                        (t!("Tickets for this event need an account with a confirmed email address."))
+                    } @else {
+                        (t!("Tickets for this event need an account."))
+                    }
+                    " " a href={ "/sign-in?next=" (next) } { (t!("Sign in")) }
+                    " · " a href={ "/register?next=" (next) } { (t!("Register")) }
+                }
+            }
+        }
+    };
+    (!rules.accounts_only, notice)
 }
 
 /// Renders the name, date, venue, seller and sale status.
@@ -316,7 +348,7 @@ pub(crate) async fn hold(
     let held = match (checked, &visitor.caller) {
         (Err(problem), _) => Err(problem),
         (Ok(()), None)
-            if orders::require_guest_checkout(&app).is_err()
+            if buyers::rules(&app, event).await?.accounts_only
                 || !form_data.get("account").is_empty() =>
         {
             return Ok(redirect_to_sign_in(&selection.path_to_hold(&app, visitor, event, nonce)));
@@ -358,6 +390,7 @@ pub(crate) async fn hold(
                     t!("Someone was quicker, and gave the seats back: try again.")
                 }
                 ErrorCode::NoSeats => t!("Choose at least one seat."),
+                ErrorCode::NotAllowed => t!("Confirm your email address first."),
                 ErrorCode::QueuePassNeeded => t!("It is not your turn, or not any more."),
                 ErrorCode::SingleSeatLeft => {
                     t!("Please don't leave a single empty seat: try the seat next to it.")

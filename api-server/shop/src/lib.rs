@@ -20,9 +20,11 @@ mod hall;
 mod invitation;
 mod language;
 mod my_tickets;
+mod new_codes;
 mod order_summary;
 mod payment;
 mod payment_return;
+mod personal_data;
 mod receipt_address;
 mod redirects;
 mod reference;
@@ -121,6 +123,26 @@ pub fn router(app: &App) -> Router<App> {
         .route(
             "/bookings/{bookingId}/return",
             get(redirects::to_parent).merge(post(booking::return_tickets)),
+        )
+        .route(
+            "/bookings/{bookingId}/new-codes",
+            get(new_codes::form).merge(post(new_codes::renew)),
+        )
+        .route("/bookings/{bookingId}/data", get(personal_data::booking))
+        .route("/bookings/{bookingId}/export.json", get(personal_data::download))
+        .route(
+            "/bookings/{bookingId}/forget",
+            get(redirects::to_parent).merge(post(personal_data::delete_buyer)),
+        )
+        .route("/account", get(personal_data::account))
+        .route("/account/export.json", get(personal_data::download))
+        .route(
+            "/account/verify",
+            get(redirects::to_parent).merge(post(personal_data::resend_verification)),
+        )
+        .route(
+            "/account/delete",
+            get(redirects::to_parent).merge(post(personal_data::delete_account)),
         )
         .route("/orders/{token}", get(guest::open))
         .route("/find-booking", get(guest::find_form).merge(post(guest::find)))

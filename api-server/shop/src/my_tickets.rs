@@ -70,6 +70,7 @@ pub(crate) async fn list(
                 }
             }
         }
+        p.small { a href="/account" { (t!("Your account and your data")) } }
     };
     Ok(template::page(&visitor, StatusCode::OK, t!("My tickets"), &content))
 }

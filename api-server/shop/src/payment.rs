@@ -2,6 +2,7 @@
 
 use api_app::app::App;
 use api_app::auth::orders;
+use api_app::buyers;
 use api_app::http::IdempotencyKey;
 use api_app::payment::pay::{self, Paid, Payment};
 use api_base::i18n::t;
@@ -22,6 +23,9 @@ pub(crate) async fn pay(State(app): State<App>, order: BookingForm) -> Result<Re
     let BookingForm { booking, caller, form_data } = &order;
     if caller.order.is_some() && orders::buyer_email(booking).is_none() {
         let problem = Problem::invalid("say first where your tickets go");
+        return order.respond(&app, Err::<(), _>(problem)).await;
+    }
+    if let Err(problem) = buyers::before_purchase(&app, caller, booking).await {
         return order.respond(&app, Err::<(), _>(problem)).await;
     }
     let (booking, method) = (booking.id, form_data.get("method").to_owned());

@@ -95,7 +95,7 @@ async fn guest_caller(app: &App, token: &str, parts: &Parts) -> Result<Option<Ca
         return Ok(None);
     }
     let visit = orders::authenticate(app, token).await?;
-    let may = |visit: &GuestAccess| !visit.is_read_only || parts.method == Method::GET;
+    let may = |visit: &GuestAccess| visit.allows(&parts.method, path);
     Ok(visit.filter(may).map(|visit| visit.caller))
 }
 

@@ -140,6 +140,15 @@ pub struct Config {
         num_args = 0..=1, require_equals = true, default_value = "true",
         default_missing_value = "true")]
     pub rate_limit: bool,
+    /// Limit of places that guests can hold for one event from one IP address (a /64 with IPv6), on this server. It is
+    /// off with --rate-limit=false.
+    #[arg(long, env = "ROWLOCK_API_GUEST_PLACES_MAX", default_value_t = api_app::app::GUEST_PLACES_DEFAULT,
+        value_parser = clap::value_parser!(u32).range(1..))]
+    pub guest_places_max: u32,
+    /// Deletes the names and addresses of guests and desk buyers this many days after their event. Without this
+    /// setting, they are kept until somebody deletes them.
+    #[arg(long, env = "ROWLOCK_API_KEEP_BUYERS_DAYS", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_buyers_days: Option<u32>,
     /// Only users with a confirmed email address can hold seats, enter waiting rooms and join waitlists, so that one
     /// person can't easily use many accounts.
     #[arg(long, env = "ROWLOCK_API_VERIFIED_BUYERS")]

@@ -12,13 +12,19 @@ use crate::pages::{Browser, location, sign_up};
 
 const KEY: &str = "0d7a4c1e-5b0f-4c9e-9d0e-1f2a3b4c5d6e";
 
-async fn holds(server: &Server, event: &str, seats: &[&String], email: &str, key: &str) -> Reply {
+pub(crate) async fn holds(
+    server: &Server,
+    event: &str,
+    seats: &[&String],
+    email: &str,
+    key: &str,
+) -> Reply {
     let buyer = json!({"email": email, "name": "Bea Berg"});
     let body = json!({"eventId": event, "seatIds": seats, "buyer": buyer});
     server.call(Method::POST, "/bookings", "", key, Some(body)).await
 }
 
-async fn pays(server: &Server, held: &Reply) -> Reply {
+pub(crate) async fn pays(server: &Server, held: &Reply) -> Reply {
     let path = format!("/bookings/{}/payment", held.text_at("/bookingId"));
     let body = json!({"paymentMethodId": "pm_card_visa", "amount": held.at("/totalAmount")});
     let paid =
@@ -28,7 +34,7 @@ async fn pays(server: &Server, held: &Reply) -> Reply {
 }
 
 /// Does the background work of API servers: sends emails, and updates the lists of what somebody has.
-async fn settle(server: &Server) {
+pub(crate) async fn settle(server: &Server) {
     let changes = server.cluster.changes(0).await;
     let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
     notifier.changes(ShardId(0), &changes).await.unwrap();
@@ -37,7 +43,7 @@ async fn settle(server: &Server) {
 }
 
 /// The path of the secret link in the last email to somebody.
-fn link_to(server: &Server, email: &str) -> String {
+pub(crate) fn link_to(server: &Server, email: &str) -> String {
     let start = "https://shop.example/orders/";
     let emails = server.emails();
     let its = emails.iter().filter(|message| message.contains(&format!("To: <{email}>")));

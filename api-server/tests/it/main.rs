@@ -12,6 +12,7 @@ mod bad_input;
 mod blocked;
 mod bookings;
 mod browser;
+mod buyers;
 mod cancellations;
 mod chargebacks;
 mod cluster;

@@ -80,6 +80,7 @@ impl RouteCase {
         let booking = match self.path {
             _ if ends("/refund") || ends("/download") || ends("/chargebacks") => &world.paid,
             _ if ends("/receipt.pdf") || ends("/receipts") || ends("/resend") => &world.paid,
+            _ if ends("/new-codes") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
             _ if ends("/settle") => &world.owed,
             _ if ends("/confirm-direct") => &world.free,
@@ -200,6 +201,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(DELETE, "/users/{userId}/api-keys/{keyId}", Admin, &[204], none),
         case(GET, "/users/me/bookings", SignedIn, &[200], none),
         case(GET, "/users/me/guest-bookings", SignedIn, &[200], none),
+        case(GET, "/users/me/export", SignedIn, &[200], none),
         case(GET, "/users/me/organisations", SignedIn, &[200], none),
         case(GET, "/organisations", Admin, &[200], none),
         case(POST, "/organisations", Founder, &[201], |_| json!({"name": "Apex"})),
@@ -497,6 +499,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |_| json!({"tender": "free"}),
         ),
         case(GET, "/bookings/{bookingId}/download", Owner, &[200], none),
+        case(POST, "/bookings/{bookingId}/new-codes", Owner, &[200], none),
         case(GET, "/bookings/{bookingId}/receipt.pdf", OwnerOrOrganiser, &[200], none),
         case(GET, "/bookings/{bookingId}/receipts", OwnerOrOrganiser, &[200], none),
         case(POST, "/bookings/{bookingId}/exchange", OwnerOrOrganiser, &[200], free_seat),

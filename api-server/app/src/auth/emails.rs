@@ -9,6 +9,7 @@ use api_base::query::encode;
 use api_base::time;
 use axum::http::Uri;
 use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
+use rowlock_client::buyers::Order;
 use rowlock_client::organisations::{MemberRole, Organisation};
 use rowlock_client::types::{Booking, BookingState, EventId, UserEntry, UserId};
 use rowlock_client::{Error, key};
@@ -26,7 +27,7 @@ use crate::{language, passwords};
 const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Limit of booking links in one email, newest first.
-const LINKS_MAX: u32 = 20;
+const LINKS_MAX: usize = 20;
 
 /// Sends an email for resetting a forgotten password, if there is such an account. After the reset, the user is
 /// redirected to the shop path `next`.
@@ -179,22 +180,14 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     }));
 }
 
-/// Emails a booking's link to its buyer after the buyer's address was added or corrected. The previous address,
-/// `before`, is notified of the change.
-pub fn send_booking_link(app: &App, booking: &Booking, before: Option<&str>) {
-    let Some((to, link)) = orders::buyer_email(booking).zip(orders::link(app, booking)) else {
-        return;
-    };
-    send_ticket_link(app, booking, to.to_owned(), link, before.map(str::to_owned));
+/// Emails a booking's link to its buyer.
+pub fn send_booking_link(app: &App, booking: &Booking) {
+    if let Some((to, link)) = orders::buyer_email(booking).zip(orders::link(app, booking)) {
+        send_ticket_link(app, booking, to.to_owned(), link);
+    }
 }
 
-fn send_ticket_link(
-    app: &App,
-    booking: &Booking,
-    to: String,
-    link: String,
-    before: Option<String>,
-) {
+fn send_ticket_link(app: &App, booking: &Booking, to: String, link: String) {
     let (id, reference) = (booking.event, booking.id.reference());
     drop(send_in_background(app, move |app| async move {
         let event = app.events.get(&app.inventory, id).await?;
@@ -210,32 +203,52 @@ fn send_ticket_link(
             );
             (t!("Your tickets: {0}", name), text)
         });
-        send_email(&app, to, &subject, text).await?;
-        let Some(before) = before else { return Ok(()) };
+        send_email(&app, to, &subject, text).await
+    }));
+}
+
+/// Tells the previous address of a booking's buyer, `before`, that it was replaced or deleted.
+pub fn send_address_change(app: &App, booking: &Booking, before: &str) {
+    let (id, reference, to) = (booking.event, booking.id.reference(), before.to_owned());
+    let is_replaced = orders::buyer_email(booking).is_some();
+    drop(send_in_background(app, move |app| async move {
+        let event = app.events.get(&app.inventory, id).await?;
+        let name = &event.spec.name;
+        let language = language::email_language(&app, &event).await;
         let (subject, text) = language.sync_scope(|| {
+            if is_replaced {
+                let text = t!(
+                    "The tickets for {0}, booking {1}, now go to another address. Your link and the codes that you \
+                     have no longer work. If that is wrong, ask whoever sold you the tickets.\n",
+                    name,
+                    reference
+                );
+                return (t!("Another address"), text);
+            }
             let text = t!(
-                "The tickets for {0}, booking {1}, now go to another address. Your link no longer works. If that is \
-                 wrong, ask whoever sold you the tickets.\n",
+                "Your email address was removed from the tickets for {0}, booking {1}. Your link no longer works. If \
+                 another address is entered, the tickets go there, and yours stop working. If that is wrong, ask \
+                 whoever sold you the tickets.\n",
                 name,
                 reference
             );
-            (t!("Another address"), text)
+            (t!("Your address was removed"), text)
         });
-        send_email(&app, before, subject, text).await
+        send_email(&app, to, subject, text).await
     }));
 }
 
 /// Sends a booking's buyer the link to its tickets again.
-pub async fn send_tickets(app: &App, booking: &Booking) -> Result<(), Problem> {
+pub async fn send_tickets(app: &App, booking: &Order) -> Result<(), Problem> {
     let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
     if booking.state != BookingState::Confirmed {
         return Err(conflict("the booking has no tickets"));
     }
     if orders::buyer_email(booking).is_some() {
-        send_booking_link(app, booking, None);
+        send_booking_link(app, booking);
         return Ok(());
     }
-    if booking.extras.money.as_ref().is_some_and(|money| money.direct) {
+    if booking.desk {
         return Err(conflict(
             "the buyer has no email address; add one, and the tickets are sent there",
         ));
@@ -246,7 +259,7 @@ pub async fn send_tickets(app: &App, booking: &Booking) -> Result<(), Problem> {
         Err(error) => return Err(error.into()),
     };
     let link = format!("{}/bookings/{}", app.public_url, booking.id);
-    send_ticket_link(app, booking, to, link, None);
+    send_ticket_link(app, booking, to, link);
     Ok(())
 }
 
@@ -256,11 +269,10 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     rate_limit::check_account(&app.limiter, Policy::MailAccount, email)?;
     let email = email.to_owned();
     send_in_background(app, move |app| async move {
-        let Some(guest) = app.inventory.guest(&email).await? else { return Ok(()) };
-        let found = app.inventory.user_list(guest, None, 0, LINKS_MAX).await?.value;
+        let found = orders::bookings_of_address(&app, &email, LINKS_MAX).await?;
         let mut lines = String::new();
-        let bought = found.items.into_iter().filter(|it| it.state == BookingState::Confirmed);
-        for listing in bought {
+        let bought = found.into_iter().filter(|(_, it)| it.state == BookingState::Confirmed);
+        for (listing, _) in bought {
             let event = app.events.get(&app.inventory, listing.event).await?;
             let (name, date) = (&event.spec.name, event.spec.date_ms);
             let date = time::display_long(date, &event.spec.time_zone);

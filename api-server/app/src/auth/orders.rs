@@ -8,19 +8,22 @@
 //!   response.
 //! - List its bookings. A token opens one booking, and links are only sent to the address itself.
 //! - Register with it. An account sees guest bookings only after its address is verified.
-//! - Exhaust its purchase limit. Only paid bookings count towards the limit, not holds.
+//! - Exhaust its purchase limit or its codes. Only paid bookings count towards them, not holds.
 //! - Take a position in a waiting room. Guests can't enter one, or every invented address would be an entry in the
 //!   draw.
 //! - Replay its request. That needs the Idempotency-Key, which must be long for guests.
 //!
 //! Correcting an address invalidates the old link, since the link's secret is derived from the address.
 
-use api_base::places::places;
+use api_base::places::place_count;
 use api_base::problem::Problem;
-use rowlock_client::types::{Booking, BookingId, BookingState, Event, TicketId};
+use axum::http::Method;
+use rowlock_client::buyers::Order;
+use rowlock_client::types::{Booking, BookingId, BookingState, Event, Tender, TicketId, UserId};
 use rowlock_client::user_lists::Listing;
 use rowlock_client::{Answered, Error, subject};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use super::secrets::OrderToken;
@@ -34,6 +37,8 @@ const PURPOSE: &str = "order";
 const KEY_CHARS_MIN: usize = 16;
 /// Number of an email address's newest bookings that are counted towards the purchase limit.
 const COUNTED_BOOKINGS_MAX: u32 = 100;
+/// Page size for reading a user's list.
+const PAGE_BOOKINGS: u32 = 100;
 
 /// Returns the buyer's email address, if it is stored in the booking rather than in an account.
 pub fn buyer_email(booking: &Booking) -> Option<&str> {
@@ -58,14 +63,34 @@ pub fn link(app: &App, booking: &Booking) -> Option<String> {
 #[derive(Debug)]
 pub struct GuestAccess {
     pub caller: Caller,
-    /// True if the booking was sold at the desk, so that only the desk may change it.
-    pub is_read_only: bool,
+    is_read_only: bool,
+}
+
+impl GuestAccess {
+    /// True if the token allows a request to this path of the API or the shop. A buyer at the desk can only read, get
+    /// new codes, and have their data deleted.
+    pub fn allows(&self, method: &Method, path: &str) -> bool {
+        let action = path.rsplit('/').next().unwrap_or_default();
+        !self.is_read_only
+            || matches!(*method, Method::GET | Method::HEAD)
+            || matches!(
+                (method.as_str(), action),
+                ("POST", "new-codes" | "forget") | ("DELETE", "buyer")
+            )
+    }
+}
+
+/// True if the booking was held or paid for at the desk, so that only the desk may change it.
+pub fn is_changed_at_desk(order: &Order) -> bool {
+    let money = order.extras.money.as_deref().filter(|money| money.direct);
+    let sale = money.and_then(|money| money.receipts.first());
+    order.desk || sale.is_some_and(|sale| sale.tender != Tender::Free)
 }
 
 /// Returns the access that a booking's token grants; `None` if the token is unknown or no longer valid.
 pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, Problem> {
     let Some(token) = OrderToken::parse(text) else { return Ok(None) };
-    let booking = match app.inventory.booking(token.booking).await {
+    let booking = match app.inventory.order(token.booking).await {
         Ok(found) => found.value,
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
@@ -75,7 +100,7 @@ pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, 
     if !app.tokens.is_derived_secret(&token.secret, PURPOSE, &parts) {
         return Ok(None);
     }
-    let is_read_only = booking.extras.money.as_ref().is_some_and(|money| money.direct);
+    let is_read_only = is_changed_at_desk(&booking);
     Ok(Some(GuestAccess { caller: Caller::of_order(booking.id, booking.user), is_read_only }))
 }
 
@@ -100,7 +125,7 @@ pub fn is_path_of_booking(path: &str, booking: BookingId) -> bool {
 }
 
 /// Refuses guests if the shop sells only to users with a confirmed email address.
-pub fn require_guest_checkout(app: &App) -> Result<(), Problem> {
+fn require_guest_checkout(app: &App) -> Result<(), Problem> {
     if app.verified_buyers {
         let what = "this shop sells to users with a confirmed email address: sign in, or register";
         return Err(Problem::new(ErrorCode::NotSignedIn, what));
@@ -127,9 +152,9 @@ pub fn guest_caller(
     Ok((Caller::guest(user), request))
 }
 
-/// Refuses a hold that exceeds the limit of places per person, counting earlier purchases with the address. Two orders
-/// that are paid at the same time are not counted together. That is acceptable: a buyer who wants more can use another
-/// address anyway.
+/// Under cluster version 1, refuses a hold that exceeds the limit of places per person, counting the listed purchases
+/// with the address. Two orders that are paid at the same time are not counted together. Later versions check this in
+/// the cluster.
 pub async fn check_purchase_limit(
     app: &App,
     email: &str,
@@ -137,7 +162,8 @@ pub async fn check_purchase_limit(
     booking: &Booking,
 ) -> Result<(), Problem> {
     let limit = event.spec.max_seats_per_user;
-    if limit == 0 {
+    let shard = app.inventory.shard_of(event.id.slot());
+    if limit == 0 || app.inventory.cluster_version(shard).await? >= ClusterVersion::V2 {
         return Ok(());
     }
     let bought = match app.inventory.guest(email).await? {
@@ -149,7 +175,7 @@ pub async fn check_purchase_limit(
     let paid = |it: &&Listing| {
         it.event == event.id && it.booking != booking.id && it.state == BookingState::Confirmed
     };
-    let places = u32::try_from(places(booking).count()).unwrap_or(u32::MAX);
+    let places = place_count(booking);
     let owned: u32 = bought.iter().filter(paid).map(|it| it.places).sum();
     if owned.saturating_add(places) > limit {
         let what = format!("one person can have {limit} places of this event");
@@ -160,31 +186,70 @@ pub async fn check_purchase_limit(
     Ok(())
 }
 
-/// Returns the guest bookings that were made with the caller's email address, each with its token. The list is empty
-/// until the address is verified, since otherwise anybody could register with that address and take the tickets.
+/// Returns the newest paid bookings whose buyer has this address, at most `count_max`. Each listed booking is read,
+/// since the list keeps those whose address was corrected or deleted.
+pub async fn bookings_of_address(
+    app: &App,
+    email: &str,
+    count_max: usize,
+) -> Result<Vec<(Listing, Booking)>, Problem> {
+    let Some(guest) = app.inventory.guest(email).await? else { return Ok(Vec::new()) };
+    let has_address = |order: &Order| buyer_email(order) == Some(email);
+    listed_bookings(app, guest, count_max, has_address).await
+}
+
+/// Returns the newest bookings in a user's list that are `wanted` as they are now, at most `count_max`.
+pub async fn listed_bookings(
+    app: &App,
+    user: UserId,
+    count_max: usize,
+    wanted: impl Fn(&Order) -> bool,
+) -> Result<Vec<(Listing, Booking)>, Problem> {
+    let (mut found, mut after) = (Vec::new(), None);
+    loop {
+        let page = app.inventory.user_list(user, after, 0, PAGE_BOOKINGS).await?.value;
+        after = page.items.last().map(Listing::age).filter(|_| page.more);
+        for listing in page.items {
+            match app.inventory.order(listing.booking).await {
+                Ok(order) if wanted(&order.value) => found.push((listing, order.value.booking)),
+                Ok(_) | Err(Error::Refused(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+            if found.len() >= count_max {
+                return Ok(found);
+            }
+        }
+        if after.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+/// Returns the email address of a user's account, if it is verified. Only then are the guest bookings with that address
+/// the user's: otherwise anybody could register with it and take the tickets.
+pub async fn verified_email(app: &App, user: UserId) -> Result<Answered<Option<String>>, Problem> {
+    let Answered { value: account, at } = app.inventory.account(user).await?;
+    if account.verified_ms == 0 {
+        return Ok(Answered { value: None, at });
+    }
+    match app.inventory.user(user).await {
+        Err(Error::Refused(_)) => Ok(Answered { value: None, at }),
+        found => Ok(found?.map(|entry| Some(entry.user.email))),
+    }
+}
+
+/// Returns the guest bookings that were made with the caller's verified email address, each with its token.
 pub async fn guest_bookings_of_account(
     app: &App,
     caller: &Caller,
     count_max: u32,
 ) -> Result<Answered<Vec<(Listing, String)>>, Problem> {
-    let account = app.inventory.account(caller.user).await?;
-    let nothing = Answered { value: Vec::new(), at: account.at };
-    if account.value.verified_ms == 0 {
-        return Ok(nothing);
-    }
-    let email = match app.inventory.user(caller.user).await {
-        Ok(found) => found.value.user.email,
-        Err(Error::Refused(_)) => return Ok(nothing),
-        Err(error) => return Err(error.into()),
-    };
-    let Some(guest) = app.inventory.guest(&email).await? else { return Ok(nothing) };
-    let found = app.inventory.user_list(guest, None, 0, count_max).await?;
-    let with_token = |listing: Listing| {
-        let token = token(app, listing.booking, &email);
-        (listing, token)
-    };
-    let value = found.value.items.into_iter().map(with_token).collect();
-    Ok(Answered { value, at: found.at })
+    let Answered { value: email, at } = verified_email(app, caller.user).await?;
+    let Some(email) = email else { return Ok(Answered { value: Vec::new(), at }) };
+    let found = bookings_of_address(app, &email, count_max as usize).await?;
+    let with_token =
+        |(listing, booking): (Listing, Booking)| (listing, token(app, booking.id, &email));
+    Ok(Answered { value: found.into_iter().map(with_token).collect(), at })
 }
 
 #[cfg(test)]

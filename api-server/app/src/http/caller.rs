@@ -58,8 +58,14 @@ impl Caller {
         }
     }
 
-    /// True if the booking is the caller's.
-    pub fn owns(&self, booking: &Booking) -> bool {
+    /// True if the caller has no account: a guest, or whoever has a booking's secret link.
+    pub const fn is_guest(&self) -> bool {
+        self.token_issued_s.is_none() && self.scopes.is_none() && self.profile.is_none()
+    }
+
+    /// True if the caller is the booking's user. `access` decides whether that counts: the user of a desk sale is only
+    /// the clerk.
+    pub(crate) fn owns(&self, booking: &Booking) -> bool {
         booking.user == self.user && self.order.is_none_or(|order| order == booking.id)
     }
 

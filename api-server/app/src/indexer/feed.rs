@@ -142,6 +142,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.risk.tracker.observe(change);
+                    app.buyer_rules.observe(&change.kind);
                     seen = seen.max(change.revision);
                 }
                 app.idempotency_cache.advance_to(shard, seen);

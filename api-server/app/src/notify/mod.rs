@@ -20,6 +20,7 @@
 //!   resumes where it stopped.
 
 mod templates;
+mod ticket_change;
 mod trigger;
 
 use std::collections::BTreeSet;
@@ -33,8 +34,9 @@ use api_base::sms::{self, SmsSender, to_e164};
 use api_base::ticket_days::DaysByType;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::buyers::Order;
 use rowlock_client::consume::{Consumer, Handle};
-use rowlock_client::types::{Booking, BookingId, Change, Event, EventId, ShardId, UserEntry};
+use rowlock_client::types::{BookingId, Change, Event, EventId, ShardId, UserEntry};
 use rowlock_client::waitlist::WaitStanding;
 use rowlock_client::{Client, Error};
 use tokio::task::JoinSet;
@@ -124,7 +126,7 @@ impl Notifier {
 
     /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
     async fn notify(&self, id: BookingId, trigger: Trigger) -> Result<(), Error> {
-        let Some(booking) = none_if_missing(self.app.inventory.booking(id).await)? else {
+        let Some(booking) = none_if_missing(self.app.inventory.order(id).await)? else {
             return Ok(());
         };
         let event = none_if_missing(self.app.inventory.event(booking.event).await)?;
@@ -134,11 +136,14 @@ impl Notifier {
 
     async fn notify_recipients(
         &self,
-        booking: &Booking,
+        order: &Order,
         event: &Event,
         trigger: Trigger,
     ) -> Result<(), Error> {
-        if !trigger.still_applies(booking, event) {
+        let (booking, is_desk) = (&order.booking, order.desk);
+        let is_known =
+            matches!(trigger, Trigger::Changed(it) if it.needs_no_notice(booking, is_desk));
+        if is_known || !trigger.still_applies(booking, event) {
             return Ok(());
         }
         for recipient in trigger.recipients(booking, event) {
@@ -147,9 +152,12 @@ impl Notifier {
                 continue;
             }
             let public_url = &self.app.public_url;
-            // A booking sold at the desk belongs to the clerk, but its tickets go to the buyer.
+            // The user of a desk sale is only the clerk: its emails go to the buyer, or to nobody.
             let is_buyer = recipient == booking.user;
             let buyer = orders::buyer_email(booking).filter(|_| is_buyer);
+            if is_desk && is_buyer && buyer.is_none() {
+                continue;
+            }
             let order = buyer.and_then(|_| orders::link(&self.app, booking));
             // Guests get no receipt links: the page behind their secret link lists the receipts.
             let receipts = match &order {
@@ -183,10 +191,10 @@ impl Notifier {
         let (mut after, mut outcome, mut last_failed) = (0, Ok(()), false);
         loop {
             let began = Instant::now();
-            let page = self.app.inventory.bookings(id, after, PAGE_BOOKINGS).await?.value;
+            let page = self.app.inventory.orders(id, after, PAGE_BOOKINGS).await?.value;
             let last = page.items.last().map(|last| last.id.locator().seq());
             let (event, trigger) = (&event, Trigger::Rescheduled(reschedule));
-            let notify = |booking: Booking| {
+            let notify = |booking: Order| {
                 async move { self.notify_recipients(&booking, event, trigger).await }.boxed()
             };
             let sent = run_all(page.items.into_iter().map(notify).collect()).await;

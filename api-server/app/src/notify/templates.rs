@@ -44,6 +44,10 @@ impl Notification<'_> {
     fn places(&self) -> impl Iterator<Item = BookedPlace<'_>> {
         places(self.booking).filter(move |place| match self.trigger {
             Trigger::Received { place: number, .. } => place.number == number,
+            Trigger::Changed(change) => match change.place() {
+                Some(number) => place.number == number,
+                None => place.holder(self.booking) == self.recipient,
+            },
             Trigger::Sold
             | Trigger::Offered
             | Trigger::Refunded { .. }
@@ -81,6 +85,7 @@ impl Notification<'_> {
             Trigger::Sold
             | Trigger::Refunded { .. }
             | Trigger::PaidBack { .. }
+            | Trigger::Changed(_)
             | Trigger::TooLate => page,
         }
     }
@@ -96,6 +101,7 @@ impl Notification<'_> {
             | Trigger::Received { .. }
             | Trigger::Refunded { .. }
             | Trigger::TooLate
+            | Trigger::Changed(_)
             | Trigger::Rescheduled(_) => return String::new(),
         };
         let known = expected.filter(|it| self.is_buyer() && self.receipts.contains(it));
@@ -109,6 +115,7 @@ impl Notification<'_> {
         match self.trigger {
             Trigger::Sold | Trigger::Offered | Trigger::TooLate => true,
             Trigger::Rescheduled(_) => self.is_buyer(),
+            Trigger::Changed(_) => false,
             Trigger::Received { .. } | Trigger::Refunded { .. } | Trigger::PaidBack { .. } => false,
         }
     }
@@ -225,6 +232,7 @@ impl Notification<'_> {
                     money(refunded_amount(booking, refund))
                 ),
             ),
+            Trigger::Changed(change) => change.email_parts(booking),
             Trigger::TooLate => (
                 t!("Your payment came too late"),
                 t!("Your payment came when the time for these places was over, and others have them:")
@@ -279,7 +287,10 @@ impl Notification<'_> {
                 t!("{0}, {1}, is cancelled:", name, date)
             }
             Trigger::Rescheduled(_) => t!("{0} is on another date, {1}:", name, date),
-            Trigger::Refunded { .. } | Trigger::PaidBack { .. } | Trigger::TooLate => {
+            Trigger::Refunded { .. }
+            | Trigger::PaidBack { .. }
+            | Trigger::Changed(_)
+            | Trigger::TooLate => {
                 return None;
             }
         };

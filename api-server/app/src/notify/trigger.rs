@@ -11,6 +11,8 @@ use rowlock_client::types::{
 };
 use rowlock_client::waitlist::WaitlistChange;
 
+use super::ticket_change::TicketChange;
+
 /// Reason for a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trigger {
@@ -28,6 +30,8 @@ pub(super) enum Trigger {
     TooLate,
     /// The event was moved to another date.
     Rescheduled(Reschedule),
+    /// Tickets were exchanged, renewed, passed on or made void.
+    Changed(TicketChange),
 }
 
 /// Move of an event to another date.
@@ -69,7 +73,9 @@ impl PassedOver {
 impl Batch {
     pub(super) fn of(changes: &[Change]) -> Self {
         let mut batch = Self::default();
-        // Exchanges also sell and refund, but the user has just made them and needs no notification.
+        let changed = changes.iter().filter_map(TicketChange::of);
+        batch.bookings.extend(changed.map(|(booking, it)| (booking, Trigger::Changed(it))));
+        // Exchanges also sell, refund and transfer, but they have the notification above.
         for change in changes.iter().filter(|change| change.command != exchange::COMMAND) {
             if let ChangeKind::Terms { event, change: moved } = &change.kind
                 && let TermsChange::DateMoved { from_ms, to_ms } = *moved
@@ -82,7 +88,9 @@ impl Batch {
             {
                 batch.passed_over.insert(PassedOver { event: *event, entry, user });
             }
-            batch.bookings.extend(booking_trigger(&change.kind));
+            if !TicketChange::is_renewal(change) {
+                batch.bookings.extend(booking_trigger(&change.kind));
+            }
         }
         batch
     }
@@ -125,6 +133,7 @@ impl Trigger {
         match self {
             // Tickets that wait for a review are sent once they are approved.
             Self::Sold => is_sold && !are_tickets_withheld(booking),
+            Self::Changed(_) => is_sold,
             Self::Offered => booking.state == BookingState::Held,
             Self::Received { place, version } => {
                 is_sold && places(booking).any(|it| (it.number, it.version()) == (place, version))
@@ -148,6 +157,7 @@ impl Trigger {
                 let ticket = places(booking).find(|it| it.number == place);
                 recipients = ticket.iter().map(|ticket| ticket.holder(booking)).collect();
             }
+            Self::Changed(change) => recipients = vec![change.recipient(booking)],
             Self::Refunded { .. } if event.state != EventState::Cancelled => {}
             Self::Refunded { .. } | Self::Rescheduled(_) => {
                 recipients.extend(places(booking).map(|ticket| ticket.holder(booking)));
@@ -168,6 +178,7 @@ impl Trigger {
             Self::Received { place, version } => format!("ticket-{id}-{place}-{version}"),
             Self::Refunded { refund, .. } => format!("refund-{id}-{refund}"),
             Self::PaidBack { refund } => format!("paid-back-{id}-{refund}"),
+            Self::Changed(change) => change.dedup_key(id),
             Self::TooLate => format!("too-late-{id}"),
             Self::Rescheduled(Reschedule { revision, .. }) => format!("moved-{id}-{revision}"),
         };
@@ -199,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn duplicate_changes_notify_once_and_exchanges_do_not_notify() {
+    fn duplicate_changes_notify_once_and_an_exchange_is_no_sale() {
         let (booking, event) = (BookingId(5), EventId(9));
         let sold = |user| ChangeKind::SeatsSold {
             event,
@@ -218,7 +229,8 @@ mod tests {
             change(3, exchange::COMMAND, sold(UserId(4))),
         ]);
         let triggers: Vec<_> = batch.bookings.into_iter().collect();
-        assert_eq!(triggers, [(booking, Trigger::Sold)]);
+        let exchanged = Trigger::Changed(TicketChange::Exchanged { index: 3, by: None });
+        assert_eq!(triggers, [(booking, Trigger::Sold), (booking, exchanged)]);
         assert!(batch.reschedules.is_empty());
     }
 

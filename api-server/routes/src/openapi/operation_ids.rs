@@ -47,6 +47,7 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/bookings/{bookingId}/receipt.pdf", "downloadReceipt"),
     ("post", "/bookings/{bookingId}/confirm-direct", "confirmBookingDirectly"),
     ("post", "/bookings/{bookingId}/judgement", "judgeBooking"),
+    ("post", "/bookings/{bookingId}/new-codes", "renewTicketCodes"),
     ("post", "/bookings/{bookingId}/payment", "payBooking"),
     ("post", "/bookings/{bookingId}/promotion", "applyPromotion"),
     ("delete", "/bookings/{bookingId}/promotion", "takeOffPromotion"),

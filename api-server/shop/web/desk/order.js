@@ -4,7 +4,7 @@ import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { badge, dialog, doing, form, say } from "../shared/ui.js";
+import { ask, badge, dialog, doing, form, say } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
 import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
@@ -18,7 +18,7 @@ export default async function order({ order: id, me }) {
   const event = await api.get(`/events/${booking.eventId}`);
   // There are no receipts if nothing was paid, or no seller is named.
   const { receipts: papers = [] } = booking.confirmedAt ? await api.get(`/bookings/${booking.bookingId}/receipts`).catch(() => ({})) : {};
-  const buyer = booking.buyer ?? (booking.userId === me.id ? me : null);
+  const buyer = booking.buyer ?? (booking.userId === me.id && !booking.atDesk ? me : null);
   const isSold = booking.status === "CONFIRMED";
   const amount = (value) => money(value, booking.currency);
   const used = new Map((booking.tickets ?? []).map((ticket) => [ticket.place, ticket.status === "REDEEMED" || Boolean(ticket.leftAt)]));
@@ -62,7 +62,7 @@ function receipts(papers) {
 }
 
 function actions(booking, event, me, buyer) {
-  const isOwn = booking.userId === me.id;
+  const isOwn = booking.atDesk || booking.userId === me.id;
   return el(
     "section.card.stack",
     el("h2", t("Tickets")),
@@ -73,17 +73,24 @@ function actions(booking, event, me, buyer) {
         await api.post(`/bookings/${booking.bookingId}/resend`);
         say(buyer?.email ? t("The tickets are on their way to {0}.", buyer.email) : t("The tickets are on their way."));
       }),
+      isOwn && doing(t("New codes"), () => renewCodes(booking)),
       el("a.button", { href: `#/orders/${booking.bookingReference}/exchange` }, t("Change seats")),
       me.manages(event) && doing(t("Refund"), () => refundTickets(booking, buyer), "danger"),
     ),
   );
 }
 
+async function renewCodes({ bookingId }) {
+  if (!(await ask(t("New codes"), t("The tickets that the buyer has stop working. Print or send the new ones."), { action: t("Replace the codes"), danger: true }))) return;
+  await api.post(`/bookings/${bookingId}/new-codes`);
+  say(t("The tickets have new codes."));
+}
+
 function contact(booking, buyer, me) {
-  const isEditable = booking.buyer !== undefined || booking.userId === me.id;
+  const isEditable = booking.buyer !== undefined || booking.atDesk || booking.userId === me.id;
   const change = doing(t("Edit"), async () => {
     const done = await dialog(t("Who bought this"), (close) => [
-      el("p.soft", t("If the email address changes, the tickets are sent to the new one.")),
+      el("p.soft", t("If the email address changes, the tickets get new codes and are sent to the new address. Printed tickets then stop working.")),
       form(
         {
           action: t("Save"),

@@ -169,9 +169,9 @@ function returns(id, policy, currency, saved) {
 
 function limits(id, now, saved) {
   const whole = (label, name, value, hint) => field(label, { type: "number", name, value: value ?? "", min: 1, max: 1_000_000, optional: true, inputmode: "numeric", hint });
-  const send = async ({ order, held, single }) => {
+  const send = async ({ order, held, single, accounts, verified }) => {
     const bound = (text) => (text === "" ? undefined : Number(text));
-    await api.put(`/events/${id}/limits`, { maxPlacesPerOrder: bound(order), maxHeldPlaces: bound(held), maxLapsedHolds: now.maxLapsedHolds ?? undefined, noSingleSeats: single === "on" });
+    await api.put(`/events/${id}/limits`, { maxPlacesPerOrder: bound(order), maxHeldPlaces: bound(held), maxLapsedHolds: now.maxLapsedHolds ?? undefined, noSingleSeats: single === "on", accountsOnly: accounts === "on", verifiedOnly: verified === "on" });
     saved();
   };
   return el(
@@ -181,6 +181,8 @@ function limits(id, now, saved) {
       { action: t("Save limits"), main: false, send },
       el("div.columns", whole(t("Tickets in an order"), "order", now.maxPlacesPerOrder), whole(t("Held at once"), "held", now.maxHeldPlaces, t("By one person, before paying."))),
       el("label.check", el("input", { type: "checkbox", name: "single", checked: now.noSingleSeats }), t("Don't let buyers leave a single seat between others")),
+      el("label.check", el("input", { type: "checkbox", name: "accounts", checked: now.accountsOnly }), t("Sell online only to buyers with an account")),
+      el("label.check", el("input", { type: "checkbox", name: "verified", checked: now.verifiedOnly }), t("Sell online only to accounts with a confirmed email address")),
     ),
   );
 }

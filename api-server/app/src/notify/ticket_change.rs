@@ -1,0 +1,145 @@
+//! Changes to sold tickets that their holder may not have made, and the texts about them.
+
+use api_base::i18n::t;
+use rowlock_client::exchange;
+use rowlock_client::types::{Booking, BookingId, BookingState, Change, ChangeKind, UserId};
+
+/// Name of the command that changes a buyer.
+const SET_BUYER: &str = "set-buyer";
+
+/// A change to the tickets of a sold booking.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum TicketChange {
+    /// The user `by` exchanged places, with the command at log index `index`.
+    Exchanged {
+        index: u64,
+        by: Option<UserId>,
+    },
+    /// The same, for the `holder` of a transferred ticket.
+    ExchangedForHolder {
+        index: u64,
+        holder: UserId,
+    },
+    /// The tickets of `holder` got new codes.
+    Renewed {
+        holder: UserId,
+        version: u32,
+    },
+    /// The user `by` passed a ticket on.
+    PassedOn {
+        place: u32,
+        version: u32,
+        by: UserId,
+    },
+    Voided {
+        place: u32,
+    },
+}
+
+impl TicketChange {
+    pub(super) fn of(change: &Change) -> Option<(BookingId, Self)> {
+        let (index, is_exchange) = (change.index, change.command == exchange::COMMAND);
+        Some(match change.kind {
+            ChangeKind::SeatsSold { booking, .. }
+            | ChangeKind::PlacesChanged { booking, state: BookingState::Confirmed, .. }
+                if is_exchange =>
+            {
+                (booking, Self::Exchanged { index, by: change.principal })
+            }
+            ChangeKind::TicketTransferred { booking, place, to: holder, version } => {
+                let changed = match change.principal {
+                    _ if is_exchange => Self::ExchangedForHolder { index, holder },
+                    // The request that changes an address writes to the old one and the new one.
+                    _ if change.command == SET_BUYER => return None,
+                    Some(by) if by == holder => Self::Renewed { holder, version },
+                    by => Self::PassedOn { place, version, by: by? },
+                };
+                (booking, changed)
+            }
+            ChangeKind::TicketVoided { booking, place, .. } => (booking, Self::Voided { place }),
+            _ => return None,
+        })
+    }
+
+    /// True if the change is a transfer that gives a ticket to nobody new.
+    pub(super) fn is_renewal(change: &Change) -> bool {
+        matches!(change.kind, ChangeKind::TicketTransferred { to, .. }
+            if change.command == SET_BUYER || change.principal == Some(to))
+    }
+
+    /// Returns the user to notify. The booking's user stands for its buyer.
+    pub(super) fn recipient(self, booking: &Booking) -> UserId {
+        match self {
+            Self::Exchanged { .. } | Self::PassedOn { .. } => booking.user,
+            Self::ExchangedForHolder { holder, .. } | Self::Renewed { holder, .. } => holder,
+            Self::Voided { place } => {
+                let ticket = booking.extras.tickets.iter().find(|ticket| ticket.place == place);
+                ticket.and_then(|ticket| ticket.holder).unwrap_or(booking.user)
+            }
+        }
+    }
+
+    /// True if the recipient made the change, or has no part in it. The user of a desk sale is not its buyer.
+    pub(super) fn needs_no_notice(self, booking: &Booking, is_desk: bool) -> bool {
+        match self {
+            Self::Exchanged { by, .. } => !is_desk && by == Some(booking.user),
+            Self::PassedOn { by, .. } => !is_desk || by != booking.user,
+            Self::ExchangedForHolder { .. } | Self::Renewed { .. } | Self::Voided { .. } => false,
+        }
+    }
+
+    /// Returns the one place that the change is about; `None` if the email lists all of the recipient's places.
+    pub(super) const fn place(self) -> Option<u32> {
+        match self {
+            Self::PassedOn { place, .. } | Self::Voided { place } => Some(place),
+            Self::Exchanged { .. } | Self::ExchangedForHolder { .. } | Self::Renewed { .. } => None,
+        }
+    }
+
+    pub(super) fn dedup_key(self, booking: BookingId) -> String {
+        match self {
+            Self::Exchanged { index, .. } | Self::ExchangedForHolder { index, .. } => {
+                format!("exchange-{booking}-{index}")
+            }
+            Self::Renewed { version, .. } => format!("codes-{booking}-{version}"),
+            Self::PassedOn { place, version, .. } => format!("passed-{booking}-{place}-{version}"),
+            Self::Voided { place } => format!("void-{booking}-{place}"),
+        }
+    }
+
+    /// Returns the email's subject, and the text before and after the places.
+    pub(super) fn email_parts(self, booking: &Booking) -> (&'static str, String, String) {
+        let tickets = t!("Your new tickets are here, to print or to show:").to_owned();
+        let question = t!(
+            "Booking {0}\n\nIf that is wrong, ask whoever sold you the tickets.",
+            booking.id.reference()
+        );
+        let (subject, before, after) = match self {
+            Self::Exchanged { .. } | Self::ExchangedForHolder { .. } => (
+                t!("Your seats have changed"),
+                t!(
+                    "Your seats were changed, and the old tickets for them no longer work. You now have:"
+                ),
+                tickets,
+            ),
+            Self::Renewed { .. } => (
+                t!("New ticket codes"),
+                t!("Your unused tickets have new codes. The old codes no longer work."),
+                tickets,
+            ),
+            Self::PassedOn { .. } => (
+                t!("A ticket was passed on"),
+                t!(
+                    "The seller passed this ticket on to somebody else. Your code for it no longer works:"
+                ),
+                question,
+            ),
+            Self::Voided { .. } => (
+                t!("A ticket is no longer valid"),
+                t!("The organiser has made this ticket void:"),
+                question,
+            ),
+        };
+        (subject, before.to_owned(), after)
+    }
+}

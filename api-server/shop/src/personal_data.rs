@@ -1,0 +1,156 @@
+//! Pages on which people download and delete their data: that of an account, or that of one guest or desk booking.
+
+use api_app::app::App;
+use api_app::auth::emails;
+use api_app::http::Path;
+use api_app::{access, accounts};
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_routes::{buyers, export};
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use maud::{Markup, html};
+use rowlock_client::types::UserId;
+
+use crate::extractors::{BookingForm, IdentifiedVisitor};
+use crate::redirects::redirect_to_sign_in;
+use crate::template::{self, Notice};
+use crate::visitor::{SubmittedForm, Visitor};
+
+fn retained_note() -> Markup {
+    html! {
+        p.small.soft {
+            (t!("The booking itself stays, without your details. Receipts that were issued keep your name, since the \
+                 seller has to keep them."))
+        }
+    }
+}
+
+fn deleted_page(visitor: &Visitor) -> Response {
+    let title = t!("Your data is deleted");
+    let content = html! { p { a.button href="/" { (t!("All events")) } } };
+    template::page(visitor, StatusCode::OK, title, &template::card(title, &content))
+}
+
+pub(crate) async fn account(
+    State(app): State<App>,
+    IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
+) -> Result<Response, Problem> {
+    account_page(&app, &visitor, caller.user, None).await
+}
+
+async fn account_page(
+    app: &App,
+    visitor: &Visitor,
+    user: UserId,
+    notice: Option<&Notice>,
+) -> Result<Response, Problem> {
+    let email = app.inventory.user(user).await?.value.user.email;
+    let is_verified = app.inventory.account(user).await?.value.verified_ms != 0;
+    let title = t!("Your account and your data");
+    let card = html! {
+        p.strong { (email) }
+        @if !is_verified {
+            form.stack.tight method="post" action="/account/verify" {
+                (template::form_token_field(visitor))
+                p {
+                    (t!("This address is not confirmed. Once it is, this page also covers what you bought with it \
+                         without signing in."))
+                }
+                div { button type="submit" { (t!("Send the confirmation link again")) } }
+            }
+        }
+        p { a.button href="/account/export.json" { (t!("Download my data")) } }
+        form.stack method="post" action="/account/delete" {
+            (template::form_token_field(visitor))
+            h2 { (t!("Delete my account")) }
+            p { (t!("This can't be undone. Save the tickets that you still need first: they stay valid, but you can't open them here again.")) }
+            (retained_note())
+            label { (t!("Password")) input type="password" name="password" required autocomplete="current-password"; }
+            button.danger type="submit" { (t!("Delete my account")) }
+        }
+    };
+    let content = html! { (template::optional_notice(notice)) (template::card(title, &card)) };
+    Ok(template::page(visitor, Notice::status_of(notice), title, &content))
+}
+
+/// Downloads the data of the account, or of the booking if the visitor has its secret link.
+pub(crate) async fn download(
+    State(app): State<App>,
+    identified: IdentifiedVisitor,
+) -> Result<Response, Problem> {
+    export::download(&app, &identified.caller).await
+}
+
+pub(crate) async fn resend_verification(
+    State(app): State<App>,
+    form_data: SubmittedForm,
+) -> Result<Response, Problem> {
+    let visitor = form_data.visitor;
+    let Some(caller) = &visitor.account else { return Ok(redirect_to_sign_in("/account")) };
+    let user = app.inventory.user(caller.user).await?.value;
+    let notice = match emails::resend_verification(&app, &user).await {
+        Ok(()) => Notice { status: StatusCode::OK, text: t!("The link is on its way.").to_owned() },
+        Err(problem) => Notice::from(&problem),
+    };
+    account_page(&app, &visitor, caller.user, Some(&notice)).await
+}
+
+pub(crate) async fn delete_account(
+    State(app): State<App>,
+    form_data: SubmittedForm,
+) -> Result<Response, Problem> {
+    let mut visitor = form_data.visitor.clone();
+    let Some(caller) = visitor.account.take() else { return Ok(redirect_to_sign_in("/account")) };
+    if let Err(problem) = accounts::delete(&app, caller.user, form_data.password()).await {
+        let notice = Notice::from(&problem);
+        let page = account_page(&app, &form_data.visitor, caller.user, Some(&notice)).await;
+        return page.or(Err(problem));
+    }
+    let mut response = deleted_page(&visitor);
+    visitor.end_session(&mut response);
+    visitor.clear_hold_cookie(&mut response);
+    visitor.clear_order_tokens(&mut response);
+    Ok(response)
+}
+
+pub(crate) async fn booking(
+    State(app): State<App>,
+    IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let booking = access::own_booking(&app, &id, &caller).await?.value;
+    let (path, buyer) =
+        (format!("/bookings/{}", booking.id), booking.extras.buyer.unwrap_or_default());
+    let content = html! {
+        div.stack.tight {
+            @for line in [&buyer.name, &buyer.email, &buyer.phone, &buyer.address] {
+                @if !line.is_empty() { p.lines { (line) } }
+            }
+        }
+        p { a.button href={ (path) "/export.json" } { (t!("Download my data")) } }
+        form.stack method="post" action={ (path) "/forget" } {
+            (template::form_token_field(&visitor))
+            h2 { (t!("Delete my data")) }
+            p { (t!("This can't be undone. Save the tickets that you still need first: they stay valid, but you can't open them here again.")) }
+            (retained_note())
+            button.danger type="submit" { (t!("Delete my data")) }
+        }
+        p { a href=(path) { (t!("Back to the booking")) } }
+    };
+    Ok(template::page(
+        &visitor,
+        StatusCode::OK,
+        t!("Your data"),
+        &template::card(t!("Your data"), &content),
+    ))
+}
+
+pub(crate) async fn delete_buyer(
+    State(app): State<App>,
+    BookingForm { booking, caller, form_data }: BookingForm,
+) -> Result<Response, Problem> {
+    buyers::delete_buyer(&app, &caller, &booking.id.to_string()).await?;
+    Ok(deleted_page(&form_data.visitor))
+}
