@@ -51,6 +51,9 @@ struct NewTax {
     /// If true, the tax is charged besides the first other one that matches, such as a provincial tax besides a federal
     /// one. Each is computed on the net price.
     additional: Option<bool>,
+    /// Ignored, so that the taxes of an answer can be sent again as they are.
+    #[serde(rename = "unreachable")]
+    _unreachable: Option<bool>,
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -1,6 +1,7 @@
 //! The organisers' desk, in a real browser, as somebody uses it on their first day.
 
 use api_app::tokens::Role;
+use axum::http::Method;
 use serde_json::json;
 
 use crate::browser::{Browser, Screen};
@@ -99,6 +100,67 @@ async fn an_organiser_sells_and_refunds_on_their_first_day() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_organiser_sells_and_refunds_on_their_first_day_by_phone() {
     first_day(Screen::Phone).await;
+}
+
+/// A seat of 35.00 with taxes of 0.88 and 0.35 costs 36.23, and 36.25 in cash.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_organiser_adds_two_taxes_rounds_cash_and_refunds_an_amount() {
+    let server = Server::new();
+    let francs = json!({"currency": "CHF", "prices": {"Balcony": 35, "Floor": 35}});
+    let event = server.event_with(&server.venue().await, francs).await;
+    let begin = json!({"currency": "CHF", "cashFloat": 100});
+    assert_eq!(server.post("/shifts", "organiser", begin).await.status, 201);
+    let desk = format!("{}/desk/", server.serve().await);
+    let mut page = Browser::start(Screen::Desktop).await;
+    page.open(&format!("{desk}#token={}", server.token("organiser", Role::Organiser))).await;
+    page.see("Shifts").await;
+    page.run(&format!("location.hash = '#/events/{event}/prices'")).await;
+    for (at, percent) in ["2.5", "1"].into_iter().enumerate() {
+        page.click("Add a tax").await;
+        let fill = format!(
+            "{{ const it = document.querySelector('[name=percent{at}]'); it.value = {percent};
+            it.dispatchEvent(new Event('input')); document.querySelector('[name=included{at}]:checked')?.click(); }}"
+        );
+        page.run(&fill).await;
+    }
+    page.click("Save taxes").await;
+    page.see("Saved.").await;
+    page.check("two-taxes").await;
+
+    page.click("Sell").await;
+    page.fill("How many?", "1").await;
+    page.click("Hold the best seats").await;
+    page.see("36.23").await;
+    page.see("Rounded for cash").await;
+    page.check("cash-rounded").await;
+    page.run("document.querySelector('.stays [type=submit]').click()").await;
+    page.see("Next sale").await;
+    page.run("document.querySelector('a[href^=\"#/orders/\"]').click()").await;
+    page.click("Give money back").await;
+    page.fill("Amount in CHF", "10").await;
+    page.fill("Reason", "Pillar").await;
+    page.check("refund-amount").await;
+    page.click("Refund").await;
+    page.see("Left after refunds").await;
+    page.check("amount-refunded").await;
+    assert_eq!(server.get("/shifts", "organiser").await.at("/shifts/0/expected"), 126.25);
+
+    // The page asks for no difference, although the category is dearer now.
+    let dearer = Some(json!({"prices": {"Balcony": 65, "Floor": 65}}));
+    let prices = format!("/events/{event}/prices");
+    assert_eq!(server.call(Method::PUT, &prices, "organiser", "", dearer).await.status, 200);
+    let sold = server.get(&format!("/events/{event}/seats?status=SOLD"), "organiser").await;
+    page.click("Change seats").await;
+    page.click("Choose from a list").await;
+    let choose = format!(
+        "{{ const it = document.querySelector('details select'); it.value = '{}';
+        it.dispatchEvent(new Event('change')); document.querySelector('.seat-list button:enabled').click(); }}",
+        sold.text_at("/seats/0/section")
+    );
+    page.run(&choose).await;
+    page.check("exchange-at-price-paid").await;
+    page.run("document.querySelector('.stays button.main').click()").await;
+    page.see("The old tickets stop working").await;
 }
 
 /// If the page were started twice, the abandoned start could be the one that ends up on the screen.

@@ -120,6 +120,7 @@ async fn second_tax_is_charged_if_additional_and_named_as_unreachable_otherwise(
     let office = Office::new("CAD", 100).await;
     let set = ok(office.put("taxes", canadian_taxes(None)).await);
     assert!(set.text_at("/warnings/0").starts_with("taxes[1] (QST) is never charged"));
+    ok(office.put("taxes", json!({"taxes": set.at("/taxes")})).await);
     let prices = format!("/events/{}/prices", office.event);
     assert_eq!(office.server.get(&prices, "alice").await.at("/taxes/1/unreachable"), true);
     assert_eq!(office.hold(&[0]).await.at("/totalAmount"), 105.0);

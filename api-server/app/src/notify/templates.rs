@@ -211,17 +211,29 @@ impl Notification<'_> {
                     ),
                 },
             ),
-            Trigger::Refunded { amount, .. } => (
-                t!("Given back"),
+            Trigger::Refunded { amount, refund } => (
+                if booking.state == BookingState::Confirmed { t!("Your refund") } else { t!("Given back") },
                 self.refund_intro(),
                 match amount {
                     0 => t!("Booking {0}", reference),
+                    amount if is_paid_at_desk(booking, refund) => {
+                        t!("Booking {0}\n\nYou get {1} back from the organiser.", reference, money(amount))
+                    }
                     amount => t!(
                         "Booking {0}\n\nYou get {1} back, the way you paid. We write again once it is on its way.",
                         reference,
                         money(amount)
                     ),
                 },
+            ),
+            Trigger::PaidBack { refund } if is_paid_at_desk(booking, refund) => (
+                t!("Your refund is paid"),
+                self.refund_intro(),
+                t!(
+                    "Booking {0}\n\nThe organiser has paid {1} back.",
+                    reference,
+                    money(refunded_amount(booking, refund))
+                ),
             ),
             Trigger::PaidBack { refund } => (
                 t!("Your money is on its way"),
@@ -266,7 +278,7 @@ impl Notification<'_> {
         } else if self.booking.state == BookingState::RefundDue {
             t!("Your payment for these places came too late:")
         } else {
-            t!("Some of your places were returned. These are still yours:")
+            t!("This booking has a refund. These places are still yours:")
         };
         line.to_owned()
     }
@@ -296,6 +308,11 @@ impl Notification<'_> {
         };
         Some(Sms { to, text: line, link: self.link() })
     }
+}
+
+/// Returns true if the organiser pays the refund, perhaps in another way than the booking was paid.
+fn is_paid_at_desk(booking: &Booking, refund: u32) -> bool {
+    booking.extras.money.as_ref().is_some_and(|money| money.desk_refunds.contains(&refund))
 }
 
 /// Writes the email to a user who was skipped on a waitlist because they reached the purchase limit.

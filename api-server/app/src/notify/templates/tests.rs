@@ -216,9 +216,9 @@ fn emails_for_refunds() {
                way you paid. We write again once it is on its way.\nPAGE";
     let decided = Trigger::Refunded { refund: 0, amount: 8_000 };
     assert_email(decided, on, ANN, ("Given back", all));
-    let left = "Some of your places were returned. These are still yours:";
+    let left = "This booking has a refund. These places are still yours:";
     let some = all.replace("These places were returned:", left);
-    assert_email(decided, SOLD, ANN, ("Given back", &some));
+    assert_email(decided, SOLD, ANN, ("Your refund", &some));
     let paid = "These places were returned:\n\nBOTH\n\nBooking BKG\n\n€80.00 was paid back, \
                 the way you paid. Banks may take some days to show it.\nPAGE";
     assert_email(Trigger::PaidBack { refund: 0 }, on, ANN, ("Your money is on its way", paid));
