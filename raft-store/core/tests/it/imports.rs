@@ -228,7 +228,7 @@ fn cancellation_leaves_the_money_owed_by_the_organiser_and_ends_imports() {
         event: EVENT,
         grace_ms: 60_000,
     }));
-    assert_eq!(import(&mut world, &second), [Err(ErrorCode::CancellationPending)]);
+    assert_eq!(import(&mut world, &second), [Err(ErrorCode::SalePaused)]);
     world.now_ms += 60_000;
     assert_eq!(import(&mut world, &second), [Err(ErrorCode::EventStateConflict)]);
     world.answer(SYSTEM, 0, CommandKind::Life(LifeCommand::Tend { max: 10 })).unwrap();
