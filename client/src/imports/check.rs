@@ -61,7 +61,7 @@ impl Client {
         }
         if self.event_details(event).await?.value.cancellation.is_some() {
             let detail = "the event is about to be cancelled, and takes no orders";
-            return Err(refused(ErrorCode::CancellationPending, detail));
+            return Err(refused(ErrorCode::EventStateConflict, detail));
         }
         let by_number: BTreeMap<&str, &EarlierImport> =
             earlier.iter().map(|order| (order.number.as_str(), order)).collect();
