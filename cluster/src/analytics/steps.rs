@@ -12,7 +12,7 @@ use rowlock_client::types::{
     AreaLine, Booking, BookingId, BookingState, Change, ChangeKind, EventId, MoneyChange,
     SeatMapHash, SeatsReturned,
 };
-use rowlock_client::{Client, Error, exchange};
+use rowlock_client::{Client, Error, exchange, imports};
 
 use super::Row;
 use super::journal::Step;
@@ -169,6 +169,8 @@ impl Reader {
                 let known = self.event(*event).await?;
                 vec![Row { count, ..known.row(step, *event) }]
             }
+            // An imported order went through no step of this shop.
+            ChangeKind::SeatsHeld { .. } if command == imports::COMMAND => Vec::new(),
             ChangeKind::SeatsHeld { event, booking, seats, .. } if !exchanged => {
                 let known = self.event(*event).await?;
                 known.places("held", *event, *booking, (seats, areas), bookings.get(booking), 0)
@@ -179,7 +181,8 @@ impl Reader {
                 let receipts = found.and_then(|it| it.extras.money.as_ref()).map(|it| &it.receipts);
                 let at_desk = receipts.and_then(|it| it.first()).map(|receipt| receipt.amount);
                 let amount = at_desk.filter(|_| command == CONFIRM_DIRECT).unwrap_or(*amount);
-                known.places("paid", *event, *booking, (seats, areas), found, amount)
+                let step = if command == imports::COMMAND { "imported" } else { "paid" };
+                known.places(step, *event, *booking, (seats, areas), found, amount)
             }
             ChangeKind::SeatsReturned(returned) if !exchanged && command != RELEASE_PLACES => {
                 self.given_up(returned, bookings).await?

@@ -14,6 +14,7 @@ pub mod group;
 pub mod log;
 pub mod log_level;
 pub mod node;
+pub mod order;
 pub mod playground;
 pub mod status;
 pub mod token;
@@ -103,6 +104,8 @@ pub enum Command {
     Venue(venue::Args),
     /// Import a catalogue of concerts as events.
     Event(event::Args),
+    /// Take over the orders that another system has sold.
+    Order(order::Args),
     /// Show what happened to an event, and check that its history is complete.
     Audit(audit::Args),
     /// Show who follows the change feeds, and keep the feeds on disk.
@@ -236,6 +239,7 @@ async fn run(command: Command, context: Context) -> anyhow::Result<bool> {
         Command::Log(args) => log::run(&args, &context).await,
         Command::Venue(args) => venue::run(args, &context).await,
         Command::Event(args) => event::run(args, &context).await,
+        Command::Order(args) => order::run(args, &context).await,
         Command::Audit(args) => audit::run(args, &context).await,
         Command::Feed(args) => feed::run(args, &context).await,
         Command::Workload(args) => workload::run(&args, &context).await,
