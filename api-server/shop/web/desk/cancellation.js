@@ -19,10 +19,10 @@ const CHECK_SECONDS = 5;
 /** Returns the paragraphs that say what a cancellation does to tickets and money. */
 async function consequences(event) {
   const [taken, { events }] = await Promise.all([api.get(`/events/${event.id}/money`), api.get("/reports/sales", { events: event.id })]);
-  const back = taken.provider + taken.cash + taken.card + taken.invoice - taken.refunded - taken.chargedBack;
+  const back = taken.provider + taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) - taken.refunded - taken.chargedBack;
   const tickets = t("{0} will stop working.", count(events[0].total.tickets, "ticket"));
   const owed = back > 0 ? t("{0} Their buyers get {1} back.", tickets, money(back, taken.currency)) : t("{0} Nothing has to be paid back.", tickets);
-  const cash = taken.cash + taken.card + taken.invoice > 0 && t("What was paid at the desk has to be given back there; the list of orders shows to whom.");
+  const cash = taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) > 0 && t("What was paid at the desk has to be given back there; the list of orders shows to whom.");
   return [t("{0} Everybody who has tickets gets an email.", owed), cash].filter(Boolean);
 }
 

@@ -10,13 +10,13 @@ import { eventHead, placesOf, reload, ticketCount } from "./parts.js";
 
 const PAGE = 500;
 
-/** Returns all sold orders that cost nothing. */
+/** Returns all sold orders that cost nothing, except imported ones. */
 async function guestsOf(id) {
   const found = [];
   let cursor;
   do {
     const page = await api.get(`/events/${id}/bookings`, { status: "CONFIRMED", limit: PAGE, cursor });
-    found.push(...page.bookings.filter(({ totalAmount }) => totalAmount === 0));
+    found.push(...page.bookings.filter(({ totalAmount, oldOrderNumber }) => totalAmount === 0 && !oldOrderNumber));
     cursor = page.nextCursor;
   } while (cursor);
   return found;

@@ -15,6 +15,7 @@ const PAGES = [
   ["events/:event", () => import("./overview.js")],
   ["events/:event/sell", () => import("./sell.js")],
   ["events/:event/orders", () => import("./orders.js")],
+  ["events/:event/import", () => import("./import-orders.js")],
   ["events/:event/write", () => import("./write.js")],
   ["events/:event/guests", () => import("./guests.js")],
   ["events/:event/seats", () => import("./hold-back.js")],

@@ -8,6 +8,7 @@ import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { blocksOf } from "./blocks.js";
 import { drawing } from "./draw-hall.js";
+import { textOf } from "./file-text.js";
 import { hallMap } from "./hall-map.js";
 import { ownerField } from "./owner.js";
 import { mapOf, newPart, planOf } from "./plan.js";
@@ -155,17 +156,6 @@ function zones() {
   const own = ownZone();
   const known = [...new Set([own, ...all, "UTC"])].sort();
   return select({ name: "timeZone" }, known.map((zone) => [zone, zone.replaceAll("_", " ")]), own);
-}
-
-/** Spreadsheet files often have the legacy encoding of their country. */
-async function textOf(file) {
-  const bytes = new Uint8Array(await file.arrayBuffer());
-  const wide = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : null;
-  try {
-    return new TextDecoder(wide ?? "utf-8", { fatal: true }).decode(bytes);
-  } catch {
-    return new TextDecoder("windows-1252").decode(bytes);
-  }
 }
 
 function partsEditor(parts, changed) {

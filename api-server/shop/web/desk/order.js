@@ -44,6 +44,7 @@ export default async function order({ order: id, me }) {
             el("tfoot", booking.refunds && booking.paidAmount ? [end(t("Paid in all"), booking.paidAmount), end(t("Left after refunds"), booking.remainingAmount)] : end(t("Total"), booking.totalAmount)),
           ),
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
+          booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
           booking.paymentId && el("p.small.soft", t("Paid online · {0}", booking.paymentId)),
           me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Give money back"), () => refundAmount(booking))),
         ),

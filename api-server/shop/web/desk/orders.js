@@ -54,5 +54,5 @@ export default async function orders({ event: id, me, query }) {
   const sales = doing(t("Download sales by day"), async () => {
     download(await api.file("/reports/sales", { events: id, by: "day", format: "csv", separator: separator() }), `${event.name}, sales.csv`);
   });
-  return el("div.stack.wide", eventHead(event, me, "orders"), el("section.card.stack", search), list, el("div.line", table, me.manages(event) && sales, me.manages(event) && el("a.button", { href: `#/events/${id}/write` }, t("Write to ticket holders"))));
+  return el("div.stack.wide", eventHead(event, me, "orders"), el("section.card.stack", search), list, el("div.line", table, me.manages(event) && sales, me.manages(event) && el("a.button", { href: `#/events/${id}/write` }, t("Write to ticket holders")), me.manages(event) && el("a.button", { href: `#/events/${id}/import` }, t("Import orders"))));
 }

@@ -70,10 +70,10 @@ function publishCard(event) {
 
 function moneyTable(taken) {
   const row = (words, value, always) => (always || value !== 0) && el("tr", el("td", words), el("td.number", money(value, taken.currency)));
-  const total = taken.provider + taken.cash + taken.card + taken.invoice - taken.refunded - taken.chargedBack;
+  const total = taken.provider + taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) - taken.refunded - taken.chargedBack;
   return el(
     "table.bill",
-    el("tbody", row(t("Online"), taken.provider, true), row(t("Cash"), taken.cash), row(t("Card at the desk"), taken.card), row(t("Invoice"), taken.invoice), row(t("Refunded"), -taken.refunded), row(t("Charged back by banks"), -taken.chargedBack)),
+    el("tbody", row(t("Online"), taken.provider, true), row(t("Cash"), taken.cash), row(t("Card at the desk"), taken.card), row(t("Invoice"), taken.invoice), row(t("Imported orders"), taken.imported ?? 0), row(t("Refunded"), -taken.refunded), row(t("Charged back by banks"), -taken.chargedBack)),
     el("tfoot", el("tr", el("th", { scope: "row" }, t("You keep")), el("td.number", money(total, taken.currency)))),
   );
 }

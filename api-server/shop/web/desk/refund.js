@@ -16,7 +16,7 @@ const saleTender = ({ paymentId, receipts = [] }) => (!paymentId && receipts.fin
 
 function tenderField(booking) {
   const sold = saleTender(booking);
-  const first = ["", sold ? t("Later") : t("The way it was paid")];
+  const first = ["", sold || booking.oldOrderNumber ? t("Later") : t("The way it was paid")];
   return field(t("How does the money go back?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you pay back yourself counts in your shift.") });
 }
 

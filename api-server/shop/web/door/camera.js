@@ -1,4 +1,4 @@
-// Reads QR codes from the camera's pictures: with the browser's own decoder if it has one, else with ZXing.
+// Reads codes from the camera's pictures: with the browser's own decoder if it has one, else with ZXing.
 
 import { t } from "../shared/texts.js";
 
@@ -8,23 +8,26 @@ const SAME_CODE_MS = 2_000;
 const GAP_MS = 60;
 /** Size at which pictures are decoded: tickets have dense codes, of up to 53 by 53 squares. */
 const READ_PX_MAX = 1_080;
+/** Kinds of codes that other systems print, by the browser's names. `decoder.js` has ZXing's. */
+const OLD_FORMATS = ["aztec", "code_128", "code_39", "data_matrix", "ean_13", "ean_8", "itf", "pdf417", "upc_a"];
 
-/** Returns a function that decodes the code in a video's picture: of several, the one nearest to the middle. */
+/** Returns a function that decodes the code in a video's picture: of several, the one nearest to the middle. It reads QR codes, and with `anyKind` other barcodes too. */
 async function reader() {
   const formats = (await globalThis.BarcodeDetector?.getSupportedFormats().catch(() => [])) ?? [];
   if (formats.includes("qr_code")) {
     const detector = new BarcodeDetector({ formats: ["qr_code"] });
-    return async (video) => {
+    const wide = new BarcodeDetector({ formats: ["qr_code", ...OLD_FORMATS.filter((format) => formats.includes(format))] });
+    return async (video, anyKind) => {
       const { videoWidth: width, videoHeight: height } = video;
       const off = ({ boundingBox: box }) => Math.hypot(box.x + (box.width - width) / 2, box.y + (box.height - height) / 2);
-      const codes = await detector.detect(video);
+      const codes = await (anyKind ? wide : detector).detect(video);
       return codes.sort((a, b) => off(a) - off(b)).slice(0, 1).map((code) => code.rawValue);
     };
   }
   // This address is below the page's own, or the service worker would not serve it offline.
   const worker = new Worker("/door/decoder.js");
   const context = document.createElement("canvas").getContext("2d", { willReadFrequently: true });
-  return (video) =>
+  return (video, anyKind) =>
     new Promise((done, fail) => {
       const { videoWidth: width, videoHeight: height } = video;
       const side = Math.min(width, height);
@@ -35,7 +38,7 @@ async function reader() {
       const picture = context.getImageData(0, 0, size, size);
       worker.onmessage = ({ data }) => done(data);
       worker.onerror = (event) => fail(new Error(event.message));
-      worker.postMessage(picture, [picture.data.buffer]);
+      worker.postMessage({ picture, anyKind }, [picture.data.buffer]);
     });
 }
 
@@ -49,8 +52,8 @@ export function explain(error) {
   return t("The camera can't be opened. Another app may be using it.");
 }
 
-/** Shows the camera in `video` and calls `found` with each new code. */
-export async function start(video, found) {
+/** Shows the camera in `video` and calls `found` with each new code. While `anyKind()` is true, it reads more than QR codes. */
+export async function start(video, found, anyKind) {
   let stream = null;
   let device = "";
   let isOn = true;
@@ -73,7 +76,7 @@ export async function start(video, found) {
     if (!isOn) return;
     const started = performance.now();
     if (!document.hidden && video.readyState >= 2) {
-      const texts = await read(video).catch(() => []);
+      const texts = await read(video, anyKind()).catch(() => []);
       for (const text of isOn ? texts : []) {
         const isSame = Date.now() - (seen.get(text) ?? 0) < SAME_CODE_MS;
         seen.set(text, Date.now());

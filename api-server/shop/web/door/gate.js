@@ -47,6 +47,8 @@ let takesTests = false;
 /** Tickets of the door list, and the last known use of each ticket; both by ticket id. */
 let list = new Map();
 const used = new Map();
+/** Ids of imported tickets, by the hashes of their old barcodes. */
+let oldBarcodes = new Map();
 /** Time from which the door list knows every use that this phone knew then; 0: none. */
 let listFrom = 0;
 /** Numbers of scans whose request to the server is under way. */
@@ -111,7 +113,10 @@ export function close() {
   at.event = null;
 }
 
-const keepList = (tickets) => (list = new Map(tickets.map((ticket) => [ticket.ticketId, ticket])));
+function keepList(tickets) {
+  list = new Map(tickets.map((ticket) => [ticket.ticketId, ticket]));
+  oldBarcodes = new Map(tickets.filter((ticket) => ticket.oldBarcodeHash).map((ticket) => [ticket.oldBarcodeHash, ticket.ticketId]));
+}
 
 /** Reads the keys and the door list, so that this phone can work offline. */
 export const prepare = () => (preparing ??= readAll().finally(() => (preparing = null)));
@@ -193,14 +198,27 @@ export const lose = (error = new api.Unanswered()) => {
 export async function admit(text, typed = false) {
   const ticket = parse(text);
   if (ticket && (await isSigned(ticket, keys))) return record(await ask({ code: ticket.code }, ticket));
-  // The server can correct letters that a keyboard changed, and knows keys that are newer than this phone's.
-  if (at.online && (ticket || typed)) return record(await ask({ code: text.trim() }, null));
+  const imported = await withOldBarcode(text);
+  // An old barcode stands for the first code of its ticket.
+  if (imported) return record(await ask({ code: text.trim() }, { ticketId: imported.ticketId, eventId: at.event.id, version: 0 }));
+  // The server can correct letters that a keyboard changed, and knows keys and old barcodes that are newer than this phone's.
+  if (at.online && text.trim()) return record(await ask({ code: text.trim() }, null));
   if (ticket) return record(refused(t("This ticket was not signed by this shop.")));
   return record(refused(typed ? t("Not readable. Check the scanner's keyboard settings.") : t("This is no ticket of this shop.")));
 }
 
 /** True if the door list has `text` as the barcode of a ticket that was sold in another system. */
-export const isOldBarcode = async () => false;
+export const isOldBarcode = async (text) => Boolean(await withOldBarcode(text));
+
+/** True if tickets of the door list have barcodes of another system. */
+export const hasOldBarcodes = () => oldBarcodes.size > 0;
+
+/** Returns the ticket of the door list whose old barcode is `text`. The list has only hashes. */
+async function withOldBarcode(text) {
+  if (!hasOldBarcodes()) return undefined;
+  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(`${at.event.id}:${text.trim()}`));
+  return list.get(oldBarcodes.get(Array.from(new Uint8Array(hash, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("")));
+}
 
 /** Judges a ticket of the door list. */
 export async function admitListed(ticketId) {

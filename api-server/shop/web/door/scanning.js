@@ -177,7 +177,7 @@ export function scanning({ leave }) {
     stayAwake();
     fill(view, el("p.waits", t("Opening the camera…")));
     try {
-      eye = await camera.start(video, (text) => judge(gate.admit(text)));
+      eye = await camera.start(video, (text) => judge(gate.admit(text)), gate.hasOldBarcodes);
       const torch = el("button", { type: "button", "aria-pressed": "false", onclick: () => {
         const isLit = torch.getAttribute("aria-pressed") === "false";
         torch.setAttribute("aria-pressed", String(isLit));

@@ -1,0 +1,138 @@
+// Takes over the orders that another system has sold: a file is checked, corrected until it has no problem, and imported.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { money, number } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+import { ask, doing, field, figures, form, select } from "../shared/ui.js";
+import { textOf } from "./file-text.js";
+import { eventHead } from "./parts.js";
+
+const BYTES_MAX = 32 << 20;
+/** Orders that one request imports. The server reads the whole file each time, so a large one takes larger steps. */
+const STEP_MIN = 500;
+const STEPS = 20;
+const PROBLEMS_PAGE = 100;
+const MEANINGS = [
+  ["order", t("Order number")], ["barcode", t("Barcode")], ["price", t("Price paid")], ["section", t("Section")], ["row", t("Row")],
+  ["seat", t("Seat")], ["area", t("Standing area")], ["quantity", t("Quantity")], ["type", t("Ticket type")], ["status", t("Status")],
+  ["name", t("Name")], ["firstname", t("First name")], ["lastname", t("Last name")], ["email", t("Email")], ["phone", t("Phone")],
+  ["address", t("Address")], ["postcode", t("Postcode")], ["city", t("City")], ["country", t("Country")], ["currency", t("Currency")],
+  ["event", t("Event")], ["date", t("Date of the event")],
+];
+
+/** A table of problems. The first hundred are shown at once. */
+function problemTable({ problems, problemCount }) {
+  const body = el("tbody");
+  const heads = [t("Line"), t("Column"), t("Problem")];
+  const row = ({ line, column, header, detail }) => el("tr", [line, column ? `${column} (${header})` : "", detail].map((text, at) => el("td", { "data-label": heads[at] }, text)));
+  const more = el("button", { type: "button", onclick: () => add() }, t("Show more"));
+  const add = () => {
+    body.append(...problems.slice(body.children.length, body.children.length + PROBLEMS_PAGE).map(row));
+    more.hidden = body.children.length === problems.length;
+  };
+  add();
+  return [
+    el("p.notice.danger", { role: "alert" }, t("Problems: {0}. Correct the file or its columns, and check it again.", number(problemCount))),
+    el("table.cards", el("thead", el("tr", heads.map((head) => el("th", { scope: "col" }, head)))), body),
+    el("div", more),
+  ];
+}
+
+export default async function importOrders({ event: id, me }) {
+  const event = await api.get(`/events/${id}`);
+  const file = el("input", { type: "file", name: "file", required: true, accept: ".csv,.tsv,.txt" });
+  const mapper = el("details", { hidden: true });
+  const result = el("div.stack");
+  /** The columns that were chosen by hand, by meaning. */
+  let chosen = {};
+
+  const send = (upload, query) => {
+    const rules = Object.entries(upload.chosen).map(([meaning, header]) => `"${meaning}=${header.replaceAll('"', '""')}"`);
+    return api.post(`/events/${id}/bookings/import?${new URLSearchParams({ ...query, ...(rules.length > 0 && { columns: rules.join(",") }) })}`, { orderList: upload.text });
+  };
+
+  function showColumns(headers, read, isOpen) {
+    const one = ([meaning, label]) => {
+      const found = !chosen[meaning] && read.find((column) => column.meaning === meaning)?.header;
+      const choices = [["", found ? t("Found: {0}", found) : t("Find by its header")], ["-", t("None")], ...[...new Set(headers)].map((header) => [header, header])];
+      const input = select({ "data-meaning": meaning }, choices, chosen[meaning] ?? "");
+      input.addEventListener("change", () => {
+        if (input.value) chosen[meaning] = input.value;
+        else delete chosen[meaning];
+        fill(result);
+      });
+      return field(label, { as: input });
+    };
+    fill(mapper, el("summary", t("Columns")), el("div.columns", MEANINGS.map(one)));
+    Object.assign(mapper, { hidden: false, open: mapper.open || isOpen });
+  }
+
+  function showResult(upload, answer) {
+    const { orders, tickets, barcodes, totalAmount, currency, cancelledLines, alreadyImported, remaining, notes, unusedColumns, problemCount } = answer;
+    const remarks = [...notes, unusedColumns.length > 0 && t("Not read: {0}", unusedColumns.join(", "))].filter(Boolean);
+    const start = () => el("div", doing(t("Import {0} orders", number(remaining)), () => run(upload, answer), "main"));
+    fill(
+      result,
+      el(
+        "section.card.stack",
+        el("h2", t("In this file")),
+        figures([
+          [number(orders), t("Orders")], [number(tickets), t("Tickets")], [number(barcodes), t("Barcodes")], [money(totalAmount, currency), t("Price paid")],
+          alreadyImported > 0 && [number(alreadyImported), t("Imported before")], cancelledLines > 0 && [number(cancelledLines), t("Cancelled lines, left out")],
+        ]),
+        remarks.length > 0 && el("ul.small", remarks.map((remark) => el("li", remark))),
+        problemCount > 0 ? problemTable(answer) : remaining > 0 ? start() : el("p.notice", { role: "status" }, t("All orders of this file are imported.")),
+      ),
+    );
+  }
+
+  async function run(upload, checked) {
+    const effects = t("Their places are sold at once, and their old barcodes let in. Buyers get no email. Only a refund undoes this.");
+    if (!(await ask(t("Import {0} orders", number(checked.remaining)), effects, { action: t("Import") }))) return;
+    const bar = el("progress", { max: checked.remaining, value: 0, "aria-label": t("Importing") });
+    fill(result, el("section.card.stack", el("h2", t("Importing")), bar, el("p.small.soft", t("If this is interrupted, import the same file again. Nothing is imported twice."))));
+    const limit = Math.max(STEP_MIN, Math.ceil(checked.remaining / STEPS));
+    try {
+      for (let left = checked.remaining; left > 0; bar.value = checked.remaining - left) left = (await send(upload, { limit })).remaining;
+    } catch (problem) {
+      showResult(upload, problem.body?.problems ? problem.body : checked);
+      if (!problem.body?.problems) throw problem;
+      return;
+    }
+    const done = el("p.notice", { role: "status" }, t("{0} orders are imported.", number(checked.remaining)));
+    fill(result, done, el("div", el("a.button.main", { href: `#/events/${id}/orders` }, t("Orders"))));
+  }
+
+  async function check() {
+    fill(result);
+    if (file.files[0].size > BYTES_MAX) throw new api.Problem(413, { detail: t("The file has more than 32 MB. Split it between two orders.") });
+    const upload = { text: await textOf(file.files[0]), chosen: { ...chosen } };
+    try {
+      const answer = await send(upload, { dryRun: true });
+      showColumns([...answer.columns.map(({ header }) => header), ...answer.unusedColumns], answer.columns, false);
+      showResult(upload, answer);
+    } catch (problem) {
+      if (problem.body?.headers) showColumns(problem.body.headers, [], true);
+      throw problem;
+    }
+  }
+
+  file.addEventListener("change", () => {
+    chosen = {};
+    mapper.hidden = true;
+    fill(result);
+  });
+  const hint = t("A CSV file with a line for each ticket: order number, section, row and seat or a standing area, price paid and barcode. At most 100,000 tickets.");
+  return el(
+    "div.stack.wide",
+    eventHead(event, me, "orders"),
+    el(
+      "section.card.stack",
+      el("h2", t("Import orders")),
+      el("p", t("Take over the tickets that another system has sold for this event. Stop that system's sale first, and import before you publish here.")),
+      form({ action: t("Check the file"), main: false, send: check }, field(t("Sold tickets"), { as: file, hint }), mapper),
+    ),
+    result,
+  );
+}
