@@ -36,6 +36,8 @@ pub type Rate = (String, u32, bool);
 
 /// Name of the negative line that takes back what several rates count, so that the lines add up.
 const OVERLAP_NAME: &str = "(taxed more than once)";
+/// Name of the line for orders that another system has sold and taxed.
+const IMPORTED_NAME: &str = "(imported)";
 
 /// Amount paid at a rate, including the tax, and the tax.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,6 +60,8 @@ pub struct Sums {
     pub charged_back: u64,
     /// Fees that were withheld from the refunds of returned places. They are part of `net`.
     pub return_fees: u64,
+    /// Amount that another system took for imported orders. It is part of `gross`.
+    pub imported: u64,
 }
 
 impl Sums {
@@ -69,6 +73,7 @@ impl Sums {
         self.refunded += other.refunded;
         self.charged_back += other.charged_back;
         self.return_fees += other.return_fees;
+        self.imported += other.imported;
     }
 
     /// Returns the net revenue. It can be negative, since a day's refunds may be for earlier sales.
@@ -176,10 +181,15 @@ impl<'a> ReportBuilder<'a> {
             split(its.charged_back, kept),
             split(its.return_fees, returned),
         ];
+        let gross: Vec<u64> = (0..values.len())
+            .map(|at| price[at] + rest[at] + of_amounts[at] + of_places[at])
+            .collect();
+        let imported = split(its.imported, &gross);
         for (at, name) in values.into_keys().enumerate() {
             let refunded = of_amounts[at] + of_places[at];
             let sums = Sums {
-                gross: price[at] + rest[at] + refunded,
+                gross: gross[at],
+                imported: imported[at],
                 refunded,
                 charged_back: charged_back[at],
                 return_fees: return_fees[at],
@@ -213,7 +223,8 @@ impl<'a> ReportBuilder<'a> {
             }
         }
         if rest != 0 {
-            add((String::new(), 0, true), rest, 0);
+            let name = if its.imported == 0 { "" } else { IMPORTED_NAME };
+            add((name.to_owned(), 0, true), rest, 0);
         }
     }
 
@@ -269,6 +280,7 @@ fn booking_sums(booking: &Booking) -> Sums {
         refunded: booking.extras.refunds.iter().map(|refund| refund.amount).sum(),
         charged_back: unreversed_chargebacks(booking).map(|taken| taken.order.amount).sum(),
         return_fees: money.map_or(0, |money| money.return_fees),
+        imported: booking.old_order_number().and(receipts.first()).map_or(0, |sale| sale.amount),
     }
 }
 
@@ -316,6 +328,8 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
         names.extend(["bookings", "complimentary"]);
     }
     names.extend(["tickets", "gross", "refunded", "charged_back", "net", "return_fees"]);
+    let has_imports = reports.iter().any(|report| report.total.imported != 0);
+    names.extend(has_imports.then_some("imported"));
     let mut out = csv.header(&names);
     for report in reports {
         for (name, sums) in &report.rows {
@@ -332,6 +346,7 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
             cells.extend([money(sums.refunded), money(sums.charged_back)]);
             let net = csv.amount(signed(sums.net(), &report.currency));
             cells.extend([net, money(sums.return_fees)]);
+            cells.extend(has_imports.then(|| money(sums.imported)));
             out.push_str(&csv.line(&cells));
         }
     }

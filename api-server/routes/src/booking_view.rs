@@ -98,6 +98,9 @@ pub(crate) struct BookingView {
     decline_reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tickets: Option<Vec<TicketView>>,
+    /// The order's number in the system that sold it. Only imported bookings have it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_order_number: Option<String>,
     /// Payments that were taken without a payment provider, such as at the desk.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     receipts: Vec<ReceiptView>,
@@ -244,6 +247,7 @@ impl BookingView {
                 .then(|| time::rfc3339(booking.confirmed_ms)),
             decline_reason: (!paid && !declined.is_empty()).then_some(declined),
             tickets: confirmed.then(|| ticket_views(app, booking, layout)),
+            old_order_number: booking.old_order_number().map(str::to_owned),
             receipts: ReceiptView::list_of_booking(booking, is_manager),
             chargebacks: if is_manager {
                 ChargebackView::list_of_booking(booking)
@@ -450,7 +454,10 @@ impl ReceiptView {
             reason: non_empty(&it.reason).filter(|_| is_manager),
         };
         let money = booking.extras.money.as_deref();
-        money.map_or_else(Vec::new, |money| money.receipts.iter().map(view).collect())
+        // The first payment of an imported booking was taken by the other system.
+        let imported = usize::from(booking.old_order_number().is_some());
+        money
+            .map_or_else(Vec::new, |money| money.receipts.iter().skip(imported).map(view).collect())
     }
 }
 

@@ -225,6 +225,10 @@ pub(crate) struct RevenueView {
     card: Amount,
     #[schema(value_type = f64)]
     invoice: Amount,
+    /// Amount that another system took for imported orders. Missing if it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    imported: Option<Amount>,
     /// Refunds, paid or still owed.
     #[schema(value_type = f64)]
     refunded: Amount,
@@ -243,7 +247,7 @@ pub(crate) struct RevenueView {
 }
 
 impl RevenueView {
-    fn of(event: &Event, sums: &EventMoney) -> Self {
+    fn of(event: &Event, (sums, imported): &(EventMoney, u64)) -> Self {
         let amount = |minor| Amount::new(minor, &event.spec.currency);
         Self {
             event_id: event.id.to_string(),
@@ -252,6 +256,7 @@ impl RevenueView {
             cash: amount(sums.cash),
             card: amount(sums.card),
             invoice: amount(sums.invoice),
+            imported: (*imported != 0).then(|| amount(*imported)),
             refunded: amount(sums.refunded),
             owed: amount(sums.owed),
             charged_back: amount(sums.charged_back),
@@ -274,6 +279,6 @@ pub(crate) async fn revenue(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let event = access::event(&app, &id, &caller, Permission::Manage).await?.value;
-    let found = app.inventory.event_money(event.id).await?;
+    let found = app.inventory.event_money_with_imports(event.id).await?;
     Ok(reply::json_at(StatusCode::OK, found.at, &RevenueView::of(&event, &found.value)))
 }

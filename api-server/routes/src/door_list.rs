@@ -23,6 +23,7 @@ use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::event_bookings::read_page;
+use crate::old_barcodes::OldBarcodes;
 use crate::tickets::status;
 use crate::user_view::PersonView;
 use crate::values;
@@ -65,6 +66,10 @@ struct DoorListTicketView {
     status: &'static str,
     /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
     version: u32,
+    /// Only for an imported ticket, while its old barcode is valid: the first 16 bytes, in hexadecimal, of the SHA-256 of
+    /// the event's id, a colon and the barcode.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_barcode_hash: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     redeemed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -93,6 +98,7 @@ struct PageData<'a> {
     layout: &'a Layout,
     terms: &'a EventTerms,
     visits: BTreeMap<(BookingId, u32), TicketVisit>,
+    old_barcodes: OldBarcodes,
     now_ms: u64,
 }
 
@@ -129,6 +135,7 @@ impl DoorListTicketView {
             seat: SeatLabel::of_place(page.layout, place.kind),
             status: status(booking, place, holder),
             version: place.version(),
+            old_barcode_hash: page.old_barcodes.hash_of(booking, place),
             redeemed_at: redeemed_at.map(time::rfc3339),
             door,
             came: redeemed_at.is_some() || visit.is_some(),
@@ -210,7 +217,8 @@ pub(crate) async fn list(
     let visits = app.inventory.visits(event, &scanned).await?.into_iter();
     let visits = visits.map(|visit| ((visit.booking, visit.place), visit)).collect();
     let now_ms = terms.at.log_time_ms.max(time::now_ms());
-    let page = PageData { layout: &layout, terms: &terms.value, visits, now_ms };
+    let old_barcodes = OldBarcodes::of(&app, event, &bookings).await?;
+    let page = PageData { layout: &layout, terms: &terms.value, visits, old_barcodes, now_ms };
     let (people, context) = (&people, &page);
     let tickets = bookings.iter().flat_map(|booking| {
         places(booking).map(move |place| DoorListTicketView::of(booking, place, people, context))

@@ -3,7 +3,7 @@
 use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
-use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::http::{Caller, IdempotencyKey, Json, Path, card_in_text, reply};
 use api_app::layout::SeatLabel;
 use api_app::payment::after_restore;
 use api_base::places::{BookedPlace, places, ticket_item, ticket_type_name};
@@ -24,7 +24,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
 use crate::tickets::{code_payload, is_test_ticket_in_live_mode, place_of, status};
-use crate::values;
+use crate::{old_barcodes, values};
 
 endpoints![redeem, leave, unredeem];
 
@@ -38,7 +38,7 @@ pub(crate) const REDEEM_ROUTE: &str = "POST /tickets/redeem";
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Scan {
-    /// The content of the ticket's QR code. Exactly one of `code`, `ticketId` and `bookingReference` is required.
+    /// The content of the ticket's QR code, or the old barcode of an imported ticket, which needs `eventId`. Exactly one of `code`, `ticketId` and `bookingReference` is required.
     code: Option<String>,
     /// The id of the ticket, for visitors who can't show their code.
     ticket_id: Option<String>,
@@ -56,7 +56,7 @@ pub(crate) struct Scan {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ExitScan {
-    /// The content of the ticket's QR code. Exactly one of `code`, `ticketId` and `bookingReference` is required.
+    /// The content of the ticket's QR code, or the old barcode of an imported ticket, which needs `eventId`. Exactly one of `code`, `ticketId` and `bookingReference` is required.
     code: Option<String>,
     ticket_id: Option<String>,
     booking_reference: Option<String>,
@@ -175,8 +175,10 @@ async fn resolve_scan(
     let stub = match (code, ticket_id, booking_reference) {
         (Some(code), None, None) => {
             let readable = code.len() <= CODE_BYTES_MAX;
-            let stub = readable.then(|| app.tickets.read(code)).flatten();
-            stub.ok_or_else(|| invalid_code(code))?
+            match readable.then(|| app.tickets.read(code)).flatten() {
+                Some(stub) => stub,
+                None => Box::pin(ticket_by_old_barcode(app, caller, code, event_id)).await?,
+            }
         }
         (None, Some(id), None) => ticket_by_id(app, caller, id).await?,
         (None, None, Some(reference)) => {
@@ -203,6 +205,31 @@ async fn resolve_scan(
         return Err(Problem::new(ErrorCode::TicketReplaced, "the ticket is for another seat now"));
     }
     Ok((stub, booking))
+}
+
+/// Finds an imported ticket by the barcode that another system printed. Such a code does not name its event.
+async fn ticket_by_old_barcode(
+    app: &App,
+    caller: &Caller,
+    code: &str,
+    event: Option<&str>,
+) -> Result<Payload, Problem> {
+    let Some(event) = event else {
+        if card_in_text(code) {
+            let detail = "the code looks like a card number; the barcode of an imported ticket needs eventId";
+            return Err(Problem::new(ErrorCode::CardNumberRefused, detail));
+        }
+        return Err(invalid_code(code));
+    };
+    // Everybody else learns nothing about which barcodes exist.
+    let Ok(event) = find::event_id(event) else { return Err(invalid_code(code)) };
+    match access::is_allowed_for_event(app, caller, Permission::Admit, event).await {
+        Ok(true) => {}
+        Err(problem) if problem.code() != ErrorCode::EventNotFound => return Err(problem),
+        Ok(false) | Err(_) => return Err(invalid_code(code)),
+    }
+    let found = old_barcodes::resolve(app, event, &[code]).await?;
+    found.into_iter().flatten().next().ok_or_else(|| invalid_code(code))
 }
 
 fn invalid_code(code: &str) -> Problem {

@@ -61,6 +61,9 @@ struct EventBookingsView {
 struct EventBookingView {
     booking_id: String,
     booking_reference: String,
+    /// The order's number in the system that sold it. Only imported bookings have it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_order_number: Option<String>,
     #[schema(value_type = values::BookingStatus)]
     status: &'static str,
     buyer: PersonView,
@@ -78,6 +81,7 @@ impl EventBookingView {
         Self {
             booking_id: booking.id.to_string(),
             booking_reference: booking.id.reference().to_string(),
+            old_order_number: booking.old_order_number().map(str::to_owned),
             status: status(booking.state),
             buyer,
             seats: BookedSeatView::list_of_booking(&booking, layout),

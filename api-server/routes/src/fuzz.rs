@@ -6,10 +6,10 @@ use api_app::http::body::parses_as;
 
 use crate::{
     api_keys, auth, blocked, bookings, buyers, cancellations, capacities, channels, chargebacks,
-    desk, doors, events, exchanges, holds, imports, lifecycle, messages, organisation_keys,
-    organisation_webhooks, organisations, payments, promotions, refund_policy, refunds, risk,
-    scans, seat_ids, shifts, taxes, terms, three_d_secure, ticket_types, tickets, users, venues,
-    waiting_room, waitlist,
+    desk, doors, events, exchanges, holds, imports, lifecycle, messages, order_imports,
+    organisation_keys, organisation_webhooks, organisations, payments, promotions, refund_policy,
+    refunds, risk, scans, seat_ids, shifts, taxes, terms, three_d_secure, ticket_types, tickets,
+    users, venues, waiting_room, waitlist,
 };
 
 /// One decoder for each type of request body.
@@ -41,6 +41,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<exchanges::NewExchange>,
     parses_as::<holds::PlacesToRelease>,
     parses_as::<imports::EventImport>,
+    parses_as::<order_imports::OrderImport>,
     parses_as::<lifecycle::SalePause>,
     parses_as::<lifecycle::SaleEnd>,
     parses_as::<messages::NewMessage>,

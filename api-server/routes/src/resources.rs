@@ -25,6 +25,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::live::RESOURCE,
     crate::messages::RESOURCE,
     crate::new_codes::RESOURCE,
+    crate::order_imports::RESOURCE,
     crate::organisation_keys::RESOURCE,
     crate::organisation_webhooks::RESOURCE,
     crate::organisations::RESOURCE,

@@ -88,6 +88,10 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     return_fees: Option<Amount>,
+    /// Amount that another system took for imported orders. It is included in `gross`, and missing if it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    imported: Option<Amount>,
 }
 
 impl SumsView {
@@ -102,6 +106,7 @@ impl SumsView {
             charged_back: amount(sums.charged_back),
             net: Some(Amount::signed(sums.net(), currency)),
             return_fees: amount(sums.return_fees),
+            imported: amount(sums.imported).filter(|_| sums.imported != 0),
         }
     }
 }

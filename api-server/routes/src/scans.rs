@@ -25,7 +25,7 @@ use crate::doors::{CODE_BYTES_MAX, DOOR_BYTES_MAX, REDEEM_ROUTE};
 use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::tickets::{is_test_ticket_in_live_mode, place_of};
-use crate::values;
+use crate::{old_barcodes, values};
 
 endpoints![admissions, merge, void];
 
@@ -49,7 +49,7 @@ struct OfflineScan {
     /// Identifies the scan, so that a repeated upload is recognised. If the door first tried to redeem the ticket
     /// online, use the Idempotency-Key of that request.
     scan_id: String,
-    /// The content of the ticket's QR code.
+    /// The content of the ticket's QR code, or the old barcode of an imported ticket.
     code: String,
     /// The name of the door.
     door: String,
@@ -133,7 +133,8 @@ pub(crate) async fn merge(
     let request = key.request(&caller.subject, &format!("POST /events/{event}/scans"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let scans = body.value.scans;
-    let parsed = parse_batch(&app, &scans)?;
+    let mut parsed = parse_batch(&app, &scans)?;
+    resolve_old_barcodes(&app, event, &scans, &mut parsed).await?;
     let bookings = find_bookings(&app, event, &parsed).await?;
     let checked: Vec<CheckedScan> = scans
         .iter()
@@ -183,6 +184,27 @@ fn parse_batch(app: &App, scans: &[OfflineScan]) -> Result<Vec<(u64, Option<Payl
         out.push((seen_ms, readable.then(|| app.tickets.read(&scan.code)).flatten()));
     }
     Ok(out)
+}
+
+/// Looks up the codes that are not ours among the old barcodes of the event's imported tickets.
+async fn resolve_old_barcodes(
+    app: &App,
+    event: EventId,
+    scans: &[OfflineScan],
+    parsed: &mut [(u64, Option<Payload>)],
+) -> Result<(), Problem> {
+    let (mut codes, mut stubs) = (Vec::new(), Vec::new());
+    for (scan, (_, stub)) in scans.iter().zip(parsed) {
+        if stub.is_none() {
+            codes.push(scan.code.as_str());
+            stubs.push(stub);
+        }
+    }
+    if !codes.is_empty() {
+        let found = old_barcodes::resolve(app, event, &codes).await?;
+        stubs.into_iter().zip(found).for_each(|(stub, found)| *stub = found);
+    }
+    Ok(())
 }
 
 /// Returns the bookings of the scanned tickets, by ticket id.

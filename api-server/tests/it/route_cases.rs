@@ -320,6 +320,14 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(PUT, "/events/{eventId}/times", Organiser, &[200], |_| json!({"endDate": null})),
         case(GET, "/events/{eventId}/bookings", Seller, &[200], none),
         case(POST, "/events/{eventId}/bookings", Seller, &[201], free_seat),
+        // The hall has no such seat, which only those learn who may import.
+        case(
+            POST,
+            "/events/{eventId}/bookings/import",
+            Organiser,
+            &[422],
+            |_| json!({"orderList": "order,section,row,seat,price,barcode\n1,Roof,A,1,5,77\n"}),
+        ),
         case(GET, "/events/{eventId}/refunds", Organiser, &[200], none),
         case(GET, "/events/{eventId}/seats", All, &[200], none),
         case(GET, "/events/{eventId}/seats/state", All, &[200], none),

@@ -46,9 +46,20 @@ impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for J
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Problem> {
         let (parts, bytes) = receive_json_bytes(request, MAX).await?;
-        let cards = if MAX == VENUE_BYTES_MAX { Cards::Whole } else { Cards::Within };
+        let cards = card_search(parts.uri.path(), MAX);
         let value = parse(&bytes, cards, Some(&parts))?;
         Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
+    }
+}
+
+fn card_search(path: &str, bytes_max: usize) -> Cards {
+    if bytes_max == VENUE_BYTES_MAX {
+        Cards::Whole
+    } else if ["/tickets/redeem", "/tickets/leave", "/scans"].iter().any(|end| path.ends_with(end))
+    {
+        Cards::OutsideCodes
+    } else {
+        Cards::Within
     }
 }
 

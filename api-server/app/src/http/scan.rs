@@ -19,11 +19,15 @@ pub(crate) enum Cards {
     Within,
     /// Strings that are a card number and nothing else: for bodies full of ids, such as seating plans.
     Whole,
+    /// Like `Within`, except in members named `code`: for scans. One in ten numeric barcodes passes Luhn's check.
+    OutsideCodes,
 }
 
 pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
     let bytes = text.as_bytes();
     let (mut depth, mut at) = (0_usize, 0);
+    // The previous string, and where it ended.
+    let (mut previous, mut previous_end) = ("", 0);
     while at < bytes.len() {
         match bytes[at] {
             b'{' | b'[' => {
@@ -41,10 +45,14 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                 let start = at + 1;
                 at = end_of_string(bytes, start);
                 let raw = text.get(start..at.min(text.len())).unwrap_or("");
-                if matches_card_number(raw, cards) {
+                let is_barcode = cards == Cards::OutsideCodes
+                    && previous == "code"
+                    && text.get(previous_end..start - 1).is_some_and(|it| it.trim() == ":");
+                if !is_barcode && matches_card_number(raw, cards) {
                     return Err(Found::CardNumber);
                 }
                 at += 1;
+                (previous, previous_end) = (raw, at);
             }
             digit if digit.is_ascii_digit() => {
                 let start = at;
@@ -52,7 +60,7 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                     at += 1;
                 }
                 let number = text.get(start..at).unwrap_or("");
-                if cards == Cards::Within && cards::is_card_number(number) {
+                if cards != Cards::Whole && cards::is_card_number(number) {
                     return Err(Found::CardNumber);
                 }
             }
@@ -76,7 +84,7 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
 
 fn matches_card_number(raw: &str, cards: Cards) -> bool {
     let is_match = |text: &str| match cards {
-        Cards::Within => cards::contains_card_number(text),
+        Cards::Within | Cards::OutsideCodes => cards::contains_card_number(text),
         Cards::Whole => cards::is_card_number(text),
     };
     if !raw.contains('\\') {
@@ -102,6 +110,12 @@ mod tests {
         assert_eq!(scan(number, Cards::Within), Err(Found::CardNumber));
         let plain = r#"{"a":"say \"hi\"","n":500.00,"b":[1,2,{"c":null}]}"#;
         assert_eq!(scan(plain, Cards::Within), Ok(()));
+        let barcode = r#"{"scans":[{"code" : "4242424242424242"}]}"#;
+        assert_eq!(scan(barcode, Cards::OutsideCodes), Ok(()));
+        for other in [r#"{"code":"1","door":"4242424242424242"}"#, r#"["code","4242424242424242"]"#]
+        {
+            assert_eq!(scan(other, Cards::OutsideCodes), Err(Found::CardNumber));
+        }
         assert_eq!(scan(r#"{"a":"broken"#, Cards::Within), Ok(()));
     }
 }

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::places::{are_tickets_withheld, places};
-use rowlock_client::exchange;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
     Booking, BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, UserId,
 };
 use rowlock_client::waitlist::WaitlistChange;
+use rowlock_client::{exchange, imports};
 
 use super::ticket_change::TicketChange;
 
@@ -75,8 +75,10 @@ impl Batch {
         let mut batch = Self::default();
         let changed = changes.iter().filter_map(TicketChange::of);
         batch.bookings.extend(changed.map(|(booking, it)| (booking, Trigger::Changed(it))));
-        // Exchanges also sell, refund and transfer, but they have the notification above.
-        for change in changes.iter().filter(|change| change.command != exchange::COMMAND) {
+        // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
+        // orders have their tickets already.
+        let silent = [exchange::COMMAND, imports::COMMAND];
+        for change in changes.iter().filter(|change| !silent.contains(&&*change.command)) {
             if let ChangeKind::Terms { event, change: moved } = &change.kind
                 && let TermsChange::DateMoved { from_ms, to_ms } = *moved
             {

@@ -88,6 +88,13 @@ pub(super) fn due_receipts(booking: &Booking) -> Vec<Due> {
         Due { subject, amount, at_ms, tender: None }
     }));
     all.retain(|due| due.amount != 0);
+    if booking.old_order_number().is_some() {
+        // The other system has issued the receipt of the sale. A credit note needs a receipt that it can correct.
+        all.retain(|due| due.subject != Subject::Sale);
+        if all.iter().all(|due| matches!(due.subject, Subject::Refund(_))) {
+            all.clear();
+        }
+    }
     all
 }
 

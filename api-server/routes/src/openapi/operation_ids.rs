@@ -17,6 +17,7 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/events/{eventId}/seats/stream", "streamEventSeats"),
     ("get", "/events/{eventId}/seats/socket", "openEventSeatsSocket"),
     ("post", "/events/{eventId}/bookings", "holdAtDesk"),
+    ("post", "/events/{eventId}/bookings/import", "importOrders"),
     ("post", "/events/{eventId}/scans", "mergeScans"),
     ("post", "/events/{eventId}/channels/{channel}/seats", "keepSeatsForChannel"),
     ("post", "/events/{eventId}/channels/{channel}/codes", "addAccessCodes"),
