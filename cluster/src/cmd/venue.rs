@@ -53,7 +53,7 @@ struct ExportArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 struct ImportArgs {
-    /// A plan in pretix's seating-plan JSON, or a list of seats as CSV or as an Excel workbook (xlsx).
+    /// A plan in pretix's seating-plan JSON, or a list of seats as CSV or as a workbook (xlsx, ods).
     file: PathBuf,
     /// Format of the file; without it, the file's extension decides.
     #[arg(long, value_enum)]
@@ -295,8 +295,8 @@ fn read(args: &ImportArgs) -> anyhow::Result<(Vec<String>, Vec<csv::KnownColumn>
                 args.encoding,
                 args.sheet.as_deref(),
             )?;
-            let plan = csv::parse_plan(list.as_bytes(), &mapping).map_err(refused)?;
-            columns = csv::known_columns(list.as_bytes(), &mapping).map_err(refused)?;
+            let (plan, known) = csv::parse_text(&list, &mapping).map_err(refused)?;
+            columns = known;
             plan
         }
     };
@@ -334,14 +334,14 @@ fn format(args: &ImportArgs) -> anyhow::Result<Format> {
     let ending = args.file.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
     match ending.to_ascii_lowercase().as_str() {
         "json" => Ok(Format::Pretix),
-        "csv" | "tsv" | "txt" | "xlsx" | "xlsm" => Ok(Format::Csv),
+        "csv" | "tsv" | "txt" | "xlsx" | "xlsm" | "ods" => Ok(Format::Csv),
         _ => Err(unknown_format(&args.file)),
     }
 }
 
 fn unknown_format(file: &Path) -> anyhow::Error {
     anyhow!(
-        "{} ends in none of .json, .csv and .xlsx; say what it is with --format",
+        "{} ends in none of .json, .csv, .xlsx and .ods; say what it is with --format",
         file.display()
     )
 }

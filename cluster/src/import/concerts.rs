@@ -5,13 +5,13 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_client::plan::prices::PriceRule;
 use rowlock_client::types::EventSpec;
 use rowlock_proto::VenueId;
-use rowlock_proto::seat_map::Category;
 
+use super::currency::Currency;
 use super::draft::{EventDraft, VenueDetails, VenueDraft, event_id};
 use super::nyphil::Concert;
-use super::prices::{Currency, PriceRule};
 use super::sale::SaleRule;
 use super::venue_rule::{Seating, VenueRule};
 use super::{Refused, hall};
@@ -113,6 +113,14 @@ fn event(
 ) -> Result<EventDraft, String> {
     let date_ms = u64::try_from(concert.begins.as_millisecond())
         .map_err(|_| "concerts before 1970 can't be events: shift them".to_owned())?;
+    let (id, prices) = match (&concert.listed, &terms.prices) {
+        (Some(listed), _) => (listed.id(venue.id, None), listed.prices.clone()),
+        (None, Some(rule)) => (
+            event_id(CATALOGUE, &concert.programme, concert.number, venue.id),
+            rule.prices(&venue.map.categories, terms.currency.as_str())?,
+        ),
+        (None, None) => return Err("it has no prices; --prices gives some to all".to_owned()),
+    };
     let spec = EventSpec {
         name: concert.name.clone(),
         description: concert.description.clone(),
@@ -124,7 +132,7 @@ fn event(
         date_ms,
         sale_start_ms: terms.sale_start.start_ms(date_ms, now_ms)?,
         currency: terms.currency.as_str().to_owned(),
-        prices: prices(concert, terms, &venue.map.categories)?,
+        prices,
         image_url: String::new(),
         hold_ttl_ms: terms.hold_ttl_ms,
         max_seats_per_user: terms.seats_per_user_max,
@@ -133,20 +141,7 @@ fn event(
         time_zone: venue.doc.time_zone.clone(),
         organisation: None,
     };
-    let id = event_id(CATALOGUE, &concert.programme, concert.number, venue.id);
     Ok(EventDraft { id, spec, map_bytes: venue.map_bytes.clone() })
-}
-
-fn prices(concert: &Concert, terms: &Terms, categories: &[Category]) -> Result<Vec<u64>, String> {
-    let rule = concert.prices.as_ref().or(terms.prices.as_ref());
-    let rule = rule.ok_or("it has no prices; --prices gives some to all")?;
-    if let Some(name) = rule.names().find(|name| categories.iter().all(|it| it.name != *name))
-        && concert.prices.is_some()
-    {
-        let known: Vec<_> = categories.iter().map(|category| category.name.as_str()).collect();
-        return Err(format!("the hall has no category '{name}'; there are {}", known.join(", ")));
-    }
-    rule.prices(categories, &terms.currency)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 
 use std::future::Future;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use rowlock_client::Error;
 use rowlock_client::types::{EventSpec, EventState, Venue};
@@ -104,6 +104,13 @@ pub async fn load(
     // Answers come in any order, but a report has a fixed one.
     loaded.refused.sort_by(|a, b| a.what.cmp(&b.what));
     Ok(loaded)
+}
+
+/// Returns, for each draft, true if its event exists. Changes nothing.
+pub async fn find_events(target: &impl Target, events: &[EventDraft]) -> Result<Vec<bool>, Error> {
+    let ids: Vec<_> = events.iter().map(|draft| draft.id).collect();
+    let states = stream::iter(ids).map(|id| repeat(move || target.event_state(id)));
+    states.buffered(IN_FLIGHT_MAX).map_ok(|state| state.is_some()).try_collect().await
 }
 
 /// Outcome of loading a venue.

@@ -1,8 +1,8 @@
 //! Venues and events from files.
 //!
-//! Owns: reading catalogues ([`nyphil`], [`season`]), the rules by which an operator fills in what a catalogue lacks
-//! ([`prices`], [`sale`], [`venue_rule`], [`hall`]), the resulting drafts ([`draft`], [`concerts`]), and loading
-//! drafts into a cluster ([`load`]). Files are read by [`text`], and plans of seats by `rowlock_client::plan`.
+//! Owns: reading catalogues ([`nyphil`]), the rules by which an operator fills in what a catalogue lacks
+//! ([`currency`], [`sale`], [`venue_rule`], [`hall`]), the resulting drafts ([`draft`], [`concerts`]), and loading
+//! drafts into a cluster ([`load`]). Files are read by [`text`], and seasons and plans of seats by `rowlock_client::plan`.
 //!
 //! Must not: print. Progress goes to a [`load::Progress`].
 //!
@@ -12,14 +12,13 @@
 //! - Nothing is written before every input has been read and found right.
 
 pub mod concerts;
+pub mod currency;
 pub mod draft;
 pub mod hall;
 pub mod load;
 pub mod nyphil;
-pub mod prices;
 pub mod sale;
 pub mod sample;
-pub mod season;
 pub mod spreadsheet;
 pub mod target;
 pub mod text;

@@ -12,14 +12,15 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use rowlock_client::Client;
 use rowlock_client::plan::layout::Arrangement;
+use rowlock_client::plan::prices::PriceRule;
 use rowlock_client::plan::{csv, pretix};
 use rowlock_client::types::EventSpec;
 
 use super::concerts::{self, Terms};
+use super::currency::Currency;
 use super::draft::{EventDraft, VenueDetails, VenueDraft, event_id};
 use super::load::{Loaded, load as load_drafts};
 use super::nyphil::{self, Calendar, Concert};
-use super::prices::{Currency, PriceRule};
 use super::sale::SaleRule;
 use super::target::ClusterTarget;
 use super::venue_rule::VenueRule;
@@ -153,7 +154,7 @@ fn games(stadium: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Ve
     let saturdays = zone.to_datetime(start).date().nth_weekday(1, Weekday::Saturday)?;
     let currency = currency("TWD")?;
     let prices = rule("base=900,step=-150")?
-        .prices(&stadium.map.categories, &currency)
+        .prices(&stadium.map.categories, currency.as_str())
         .map_err(|error| anyhow!(error))?;
     let mut events = Vec::new();
     for game in 0..3 {

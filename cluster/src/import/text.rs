@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail};
+use rowlock_client::plan::csv::CSV_BYTES_MAX;
 use rowlock_client::plan::text::{Encoding, decode};
 
 use super::spreadsheet;
@@ -17,7 +18,7 @@ pub fn read_table(
     sheet: Option<&str>,
 ) -> anyhow::Result<String> {
     if spreadsheet::is_workbook(file) {
-        return spreadsheet::read(file, sheet);
+        return spreadsheet::read(file, sheet, bytes_max.min(CSV_BYTES_MAX));
     }
     if sheet.is_some() {
         bail!("--sheet is for workbooks, and {} is none by its name", file.display());

@@ -1,3 +1,5 @@
+use rowlock_client::plan::season;
+
 use super::*;
 
 fn concert(number: usize, venue: &str) -> Concert {
@@ -14,7 +16,7 @@ fn concert(number: usize, venue: &str) -> Concert {
         day: "2030-01-02".parse().expect("a day"),
         time_zone: "America/New_York".to_owned(),
         time_unknown: false,
-        prices: None,
+        listed: None,
     }
 }
 
@@ -82,4 +84,14 @@ fn existing_venue_provides_seats_and_location() {
     let spec = &drafts.events[0].spec;
     assert_eq!((spec.venue_name.as_str(), spec.city.as_str()), ("Ours", "Here"));
     assert_eq!(spec.prices, [150]);
+}
+
+#[test]
+fn event_of_a_season_keeps_the_id_that_released_programs_gave_it() {
+    let hall = season::Hall::new(&hall::draw(10).expect("a hall"), jiff::tz::TimeZone::UTC);
+    let text = "date,time,name,price\n2027-03-27,19:30,Gala,20\n";
+    let import = season::import(text, &season::Options::new("EUR"), |_| Ok(hall.clone()));
+    let event = import.expect("a table").events.remove(0).expect("an event");
+    let released = event_id("nyphil", "season 2027-03-27 19:30:00 Gala", 0, VenueId(7));
+    assert_eq!(event.id(VenueId(7), None), released);
 }

@@ -10,9 +10,9 @@ mod text;
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
+use rowlock_client::plan::season;
 
 use super::Refused;
-use super::prices::PriceRule;
 
 /// Bytes of one catalogue file.
 pub const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -40,8 +40,28 @@ pub struct Concert {
     pub time_zone: String,
     /// True if the archive has no time for the concert.
     pub time_unknown: bool,
-    /// Prices of this concert, which take precedence over those for all.
-    pub prices: Option<PriceRule>,
+    /// The event of a season's table that this concert stands for. It has its own id and prices.
+    pub listed: Option<season::Event>,
+}
+
+impl From<season::Event> for Concert {
+    fn from(event: season::Event) -> Self {
+        Self {
+            programme: String::new(),
+            number: 0,
+            place: format!("line {}", event.line),
+            name: event.name.clone(),
+            description: String::new(),
+            venue: event.hall.clone(),
+            city: String::new(),
+            country: String::new(),
+            begins: event.begins,
+            day: event.day,
+            time_zone: event.zone.iana_name().unwrap_or_default().to_owned(),
+            time_unknown: false,
+            listed: Some(event),
+        }
+    }
 }
 
 /// Settings for moving and selecting dates.
@@ -117,7 +137,7 @@ fn read(
         day,
         time_zone: zone.iana_name().unwrap_or_default().to_owned(),
         time_unknown: time.is_none(),
-        prices: None,
+        listed: None,
     })
 }
 

@@ -1,5 +1,7 @@
 //! `rowctl event import`: the concerts of a catalogue, or a season in a table, become events.
 
+mod preview;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -10,23 +12,27 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use rowlock_client::Client;
+use rowlock_client::plan::dates::Order;
+use rowlock_client::plan::prices::PriceRule;
+use rowlock_client::plan::season::{self, Hall, Import};
+use rowlock_client::plan::table::Mapping;
 use rowlock_client::plan::text::Encoding;
 use rowlock_proto::VenueId;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
+use self::preview::Preview;
 use super::Context;
 use crate::import::Refused;
 use crate::import::concerts::{self, Drafts, Terms};
+use crate::import::currency::Currency;
 use crate::import::draft::VenueDraft;
-use crate::import::load::{Loaded, load};
+use crate::import::load::{Loaded, find_events, load};
 use crate::import::nyphil::{self, Calendar, Concert};
-use crate::import::prices::{Currency, PriceRule};
 use crate::import::sale::SaleRule;
-use crate::import::season::{self, Season};
 use crate::import::target::ClusterTarget;
-use crate::import::text;
 use crate::import::venue_rule::{Seating, VenueRule};
+use crate::import::{hall, text};
 
 /// Refusals that a report shows as text.
 const REFUSED_SHOWN_MAX: usize = 20;
@@ -41,7 +47,7 @@ pub struct Args {
 enum Verb {
     /// Import a season from a table, or concerts from the New York Philharmonic's performance history.
     ///
-    /// A table (CSV or an Excel workbook) has one line for each event, with columns such as date, time and name, or
+    /// A table (CSV, xlsx or ods) has one line for each event, with columns such as date, time and name, or
     /// home and away, and also hall, and "price A" for category A. Times are in the hall's time zone. The archive's
     /// programmes are JSON; each of their concerts becomes an event.
     ///
@@ -55,7 +61,7 @@ enum Verb {
 #[derive(Clone, Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("seats").required(true))]
 struct ImportArgs {
-    /// A table of events as CSV or xlsx, or programmes of the performance history as JSON.
+    /// A table of events as CSV, xlsx or ods, or programmes of the performance history as JSON.
     file: PathBuf,
     /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME")]
@@ -63,7 +69,17 @@ struct ImportArgs {
     /// The sheet of a workbook that has several.
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
-    /// Sell every concert in this venue.
+    /// Table: which column means what, as date=HEADER,time=HEADER,name=HEADER and further home, away, hall, price and
+    /// "price CATEGORY". #3 is the third column, - is none, and ignore=HEADER skips one. Known headers need not be named.
+    #[arg(long, value_parser = season::parse_columns)]
+    columns: Option<Mapping>,
+    /// Table: how dates such as 03/04/2027 are meant: day-first or month-first.
+    #[arg(long, value_name = "ORDER")]
+    date_order: Option<Order>,
+    /// Table: import only the lines that name this hall, and leave out the others, such as away games.
+    #[arg(long, value_name = "NAME")]
+    hall: Option<String>,
+    /// Sell every concert in this venue. Lines of a table that name another hall are refused: see --hall.
     #[arg(long, group = "seats")]
     venue: Option<VenueId>,
     /// Seats for each venue of the catalogue, as "NAME=SEATS;NAME=ID;*=SEATS": a number draws a hall of that size, an
@@ -106,7 +122,7 @@ struct ImportArgs {
     /// Publish the events, so that they are shown and sold.
     #[arg(long)]
     publish: bool,
-    /// Read and check, and change nothing.
+    /// Read and check, print each event's local time and prices, and change nothing.
     #[arg(long)]
     dry_run: bool,
 }
@@ -117,10 +133,10 @@ fn zone(name: &str) -> Result<TimeZone, String> {
 
 /// Result of an import of events.
 #[derive(Clone, Debug, Serialize)]
-struct Report {
+struct Report<'a> {
     /// Concerts in the file.
     concerts: usize,
-    /// Of these, left out by --from, --to and --limit.
+    /// Of these, left out by --hall, --from, --to and --limit.
     left_out: usize,
     venues_created: usize,
     venues_already_there: usize,
@@ -132,13 +148,19 @@ struct Report {
     /// Meanings of a table's columns, as `date=Datum`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     columns: Vec<String>,
+    /// In a dry run, the events as they were understood.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    events: Option<Vec<Preview<'a>>>,
     dry_run: bool,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.columns.is_empty() {
             writeln!(f, "columns: {}", self.columns.join(", "))?;
+        }
+        for event in self.events.iter().flatten() {
+            writeln!(f, "{event}")?;
         }
         for note in &self.notes {
             writeln!(f, "note: {note}")?;
@@ -187,15 +209,17 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     let needs_cluster = !args.dry_run || terms.venues.existing().next().is_some();
     let client = if needs_cluster { Some(context.connect().await?) } else { None };
     let existing = existing(client.as_ref(), &terms.venues).await?;
-    let (read, columns) = match catalogue {
-        Catalogue::Programmes(concerts) => (concerts, Vec::new()),
-        Catalogue::Season(season) => {
-            let columns = season.columns.clone();
-            let zone = |hall: &str| zone_of(hall, &args, &terms.venues, &existing);
-            (season::concerts(season, zone), columns)
+    let (read, columns, mut notes, elsewhere) = match catalogue {
+        Catalogue::Programmes(concerts) => (concerts, Vec::new(), Vec::new(), 0),
+        Catalogue::Table(text) => {
+            let table = read_season(&text, &args, &terms.venues, &existing)?;
+            let refused = |it: season::Refusal| Refused { what: it.place, reason: it.reason };
+            let concerts =
+                table.events.into_iter().map(|it| it.map(Concert::from).map_err(refused));
+            (concerts.collect(), table.columns, table.notes, table.left_out)
         }
     };
-    let total = read.len();
+    let total = read.len() + elsewhere;
     let (concerts, refused) = choose(read, &args);
     let left_out = total - concerts.len() - refused.len();
     let now_ms = u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")?;
@@ -203,15 +227,31 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
         .map_err(|error| anyhow!("{error}"))
         .context("apply the rules, nothing changed")?;
     drafts.refused.splice(0..0, refused);
-    let notes = notes(&concerts, now_ms);
-    let loaded = match client.filter(|_| !args.dry_run) {
-        Some(client) => put(&client, &drafts, args.publish).await?,
-        None => Loaded {
-            venues_created: drafts.venues.len(),
-            events_created: drafts.events.len(),
-            ..Loaded::default()
-        },
+    notes.extend(catalogue_notes(&concerts, now_ms));
+    let mut are_there = vec![false; drafts.events.len()];
+    let loaded = match &client {
+        Some(client) if !args.dry_run => put(client, &drafts, args.publish).await?,
+        client => {
+            if let Some(client) = client {
+                let target = ClusterTarget::new(client);
+                are_there =
+                    find_events(&target, &drafts.events).await.context("look for the events")?;
+            }
+            let events_there = are_there.iter().filter(|&&is_there| is_there).count();
+            let events_created = drafts.events.len() - events_there;
+            Loaded {
+                venues_created: drafts.venues.len(),
+                events_created,
+                events_there,
+                ..Loaded::default()
+            }
+        }
     };
+    let previews = drafts.events.iter().zip(are_there).filter_map(|(draft, is_there)| {
+        let venue =
+            existing.get(&draft.spec.venue).or_else(|| drafts.venues.get(&draft.spec.venue))?;
+        Some(Preview::new(&draft.spec, &venue.map.categories, is_there))
+    });
     let refused = drafts.refused.iter().chain(&loaded.refused).map(Refused::to_string).collect();
     let report = Report {
         concerts: total,
@@ -224,6 +264,7 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
         refused,
         notes,
         columns,
+        events: args.dry_run.then(|| previews.collect()),
         dry_run: args.dry_run,
     };
     context.output.show(&report, Report::to_string)?;
@@ -233,7 +274,7 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
 
 enum Catalogue {
     Programmes(Vec<Result<Concert, Refused>>),
-    Season(Season),
+    Table(String),
 }
 
 fn read_file(args: &ImportArgs) -> anyhow::Result<Catalogue> {
@@ -248,8 +289,10 @@ fn read_file(args: &ImportArgs) -> anyhow::Result<Catalogue> {
         if args.shift_years != 0 {
             bail!("--shift-years is for programmes of the past; a table has its own dates");
         }
-        let season = season::read(&text).map_err(|errors| wrong(errors.to_string()))?;
-        return Ok(Catalogue::Season(season));
+        return Ok(Catalogue::Table(text));
+    }
+    if args.columns.is_some() || args.date_order.is_some() || args.hall.is_some() {
+        bail!("--columns, --date-order and --hall are for tables");
     }
     let calendar = Calendar {
         shift_years: args.shift_years,
@@ -259,24 +302,42 @@ fn read_file(args: &ImportArgs) -> anyhow::Result<Catalogue> {
     nyphil::concerts(&text, &calendar).map(Catalogue::Programmes).map_err(wrong)
 }
 
-/// Returns the time zone of a season's hall.
-fn zone_of(
-    hall: &str,
+fn read_season(
+    text: &str,
     args: &ImportArgs,
     rule: &VenueRule,
     existing: &BTreeMap<VenueId, VenueDraft>,
-) -> Result<TimeZone, String> {
-    let venue = match rule.seating(hall) {
-        Some(Seating::Existing(id)) => existing.get(&id),
-        Some(Seating::Drawn { .. }) | None => None,
-    };
-    match venue.map(|venue| venue.doc.time_zone.as_str()) {
-        Some("") => Ok(TimeZone::UTC),
-        Some(name) => TimeZone::get(name).map_err(|error| error.to_string()),
-        None => args
-            .time_zone
-            .clone()
-            .ok_or_else(|| format!("the clock of '{hall}' is not known; --time-zone names one")),
+) -> anyhow::Result<Import> {
+    let mut options = season::Options::new(args.currency.as_str());
+    options.columns = args.columns.clone().unwrap_or_default();
+    options.date_order = args.date_order.unwrap_or_default();
+    options.prices = args.prices.clone();
+    options.venue = args.venue.and_then(|id| existing.get(&id)).map(|venue| venue.doc.name.clone());
+    options.hall = args.hall.clone();
+    season::import(text, &options, |name| hall_of(name, args, rule, existing))
+        .with_context(|| format!("{} is refused, nothing changed", args.file.display()))
+}
+
+/// Returns the seats and the time zone of the hall that a table calls `name`.
+fn hall_of(
+    name: &str,
+    args: &ImportArgs,
+    rule: &VenueRule,
+    existing: &BTreeMap<VenueId, VenueDraft>,
+) -> Result<Hall, String> {
+    match rule.seating(name) {
+        Some(Seating::Existing(id)) => {
+            let venue = existing.get(&id).ok_or_else(|| format!("there is no venue {id}"))?;
+            let name = venue.doc.time_zone.as_str();
+            Ok(Hall::new(&venue.map, if name.is_empty() { TimeZone::UTC } else { zone(name)? }))
+        }
+        Some(Seating::Drawn { seats }) => {
+            let unknown = || format!("the clock of '{name}' is not known; --time-zone names one");
+            let zone = args.time_zone.clone().ok_or_else(unknown)?;
+            let map = hall::draw(seats).ok_or_else(|| format!("no hall has {seats} seats"))?;
+            Ok(Hall::new(&map, zone))
+        }
+        None => Err(format!("the rule has no seats for '{name}'; add it to --map-by-venue")),
     }
 }
 
@@ -317,7 +378,7 @@ async fn existing(
     Ok(venues)
 }
 
-fn notes(concerts: &[Concert], now_ms: u64) -> Vec<String> {
+fn catalogue_notes(concerts: &[Concert], now_ms: u64) -> Vec<String> {
     let mut notes = Vec::new();
     let untimed = concerts.iter().filter(|concert| concert.time_unknown).count();
     if untimed > 0 {

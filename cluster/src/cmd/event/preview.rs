@@ -1,0 +1,79 @@
+//! An event in the report of a dry run.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use rowlock_client::plan::money;
+use rowlock_client::types::EventSpec;
+use rowlock_proto::seat_map::Category;
+use serde::{Serialize, Serializer};
+use serde_json::Number;
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Preview<'a> {
+    name: &'a str,
+    venue: &'a str,
+    /// The start by the venue's clock, in RFC 3339.
+    local_date: String,
+    /// The same for people, with its weekday.
+    #[serde(skip)]
+    begins: String,
+    currency: &'a str,
+    prices: Prices<'a>,
+    /// The event exists, and would keep the prices that it has.
+    already_there: bool,
+}
+
+/// The price of each category. It borrows the names, because a season repeats them for each event.
+#[derive(Clone, Debug)]
+struct Prices<'a> {
+    spec: &'a EventSpec,
+    categories: &'a [Category],
+}
+
+impl Prices<'_> {
+    fn amounts(&self) -> impl Iterator<Item = (&str, String)> {
+        let all = self.categories.iter().zip(&self.spec.prices);
+        all.map(|(it, &minor)| (it.name.as_str(), money::format(minor, &self.spec.currency)))
+    }
+}
+
+impl Serialize for Prices<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.amounts().map(|(name, it)| (name, it.parse::<Number>().ok())))
+    }
+}
+
+impl<'a> Preview<'a> {
+    pub(super) fn new(
+        spec: &'a EventSpec,
+        categories: &'a [Category],
+        already_there: bool,
+    ) -> Self {
+        let instant =
+            i64::try_from(spec.date_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        let zone = TimeZone::get(&spec.time_zone).unwrap_or(TimeZone::UTC);
+        let local = instant.unwrap_or(Timestamp::UNIX_EPOCH).to_zoned_datetime(zone);
+        Self {
+            name: &spec.name,
+            venue: &spec.venue_name,
+            local_date: local.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string(),
+            begins: local.strftime("%a %Y-%m-%d %H:%M %Z").to_string(),
+            currency: &spec.currency,
+            prices: Prices { spec, categories },
+            already_there,
+        }
+    }
+}
+
+impl fmt::Display for Preview<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let prices = self.prices.amounts().map(|(name, amount)| format!("{name} {amount}"));
+        let prices = prices.collect::<Vec<_>>().join(", ");
+        let there = if self.already_there { "  (already there, stays as it is)" } else { "" };
+        let at = if self.venue.is_empty() { "" } else { ", " };
+        let Self { begins, name, venue, currency, .. } = self;
+        write!(f, "{begins}  {name}{at}{venue}  {currency}: {prices}{there}")
+    }
+}
