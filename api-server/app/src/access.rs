@@ -450,14 +450,24 @@ pub async fn organisation_scope(
     Ok(EventScope { organisation, drafts })
 }
 
-/// True if the caller may manage anything at all. Routes check this before they read a large body.
-pub async fn can_manage_any(app: &App, caller: &Caller) -> Result<bool, Problem> {
-    if Permission::Manage.is_granted_to_role(caller.role) || caller.scopes.is_some() {
-        return Ok(Permission::Manage.is_granted_to_role(caller.role)
-            || caller.organisation_role.is_some());
+/// Fails unless the caller may manage something. Routes check this before they read a large body.
+pub async fn require_any_management(app: &App, caller: &Caller) -> Result<(), Problem> {
+    let permission = Permission::Manage;
+    if permission.is_granted_to_role(caller.role) {
+        return Ok(());
     }
-    // The user's own shard lists the user's organisations.
-    Ok(!app.inventory.memberships(caller.user).await?.value.is_empty())
+    let organisations = match caller.organisation_role {
+        Some((own, _)) => vec![own],
+        None if caller.scopes.is_some() => Vec::new(),
+        // The user's own shard lists the user's organisations.
+        None => app.inventory.memberships(caller.user).await?.value,
+    };
+    for organisation in organisations {
+        if is_allowed(app, caller, permission, Some(organisation)).await? {
+            return Ok(());
+        }
+    }
+    Err(permission.not_allowed())
 }
 
 /// True if the caller may create organisations.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_base::email::{Mailer, NullMailer};
+use api_base::problem::Problem;
 use api_base::sms::SmsSender;
 use api_documents::tickets::Signer;
 use api_documents::tickets::apple::AppleWallet;
@@ -53,6 +54,8 @@ const EMAILS_MAX: usize = 1_024;
 
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
+/// Maximum number of imported files that are parsed at once.
+const IMPORTS_MAX: usize = 2;
 
 /// Default limit of places that guests hold for one event from one IP address. It allows the largest possible order.
 pub const GUEST_PLACES_DEFAULT: u32 = 100;
@@ -141,6 +144,8 @@ pub struct Parts {
     pub sessions: SessionCache,
     /// Limits concurrent searches to the number of cores.
     pub searches: Arc<Semaphore>,
+    /// Permits to parse an imported file, which takes memory in proportion to its size.
+    imports: Arc<Semaphore>,
     pub tokens: Tokens,
     pub issuers: Option<Issuers>,
     pub tickets: Signer,
@@ -190,6 +195,20 @@ pub struct Parts {
 }
 
 impl App {
+    /// Parses an imported file on a blocking thread, once fewer than `IMPORTS_MAX` others are being parsed.
+    pub async fn parse_import<T: Send + 'static>(
+        &self,
+        parse: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let permit = Arc::clone(&self.imports).acquire_owned().await;
+        let parsing = tokio::task::spawn_blocking(move || {
+            // The work goes on if the client leaves, so the permit must stay with it.
+            let _permit = permit;
+            parse()
+        });
+        parsing.await.map_err(|_| Problem::internal())?
+    }
+
     pub fn new(
         inventory: Client,
         provider: Arc<dyn Provider>,
@@ -241,6 +260,7 @@ impl App {
             sms_sender: options.sms_sender,
             public_url: options.public_url,
             link_prefix: options.link_prefix,
+            imports: Arc::new(Semaphore::new(IMPORTS_MAX)),
             email_permits: Arc::new(Semaphore::new(EMAILS_MAX)),
             unsigned_webhook_permits: Semaphore::new(UNSIGNED_WEBHOOKS_MAX),
             metrics,

@@ -1,6 +1,7 @@
 //! Events: organisers create and change them, and everybody can see them once published.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
@@ -24,7 +25,8 @@ use axum::response::Response;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::life::EventDetails;
 use rowlock_client::types::{
-    Event, EventId, EventPatch, EventPlace, EventSpec, EventState, Venue, VenueEntry,
+    Event, EventId, EventPatch, EventPlace, EventSpec, EventState, OrganisationId, Venue,
+    VenueEntry,
 };
 use rowlock_client::{Answered, Client, Error};
 use rowlock_proto::ErrorCode;
@@ -43,7 +45,7 @@ endpoints![create, get, update, publish];
 
 const DESCRIPTION_BYTES_MAX: usize = 16_384;
 const URL_BYTES_MAX: usize = 1_024;
-const HOLD_SECONDS: u64 = 600;
+pub(crate) const HOLD_SECONDS: u64 = 600;
 const HOLD_SECONDS_MAX: u64 = 2 * 60 * 60;
 /// Maximum concurrent event updates after a venue changes.
 const CONCURRENT_UPDATES_MAX: usize = 16;
@@ -246,6 +248,25 @@ fn check_url(url: &str) -> Result<(), Problem> {
     }
 }
 
+pub(crate) fn check_currency(currency: &str) -> Result<(), Problem> {
+    if money::decimal_places(currency).is_none() {
+        return Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"));
+    }
+    Ok(())
+}
+
+/// Refuses an event of `organisation` at a venue that belongs to another.
+pub(crate) fn check_venue_owner(
+    venue: &Venue,
+    organisation: Option<OrganisationId>,
+) -> Result<(), Problem> {
+    if venue.organisation.is_some() && venue.organisation != organisation {
+        let detail = "only the venue's own organisation can hold events there";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail).with("field", json!("venueId")));
+    }
+    Ok(())
+}
+
 fn check_description(description: &str) -> Result<(), Problem> {
     if description.len() > DESCRIPTION_BYTES_MAX {
         let detail = format!("may have {DESCRIPTION_BYTES_MAX} bytes");
@@ -311,23 +332,18 @@ pub(crate) async fn create(
     event_response(&app, id, StatusCode::CREATED).await
 }
 
-/// Creates a draft event. Its id is derived from the request, so a retry creates the same event.
-/// `body` is the fingerprint of the request body.
-pub(crate) async fn create_draft(
+/// Checks a new event and the caller's right to create it. Returns the event with its venue's seat map.
+pub(crate) async fn check_draft(
     app: &App,
     caller: &Caller,
-    request: &Request,
-    body: &[u8; 32],
     new: NewEvent,
-) -> Result<EventId, Problem> {
+) -> Result<(EventSpec, Arc<Layout>), Problem> {
     let organisation = access::authorise_owner(app, caller, new.organisation_id.as_deref()).await?;
     fields::check_name("name", &new.name)?;
     fields::check_name("category", &new.category)?;
     check_description(&new.description)?;
     check_url(new.image_url.as_deref().unwrap_or(""))?;
-    if money::decimal_places(&new.currency).is_none() {
-        return Err(Problem::field("currency", "must be an ISO 4217 currency code such as EUR"));
-    }
+    check_currency(&new.currency)?;
     let date_ms = parse_time("date", &new.date)?;
     let sale_start_ms = parse_time("saleStartDate", &new.sale_start_date)?;
     if sale_start_ms >= date_ms {
@@ -335,13 +351,9 @@ pub(crate) async fn create_draft(
     }
     let hold_ttl_ms = parse_hold_seconds(new.hold_seconds.unwrap_or(HOLD_SECONDS))?;
     let venue = find::venue(app, &new.venue_id).await?.value;
-    if venue.venue.organisation.is_some() && venue.venue.organisation != organisation {
-        let detail = "only the venue's own organisation can hold events there";
-        return Err(Problem::new(ErrorCode::NotAllowed, detail).with("field", json!("venueId")));
-    }
+    check_venue_owner(&venue.venue, organisation)?;
     let layout = app.layouts.get(&app.inventory, venue.id.slot(), venue.venue.map).await?;
     let prices = parse_prices(&new.prices, &layout, &new.currency)?;
-    let (id, currency) = (EventId(request.id()), new.currency.clone());
     let spec = EventSpec {
         name: new.name,
         description: new.description,
@@ -362,6 +374,21 @@ pub(crate) async fn create_draft(
         time_zone: venue.venue.time_zone,
         organisation,
     };
+    Ok((spec, layout))
+}
+
+/// Creates a draft event. Its id is derived from the request, so a retry creates the same event.
+/// `body` is the fingerprint of the request body.
+pub(crate) async fn create_draft(
+    app: &App,
+    caller: &Caller,
+    request: &Request,
+    body: &[u8; 32],
+    new: NewEvent,
+) -> Result<EventId, Problem> {
+    let (spec, layout) = check_draft(app, caller, new).await?;
+    let id = EventId(request.id());
+    let (venue, organisation, currency) = (spec.venue, spec.organisation, spec.currency.clone());
     let bytes = layout
         .map
         .encode()
@@ -381,7 +408,7 @@ pub(crate) async fn create_draft(
             let first = &existing.value.spec;
             let same = known.await?.unwrap_or_else(|| {
                 (first.venue, first.organisation, &first.currency)
-                    == (venue.id, organisation, &currency)
+                    == (venue, organisation, &currency)
             });
             if same { Ok(id) } else { Err(Problem::key_reused()) }
         }

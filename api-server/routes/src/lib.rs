@@ -28,7 +28,6 @@ mod fields;
 mod fuzz;
 mod grace_period;
 mod holds;
-mod import_csv;
 mod imports;
 mod late_sales;
 mod lifecycle;

@@ -28,7 +28,7 @@ use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::import_csv::is_csv;
+use crate::imports::is_csv;
 
 endpoints![import];
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use api_app::layout::Layout;
 use api_base::problem::Problem;
 use rowlock_client::plan::companion::Companion;
-use rowlock_client::plan::{self, PlanErrors, best_rows, csv};
+use rowlock_client::plan::{self, PlanErrors, best_rows, csv, text};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
@@ -14,9 +14,11 @@ use serde_json::json;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::fields;
 use crate::seat_maps::{self, MapView};
 
 const PROBLEMS_SHOWN_MAX: usize = 20;
+const MAPPING_BYTES_MAX: usize = 4_096;
 /// Number of best rows listed in a preview.
 const BEST_ROWS_SHOWN: usize = 3;
 
@@ -27,6 +29,8 @@ pub(crate) struct Source {
     pub(crate) map: Option<Box<RawValue>>,
     pub(crate) companion: Option<Box<RawValue>>,
     pub(crate) list: Option<String>,
+    pub(crate) columns: Option<String>,
+    pub(crate) category_by: Option<String>,
 }
 
 #[derive(Debug)]
@@ -39,18 +43,14 @@ pub(crate) struct ParsedPlan {
 }
 
 impl Source {
-    /// Parses the plan on a blocking thread, because a plan of 200,000 seats would stall the async runtime.
-    pub(crate) async fn read(self) -> Result<ParsedPlan, Problem> {
-        let read = tokio::task::spawn_blocking(move || self.parse());
-        read.await.map_err(|_| Problem::internal())?
-    }
-
-    fn parse(self) -> Result<ParsedPlan, Problem> {
+    /// Parses the plan. Call it on a blocking thread, because a plan of 200,000 seats would stall the async runtime.
+    pub(crate) fn parse(self) -> Result<ParsedPlan, Problem> {
+        let mapping = self.mapping()?;
         let (plan, columns) = match (self.map, self.list) {
             (Some(plan), None) => {
                 (parse_pretix(&plan, self.companion.as_deref())?, BTreeMap::new())
             }
-            (None, Some(list)) if self.companion.is_none() => parse_seat_list(&list)?,
+            (None, Some(list)) if self.companion.is_none() => parse_seat_list(list, &mapping)?,
             (None, None) => {
                 let detail = "seatMap is missing; a list of seats can come as seatList instead";
                 return Err(Problem::malformed(detail).with("field", json!("seatMap")));
@@ -64,6 +64,24 @@ impl Source {
         let bytes =
             bytes.map_err(|error| Problem::new(ErrorCode::SeatMapInvalid, error.to_string()))?;
         Ok(ParsedPlan { map: plan.map, bytes, notes: plan.notes, columns })
+    }
+
+    fn mapping(&self) -> Result<csv::ColumnMapping, Problem> {
+        let mut mapping = csv::ColumnMapping::default();
+        if self.list.is_none() {
+            return Ok(mapping);
+        }
+        let wrong =
+            |field: &str, error: String| Problem::field(field, format!("can't be used: {error}"));
+        if let Some(columns) = self.columns.as_deref().filter(|it| !it.is_empty()) {
+            fields::check_text("columns", columns, MAPPING_BYTES_MAX)?;
+            mapping = columns.parse().map_err(|error| wrong("columns", error))?;
+        }
+        if let Some(rule) = self.category_by.as_deref().filter(|it| !it.is_empty()) {
+            fields::check_text("categoryBy", rule, MAPPING_BYTES_MAX)?;
+            mapping.categories = rule.parse().map_err(|error| wrong("categoryBy", error))?;
+        }
+        Ok(mapping)
     }
 }
 
@@ -79,11 +97,14 @@ fn parse_pretix(plan: &RawValue, companion: Option<&RawValue>) -> Result<plan::P
 }
 
 /// Returns the plan, and the headers of the columns that it was read from.
-fn parse_seat_list(list: &str) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
-    let (list, mapping) = (list.as_bytes(), csv::ColumnMapping::default());
+fn parse_seat_list(
+    list: String,
+    mapping: &csv::ColumnMapping,
+) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
     let refused = |errors| invalid_plan("seatList", &errors);
-    let plan = csv::parse_plan(list, &mapping).map_err(refused)?;
-    let columns = csv::known_columns(list, &mapping).map_err(refused)?;
+    let decoded = text::decode(list.as_bytes(), None).map_err(refused)?;
+    drop(list);
+    let (plan, columns) = csv::parse_text(&decoded, mapping).map_err(refused)?;
     let named = columns.into_iter().map(|column| (column.meaning.to_owned(), column.header));
     Ok((plan, named.collect()))
 }

@@ -4,7 +4,7 @@ use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::caches::idempotency::venue_edit_key;
 use api_app::find;
-use api_app::http::body::VENUE_BYTES_MAX;
+use api_app::http::body::{VENUE_BYTES_MAX, admit};
 use api_app::http::cache::CachePolicy;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_base::position::with_position;
@@ -64,6 +64,13 @@ pub(crate) struct NewVenue {
     /// Instead of `seatMap`: a list of seats as CSV, one seat a line, with columns for section, row
     /// and seat.
     seat_list: Option<String>,
+    /// With `seatList`: which column means what, as `section=Block,row=Reihe,seat=Nr`, and further `seats` (for runs
+    /// such as 1-12), `last-seat`, `category`, `kind`, `capacity`, `x`, `y`, `grid-row`, `grid-column`, `wheelchair`,
+    /// `companion` and `restricted-view`. Known headers need not be named.
+    columns: Option<String>,
+    /// With `seatList`: the source of price categories, `section`, `prefix:N` (of the section's name), `column:HEADER`
+    /// or `single`.
+    category_by: Option<String>,
     /// The organisation that owns the venue. It can't be changed later. Only that organisation can hold events at the
     /// venue.
     organisation_id: Option<String>,
@@ -170,9 +177,7 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let dry_run = query.flag("dryRun")?;
     // Check access before reading a body of up to 32 MiB.
-    if !access::can_manage_any(&app, &caller).await? {
-        return Err(Permission::Manage.not_allowed());
-    }
+    let (request, ()) = admit(request, access::require_any_management(&app, &caller).await)?;
     let body = Json::<NewVenue, VENUE_BYTES_MAX>::from_request(request, &()).await?;
     let organisation =
         access::authorise_owner(&app, &caller, body.value.organisation_id.as_deref()).await?;
@@ -185,9 +190,14 @@ pub(crate) async fn create(
     check_text_fields(&new.name, &new.city, &new.country, &address)?;
     let position_e6 = parse_coordinates(new.latitude, new.longitude)?;
     let time_zone = new.time_zone.as_deref().map(parse_time_zone).transpose()?.unwrap_or_default();
-    let source =
-        Source { map: new.seat_map, companion: new.seat_map_companion, list: new.seat_list };
-    let read = source.read().await?;
+    let source = Source {
+        map: new.seat_map,
+        companion: new.seat_map_companion,
+        list: new.seat_list,
+        columns: new.columns,
+        category_by: new.category_by,
+    };
+    let read = app.parse_import(move || source.parse()).await?;
     if dry_run {
         let preview = tokio::task::spawn_blocking(move || seating_plans::preview(read)).await;
         let preview = preview.map_err(|_| Problem::internal())?.map_err(|error| {

@@ -75,6 +75,7 @@ mod sales;
 mod schemas;
 mod search;
 mod search_words;
+mod season_imports;
 mod seat_map_page;
 mod seat_selection;
 mod seating_plans;

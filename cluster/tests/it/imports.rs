@@ -45,6 +45,12 @@ fn a_season_is_shown_as_it_was_understood() {
         dry_run("event", &file, &[&halls[..], &["--time-zone", "Europe/Berlin"]].concat());
     assert_eq!((&reported["events_created"], &reported["refused"]), (&json!(1), &json!([])));
     assert_eq!(reported["columns"][0], "date=date");
+    let args =
+        ["event", "import", file.to_str().unwrap(), "--dry-run", "--time-zone", "Europe/Berlin"];
+    let printed = String::from_utf8(rowctl(&[&args[..], &halls].concat()).stdout).unwrap();
+    let line =
+        printed.lines().find(|line| line.starts_with("Sat 2027-03-27 19:30 CET  Whales – Hawks"));
+    assert!(line.is_some_and(|line| line.ends_with(" 24.50")), "{printed}");
     let unknown = dry_run("event", &file, &halls);
     let reason = unknown["refused"][0].as_str().unwrap();
     assert!(

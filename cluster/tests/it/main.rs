@@ -30,6 +30,7 @@ mod schema;
 mod season;
 mod shop;
 mod slow_node;
+mod tables;
 mod tls_migration;
 mod upgrade;
 mod usage;

@@ -6,7 +6,7 @@ mod messages;
 use std::time::Duration;
 
 use api_base::problem::Problem;
-use axum::body::Body;
+use axum::body::{Body, BodyDataStream};
 use axum::extract::{FromRequest, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::de::StrRead;
 use serde_path_to_error::Track;
 use sha2::{Digest, Sha256};
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::fields::{FieldPath, RequestSchema, UNKNOWN_MAX};
 use super::numbers::strip_zero_fractions;
@@ -47,8 +48,15 @@ impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for J
     async fn from_request(request: Request, _state: &S) -> Result<Self, Problem> {
         let (parts, bytes) = receive_json_bytes(request, MAX).await?;
         let cards = card_search(parts.uri.path(), MAX);
-        let value = parse(&bytes, cards, Some(&parts))?;
-        Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
+        let read = || {
+            let value = parse(&bytes, cards, Some(&parts))?;
+            Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
+        };
+        // Other tasks move to another thread while megabytes are parsed. The parser itself can't move, because it
+        // reports ignored fields to its task.
+        let is_slow = bytes.len() > BOOKING_BYTES_MAX
+            && Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
+        if is_slow { tokio::task::block_in_place(read) } else { read() }
     }
 }
 
@@ -94,24 +102,40 @@ pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
     while let Some(chunk) = stream.next().await {
         let chunk = chunk.map_err(|_| Problem::malformed("the body is incomplete"))?;
         if bytes.len() + chunk.len() > max {
-            let mut seen = bytes.len() + chunk.len();
-            let drain = async {
-                while let Some(Ok(chunk)) = stream.next().await {
-                    seen += chunk.len();
-                    if seen > DRAIN_BYTES_MAX {
-                        break;
-                    }
-                }
-            };
-            if tokio::time::timeout(DRAIN_TIME_MAX, drain).await.is_err() {
-                tracing::debug!("draining an oversized body timed out");
-            }
+            drain(stream, bytes.len() + chunk.len()).await;
             let what = format!("the body may have {max} bytes here");
             return Err(Problem::new(ErrorCode::TooLarge, what).with("maxBytes", max.into()));
         }
         bytes.extend_from_slice(&chunk);
     }
     Ok(bytes.freeze())
+}
+
+/// Reads and drops the rest of a body, up to a limit. `seen` bytes of it have been read before.
+async fn drain(mut stream: BodyDataStream, mut seen: usize) {
+    let reading = async {
+        while let Some(Ok(chunk)) = stream.next().await {
+            seen += chunk.len();
+            if seen > DRAIN_BYTES_MAX {
+                break;
+            }
+        }
+    };
+    if tokio::time::timeout(DRAIN_TIME_MAX, reading).await.is_err() {
+        tracing::debug!("draining a refused body timed out");
+    }
+}
+
+/// Returns the request if `check` has passed. Otherwise returns its problem at once, and drops the body in the background:
+/// most clients only read the response once they have sent everything.
+pub fn admit<T>(request: Request, check: Result<T, Problem>) -> Result<(Request, T), Problem> {
+    match check {
+        Ok(passed) => Ok((request, passed)),
+        Err(problem) => {
+            tokio::spawn(drain(request.into_body().into_data_stream(), 0));
+            Err(problem)
+        }
+    }
 }
 
 /// True if `bytes` are a valid body of type `T`.
