@@ -12,6 +12,7 @@ import { personName, who } from "./who.js";
 const PAGES = [
   ["events", () => import("./events.js")],
   ["events/new", () => import("./new-event.js")],
+  ["events/import", () => import("./import-events.js")],
   ["events/:event", () => import("./overview.js")],
   ["events/:event/sell", () => import("./sell.js")],
   ["events/:event/orders", () => import("./orders.js")],

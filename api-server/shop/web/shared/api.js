@@ -42,6 +42,8 @@ let waiting = 0;
 
 export const get = (path, query, options) => ask("GET", path + queryOf(query), options);
 export const post = (path, body, options) => ask("POST", path, { body: body ?? null, ...options });
+/** Sends a table as CSV. */
+export const postTable = (path, query, table) => ask("POST", path + queryOf(query), { table });
 export const put = (path, body) => ask("PUT", path, { body });
 export const patch = (path, body) => ask("PATCH", path, { body });
 export const remove = (path, body) => ask("DELETE", path, { body });
@@ -55,8 +57,9 @@ function queryOf(query = {}) {
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
-async function ask(method, path, { body, as = "json", token: given } = {}) {
-  const text = body === undefined || body === null ? undefined : JSON.stringify(body);
+async function ask(method, path, { body, table, as = "json", token: given } = {}) {
+  const text = body === undefined || body === null ? table : JSON.stringify(body);
+  const type = table === undefined ? "application/json" : "text/csv";
   const key = method === "POST" ? pendingKey(path, text) : null;
   let isLate = false;
   const late = () => {
@@ -66,7 +69,7 @@ async function ask(method, path, { body, as = "json", token: given } = {}) {
   };
   const slow = setTimeout(late, SLOW_MS);
   try {
-    const response = await persist({ method, path, text, key, given, late });
+    const response = await persist({ method, path, text, type, key, given, late });
     // After a 5xx status, the server may still have carried out the request.
     if (key && response.status < 500) settled(path, text);
     if (!response.ok) throw new Problem(response.status, await response.json().catch(() => ({})));
@@ -80,7 +83,7 @@ async function ask(method, path, { body, as = "json", token: given } = {}) {
 }
 
 /** Sends a request until the server answers it, with a limit on the number of tries. */
-async function persist({ method, path, text, key, given, late }) {
+async function persist({ method, path, text, type, key, given, late }) {
   let refused = null;
   for (let tried = 1; ; tried += 1) {
     let response, token;
@@ -92,7 +95,7 @@ async function persist({ method, path, text, key, given, late }) {
       }
       const headers = {};
       if (token) headers.authorization = `Bearer ${token}`;
-      if (text !== undefined) headers["content-type"] = "application/json";
+      if (text !== undefined) headers["content-type"] = type;
       if (key) headers["idempotency-key"] = key;
       response = await fetch(BASE + path, { method, headers, body: text });
     } catch (error) {
