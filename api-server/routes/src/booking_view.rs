@@ -525,7 +525,7 @@ pub(crate) struct RefundView {
 }
 
 impl RefundView {
-    fn of(booking: &Booking, number: u32, refund: &Refund) -> Self {
+    pub(crate) fn of(booking: &Booking, number: u32, refund: &Refund) -> Self {
         let (paid, currency) = (!refund.reference.is_empty(), &booking.currency);
         let money = booking.extras.money.as_deref();
         let at_desk = money.is_some_and(|money| money.desk_refunds.contains(&number));

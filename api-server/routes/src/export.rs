@@ -121,7 +121,7 @@ impl ExportedBookingView {
                 redeemed_at: own.and_then(|it| it.redeemed.as_ref()).map(|it| time::rfc3339(it.0)),
             }
         });
-        let refunds = booking.extras.refunds.iter();
+        let refunds = (0..).zip(&booking.extras.refunds);
         Ok(Self {
             booking_id: booking.id.to_string(),
             booking_reference: booking.id.reference().to_string(),
@@ -137,7 +137,7 @@ impl ExportedBookingView {
             total_amount: Amount::new(booking.total, &booking.currency),
             currency: booking.currency.clone(),
             promotion: Some(booking.extras.promotion.clone()).filter(|code| !code.is_empty()),
-            refunds: refunds.map(|refund| RefundView::of(refund, &booking.currency)).collect(),
+            refunds: refunds.map(|(number, it)| RefundView::of(booking, number, it)).collect(),
             tickets: tickets.collect(),
         })
     }
