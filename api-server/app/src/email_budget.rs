@@ -19,9 +19,18 @@ use sha2::{Digest as _, Sha256};
 /// Limits of different texts.
 const EVENT_MESSAGES_MAX: u32 = 5;
 const SELLER_MESSAGES_MAX: u32 = 20;
-const BOOKING_EMAILS_MAX: u32 = 5;
+/// Limits of one booking. They are separate, so that an address can be corrected after many emails to the wrong one.
+const RESENT_MAX: u32 = 5;
+const NEW_ADDRESSES_MAX: u32 = 10;
 /// Default limit of a seller's emails.
 pub const SELLER_EMAILS_MAX: u32 = 50_000;
+
+/// The ways in which staff have a booking's tickets sent.
+#[derive(Clone, Copy, Debug)]
+pub enum BookingEmail {
+    Resent,
+    NewAddress,
+}
 
 /// One of a seller's budgets, and a charge to it.
 struct Cost {
@@ -82,10 +91,20 @@ impl EmailBudget {
     }
 
     /// Charges for an email that staff have sent to the buyer of a booking.
-    pub async fn spend_on_booking(&self, event: &Event, booking: BookingId) -> Result<(), Problem> {
-        let (policy, item) =
-            (("booking-emails", "emails for a booking"), rand::random::<[u8; 8]>());
-        let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, BOOKING_EMAILS_MAX);
+    pub async fn spend_on_booking(
+        &self,
+        event: &Event,
+        booking: BookingId,
+        kind: BookingEmail,
+    ) -> Result<(), Problem> {
+        let (policy, limit) = match kind {
+            BookingEmail::Resent => (("booking-emails", "emails for a booking"), RESENT_MAX),
+            BookingEmail::NewAddress => {
+                (("booking-addresses", "new addresses for a booking"), NEW_ADDRESSES_MAX)
+            }
+        };
+        let item = rand::random::<[u8; 8]>();
+        let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, limit);
         self.spend(event, &[cost, self.emails(&item, 1)]).await
     }
 

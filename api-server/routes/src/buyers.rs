@@ -5,6 +5,7 @@ use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::auth::person::{check_email, check_name, check_phone};
 use api_app::auth::{emails, orders};
+use api_app::email_budget::BookingEmail;
 use api_app::http::rate_limit::{self, Policy};
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::personal_data;
@@ -193,9 +194,13 @@ pub(crate) async fn set(
         // rather than per address.
         rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
     }
-    let is_staff = is_staff && before.user != caller.user;
+    let (has_budget, is_staff) = (is_staff, is_staff && before.user != caller.user);
     if is_staff && is_new && !before.desk && orders::buyer_email(&before).is_none() {
         require_no_account(&app, &before).await?;
+    }
+    if has_budget && is_new && before.state == BookingState::Confirmed {
+        let event = app.events.get(&app.inventory, before.event).await?;
+        app.email_budget.spend_on_booking(&event, before.id, BookingEmail::NewAddress).await?;
     }
     let set = app.inventory.set_buyer(before.id, Some(buyer), caller.principal(is_staff)).await?;
     let done = Box::pin(follow_change(&app, &caller, &before, set)).await;
@@ -287,11 +292,7 @@ pub(crate) async fn resend(
         let to = orders::buyer_email(&found.value).unwrap_or(&user);
         rate_limit::check_account(&app.limiter, Policy::MailAccount, to)?;
     }
-    if is_staff && found.value.state == BookingState::Confirmed {
-        let event = app.events.get(&app.inventory, found.value.event).await?;
-        app.email_budget.spend_on_booking(&event, found.value.id).await?;
-    }
-    emails::send_tickets(&app, &found.value).await?;
+    emails::send_tickets(&app, &found.value, is_staff).await?;
     Ok(StatusCode::ACCEPTED)
 }
 

@@ -97,6 +97,20 @@ async fn budgets_of_event_organisation_and_booking_hold_across_servers() {
         assert_eq!(server.call(Method::POST, &path, "organiser", "", None).await.status, 202);
     }
     assert_over(&other.call(Method::POST, &path, "organiser", "", None).await, "booking-emails");
+    let body = json!({"seatIds": [one.seats(&event).await[2]]});
+    let held = one.post(&format!("/events/{event}/bookings"), "organiser", body).await;
+    let path = format!("/bookings/{}", held.text_at("/bookingId"));
+    let gift = json!({"tender": "complimentary", "reason": "press"});
+    one.post(&format!("{path}/confirm-direct"), "organiser", gift).await;
+    let path = format!("{path}/buyer");
+    let send_to = async |number: u32| {
+        let buyer = Some(json!({"email": format!("guest-{number}@example.org")}));
+        one.call(Method::PUT, &path, "organiser", "", buyer).await
+    };
+    for number in 0..10 {
+        assert_eq!(send_to(number).await.status, 200);
+    }
+    assert_over(&send_to(10).await, "booking-addresses");
 }
 
 #[tokio::test]

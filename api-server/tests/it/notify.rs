@@ -97,7 +97,7 @@ async fn buyer_gets_email_and_sms_if_opted_in() {
         let link = format!("https://shop.example/bookings/{}", bought.text_at("/bookingId"));
         let message = emails.iter().find(|message| message.contains(&link)).unwrap();
         assert!(message.contains(&format!("To: <{to}@example.org>")), "{message}");
-        assert!(message.contains("Your tickets: Dvořák: New World"), "{message}");
+        assert!(message.contains("Your tickets: =?utf-8?b?RHZvxZnDoWs6?= New World"), "{message}");
         assert!(message.contains("BALCONY row A, seat") && message.contains("$80.00"), "{message}");
         assert!(
             !message.contains(bought.text_at("/tickets/0/code")),

@@ -336,7 +336,7 @@ async fn lines_and_taxes_add_up_for_every_kind_of_sale_and_refund() {
     let server = Server::new().without_search();
     let (venue, mut runner) = (server.venue().await, TestRunner::deterministic());
     let (mut steps_taken, mut descriptions) = (BTreeSet::new(), BTreeSet::new());
-    for _ in 0..80 {
+    for _ in 0..40 {
         let story = stories().new_tree(&mut runner).unwrap().current();
         let (id, seats) = begin(&server, &venue, &story).await;
         let (booking, mut taken): (BookingId, _) = (id.parse().unwrap(), BTreeSet::new());

@@ -175,7 +175,8 @@ async fn exchange_receipts_have_their_own_taxes() {
     papers(&server, id, "alice").await;
     let kept = server.cluster.papers(id.parse().unwrap()).await.unwrap().value;
     let mut taxes: Vec<(i64, i64)> = Vec::new();
-    for paper in &kept {
+    // Notes on refunds are stored after the receipts' keys.
+    for paper in kept.iter().filter(|paper| paper.place < 3 << 16) {
         let content: Value = serde_json::from_slice(&paper.content).unwrap();
         let lines = content["taxes"].as_array().unwrap().iter();
         taxes.extend(lines.map(|it| (it["gross"].as_i64().unwrap(), it["tax"].as_i64().unwrap())));

@@ -18,6 +18,7 @@ use rowlock_proto::ErrorCode;
 use super::secrets::{EmailToken, hash};
 use super::{orders, sessions};
 use crate::app::App;
+use crate::email_budget::BookingEmail;
 use crate::email_queue::Priority;
 use crate::http::Caller;
 use crate::http::idempotency::Request;
@@ -238,13 +239,21 @@ pub fn send_address_change(app: &App, booking: &Booking, before: &str) {
     }));
 }
 
-/// Sends a booking's buyer the link to its tickets again.
-pub async fn send_tickets(app: &App, booking: &Order) -> Result<(), Problem> {
+/// Sends a booking's buyer the link to its tickets again. If `by_staff` is true, it counts against the seller's budget.
+pub async fn send_tickets(app: &App, booking: &Order, by_staff: bool) -> Result<(), Problem> {
     let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
     if booking.state != BookingState::Confirmed {
         return Err(conflict("the booking has no tickets"));
     }
+    let spend = async {
+        if !by_staff {
+            return Ok(());
+        }
+        let event = app.events.get(&app.inventory, booking.event).await?;
+        app.email_budget.spend_on_booking(&event, booking.id, BookingEmail::Resent).await
+    };
     if orders::buyer_email(booking).is_some() {
+        spend.await?;
         send_booking_link(app, booking);
         return Ok(());
     }
@@ -258,6 +267,7 @@ pub async fn send_tickets(app: &App, booking: &Order) -> Result<(), Problem> {
         Err(Error::Refused(_)) => return Err(conflict("the buyer has no email address")),
         Err(error) => return Err(error.into()),
     };
+    spend.await?;
     let link = format!("{}/bookings/{}", app.public_url, booking.id);
     send_ticket_link(app, booking, to, link);
     Ok(())
