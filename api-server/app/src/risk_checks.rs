@@ -73,10 +73,7 @@ pub async fn limit_code_guesses<T>(
     event: EventId,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
-    let is_guest =
-        caller.token_issued_s.is_none() && caller.scopes.is_none() && caller.profile.is_none();
-    let has_address = CLIENT_PREFIX.try_with(Option::is_some).unwrap_or(false);
-    let unknown_guest_at = (is_guest && !has_address).then_some(event);
+    let unknown_guest_at = (caller.is_guest() && client_prefix().is_none()).then_some(event);
     rate_limit::limit_code_guesses(&app.limiter, caller.user, unknown_guest_at, work).await
 }
 
