@@ -285,7 +285,8 @@ async fn owner_creates_and_ends_a_door_link_and_the_phone_forgets_the_names() {
     let url = server.serve().await;
     let mut page = Browser::start(Screen::Phone).await;
     page.open(&format!("{url}/desk/#token={}", house.token)).await;
-    page.click("Tonight").await;
+    page.see("Next month").await;
+    page.run(&format!("location.hash = '#/events/{event}'")).await;
     page.click("Invite helpers").await;
     page.click("Create the link").await;
     page.see("so it needs your password").await;
@@ -325,7 +326,8 @@ async fn owner_creates_and_ends_a_door_link_and_the_phone_forgets_the_names() {
     page.see("0 of 2 are in").await;
     assert_eq!(page.run(STORED_TICKETS).await, 2);
     page.open(&format!("{url}/desk/#token={}", house.token)).await;
-    page.click("Tonight").await;
+    page.see("Next month").await;
+    page.run(&format!("location.hash = '#/events/{event}'")).await;
     page.click("End now").await;
     page.click("End it").await;
     page.see("Main entrance has ended.").await;

@@ -61,8 +61,9 @@ export function read(field, burst) {
   const starts = Array.from(text, (_, at) => at).slice(-BARCODE_CHARS_MAX);
   const ends = starts.filter((at) => isStart(at) || text.length - at >= BARCODE_CHARS_MIN).map((at) => text.slice(at));
   const isScan = burst.length >= BARCODE_CHARS_MIN;
-  // A part of a scan is not tried: it might be the shorter barcode of another ticket.
-  const whole = ends.filter((end) => !isScan || end.length > burst.length);
+  // A part of a scan is not tried: it might be the shorter barcode of another ticket. But a scan may follow a name without a pause.
+  const followsName = (end) => isStart(text.length - end.length) && /^[\p{L}\s'’,]*\p{Ll}{3}\s?$/u.test(text.slice(0, -end.length));
+  const whole = ends.filter((end) => !isScan || end.length > burst.length || followsName(end));
   const barcodes = [...new Set([text, isScan && burst, ...whole])].filter(Boolean);
   if (hasCode(text)) return { barcodes, unknown: changedCode(text, burst) };
   if (isScan) return { barcodes, unknown: burst };
