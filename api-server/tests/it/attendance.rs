@@ -107,6 +107,17 @@ async fn mistaken_scan_that_is_undone_leaves_the_ticket_unused() {
 }
 
 #[tokio::test]
+async fn used_ticket_that_is_refunded_came_and_is_not_inside() {
+    let evening = Evening::on(Server::new()).await;
+    evening.scan("redeem", 0, "").await;
+    evening.scan("redeem", 1, "").await;
+    let order = json!({"places": [0], "reason": "pillar", "includeUsed": true});
+    let back = evening.change("refund", "organiser", order).await;
+    assert_eq!(back.status, 200, "{}", back.text);
+    assert_eq!(evening.counts().await, (2, 1));
+}
+
+#[tokio::test]
 async fn leaving_works_under_version_1_and_is_recorded_after_the_upgrade() {
     let evening = Evening::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await;
     evening.scan("redeem", 0, "").await;

@@ -9,11 +9,13 @@
 //!   inside.
 //! - The door's clock is wrong: the time of leaving is kept between the admission and the replicated clock.
 //! - Nobody checks visitors out at the end of a festival's day: they count as inside only until that day is over.
+//! - A ticket is refunded while its visitor is inside: it can't be checked out any more, so it counts as having left.
 //!
 //! Visits are recorded from cluster version 2 on. Before that, the end of an admission leaves no trace.
 
 use std::collections::BTreeMap;
 
+use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey};
 use rowlock_proto::version::ClusterVersion;
@@ -93,24 +95,28 @@ impl Event {
                 doors.entry(&visit.door).or_default().0 += 1;
             }
         }
-        for door in self.admissions_of_past_days(now_ms) {
+        for door in self.lapsed_admissions(now_ms) {
             let (_, inside) = doors.entry(door).or_default();
             *inside = inside.saturating_sub(1);
         }
         Attendance::of_doors(&doors)
     }
 
-    /// Returns the door of each admission whose day is over. Other events than festivals cost no pass over the bookings.
-    fn admissions_of_past_days(&self, now_ms: u64) -> Vec<&str> {
+    /// Returns the door of each admission whose day is over, or whose place was refunded.
+    fn lapsed_admissions(&self, now_ms: u64) -> Vec<&str> {
+        let has_days = self.terms.iter().flat_map(|it| &it.capacities).any(|it| it.day.is_some());
         let mut doors = Vec::new();
-        if self.terms.iter().flat_map(|terms| &terms.capacities).all(|it| it.day.is_none()) {
-            return doors;
-        }
         for booking in self.bookings().iter() {
-            for (&place, ticket) in booking.extras.iter().flat_map(|extras| &extras.tickets) {
+            let Some(extras) = &booking.extras else { continue };
+            let is_sold = booking.state() == BookingState::Confirmed;
+            if is_sold && extras.gone.is_empty() && !has_days {
+                continue;
+            }
+            for (&place, ticket) in &extras.tickets {
                 let Some(entry) = &ticket.redeemed else { continue };
                 let today = self.valid_day(booking.type_of(place), now_ms);
-                if today.ok().is_none_or(|today| entry.is_before(today)) {
+                let is_over = today.ok().is_none_or(|today| entry.is_before(today));
+                if is_over || !is_sold || booking.is_gone(place) {
                     doors.push(entry.door.as_str());
                 }
             }

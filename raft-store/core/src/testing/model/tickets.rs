@@ -71,7 +71,9 @@ impl Event {
                     (Some((door, at_ms, _)), _) => {
                         let ticket_type = &booking.terms.ticket_types[place as usize];
                         let today = self.validity_day(ticket_type, now_ms);
-                        (door, today.is_ok_and(|day| day.is_none_or(|(from, _)| *at_ms >= from)))
+                        let is_today = today.is_ok_and(|day| day.is_none_or(|it| *at_ms >= it.0));
+                        let is_sold = booking.state == BookingState::Confirmed;
+                        (door, is_today && is_sold && !booking.removed.contains(&place))
                     }
                     (None, Some((door, _))) => (door, false),
                     (None, None) => continue,

@@ -433,7 +433,8 @@ impl Script {
             }
             ["takings"] => self.show_revenue(),
             ["attendance"] => {
-                self.print(doors::attendance(&self.world.state.attendance(event, 0).unwrap()));
+                let counts = self.world.state.attendance(event, self.world.now_ms).unwrap();
+                self.print(doors::attendance(&counts));
             }
             ["doors"] => {
                 let counts = self.world.state.doors(event).unwrap();
