@@ -90,6 +90,32 @@ async fn first_day(screen: Screen) {
         page.run("document.querySelector('a[href^=\"#/events/evt\"]').hash.split('/')[2]").await;
     let id = id.as_str().unwrap();
     assert_eq!(server.get(&format!("/events/{id}"), "").await.at("/availableSeats"), &json!(136));
+
+    page.run("location.hash = '#/events/import'").await;
+    import_a_season(&mut page).await;
+}
+
+/// Imports a table with a header that must be explained, and a line that is refused.
+async fn import_a_season(page: &mut Browser) {
+    page.see("Table of events").await;
+    let table = "Wann,Name,Price,Price standing\n2099-07-01 19:30,Macbeth,30,12.50\n2099-07-02 19:30,Lear,#REF!,9\n";
+    let choose = format!(
+        "{{ const files = new DataTransfer(); files.items.add(new File([{}], 'season.csv')); \
+         document.querySelector('[type=file]').files = files.files; }}",
+        json!(table)
+    );
+    page.run(&choose).await;
+    page.fill("Kind", "Theatre").await;
+    page.fill("Currency", "EUR").await;
+    page.click("Show how it is understood").await;
+    page.see("No column is known to be the date").await;
+    page.fill("Wann", "Date").await;
+    page.click("Show how it is understood").await;
+    page.see("Stalls €30.00 · Standing €12.50").await;
+    page.see("line 3, column C (Price): '#REF!' is not an amount").await;
+    page.check("season").await;
+    page.click("Import these events").await;
+    page.see("Imported: 1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ import { money, when } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { badge, doing, field, form, say, select } from "../shared/ui.js";
-import { encodingField, textOf } from "./encoding.js";
+import { encodingField, textOf } from "./file-text.js";
 import { currencies, currencyInput, kinds } from "./new-event.js";
 import { ownerField } from "./owner.js";
 
@@ -64,7 +64,7 @@ export default async function importEvents({ me }) {
     { action: t("Show how it is understood"), main: false, cancel: () => history.back(), send: check },
     el(
       "section.card.stack",
-      el("div.columns", field(t("Table"), { as: file, hint: t("CSV with one event a line: date, time, name and prices. Excel saves one as “CSV UTF-8”.") }), encodingField()),
+      el("div.columns", field(t("Table of events"), { as: file, hint: t("CSV with one event a line: date, time, name and prices. Excel saves one as “CSV UTF-8”.") }), encodingField()),
       el("div.columns", field(t("Hall"), { as: halls }), field(t("The hall's name in the table"), { name: "hall", optional: true, hint: t("Lines that name another hall are left out.") })),
       el("div.columns", field(t("Kind"), { name: "category", required: true, maxlength: 255, list: "kinds", placeholder: t("Concert") }), field(t("Currency"), { as: currencyInput() })),
       el(

@@ -5,7 +5,7 @@ import { el, fill } from "../shared/dom.js";
 import { money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, doing, field, figures, form, select } from "../shared/ui.js";
-import { textOf } from "./file-text.js";
+import { encodingField, textOf } from "./file-text.js";
 import { eventHead } from "./parts.js";
 
 const BYTES_MAX = 32 << 20;
@@ -107,7 +107,7 @@ export default async function importOrders({ event: id, me }) {
   async function check() {
     fill(result);
     if (file.files[0].size > BYTES_MAX) throw new api.Problem(413, { detail: t("The file has more than 32 MB. Split it between two orders.") });
-    const upload = { text: await textOf(file.files[0]), chosen: { ...chosen } };
+    const upload = { text: await textOf(file.files[0], file.form.elements.encoding.value), chosen: { ...chosen } };
     try {
       const answer = await send(upload, { dryRun: true });
       showColumns([...answer.columns.map(({ header }) => header), ...answer.unusedColumns], answer.columns, false);
@@ -131,7 +131,7 @@ export default async function importOrders({ event: id, me }) {
       "section.card.stack",
       el("h2", t("Import orders")),
       el("p", t("Take over the tickets that another system has sold for this event. Stop that system's sale first, and import before you publish here.")),
-      form({ action: t("Check the file"), main: false, send: check }, field(t("Sold tickets"), { as: file, hint }), mapper),
+      form({ action: t("Check the file"), main: false, send: check }, field(t("Sold tickets"), { as: file, hint }), encodingField(), mapper),
     ),
     result,
   );

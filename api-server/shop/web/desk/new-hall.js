@@ -8,7 +8,7 @@ import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { blocksOf } from "./blocks.js";
 import { drawing } from "./draw-hall.js";
-import { textOf } from "./file-text.js";
+import { encodingField, textOf } from "./file-text.js";
 import { hallMap } from "./hall-map.js";
 import { ownerField } from "./owner.js";
 import { mapOf, newPart, planOf } from "./plan.js";
@@ -61,17 +61,18 @@ export default function newHall({ me, query }) {
 
   const editor = partsEditor(state.parts, show);
   const file = el("input", { type: "file", name: "file", required: true, multiple: true, accept: ".json,.csv,.txt", "data-problem": "seatMap" });
-  file.addEventListener("change", () => (state.chosen = null));
   const upload = el(
     "div.stack",
     { hidden: true },
     field(t("Plan or list of seats"), { as: file, hint: t("A seating plan in pretix's format (JSON, with its companion if it has one), or a list of seats (CSV) with columns for section, row and seat. Excel saves one as “CSV UTF-8”.") }),
+    el("div.columns", encodingField(), field(t("Columns"), { name: "columns", optional: true, placeholder: "section=Block,row=Line,seat=No", hint: t("Only for headers that are not recognised.") })),
   );
+  upload.addEventListener("input", () => (state.chosen = null));
 
   async function readFiles() {
-    const texts = await Promise.all([...file.files].map(textOf));
+    const texts = await Promise.all([...file.files].map((it) => textOf(it, fields.elements.encoding.value)));
     const json = texts.filter((text) => text.trimStart().startsWith("{")).map((text) => JSON.parse(text));
-    if (json.length === 0) return { seatList: texts[0] };
+    if (json.length === 0) return { seatList: texts[0], columns: fields.elements.columns.value };
     const companion = json.find((it) => "version" in it && !("zones" in it));
     return { seatMap: json.find((it) => it !== companion), seatMapCompanion: companion };
   }
