@@ -13,6 +13,7 @@ use api_payments::test_mode::is_test_payment;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use rowlock_client::imports::IMPORTED;
 use rowlock_client::types::{Booking, BookingState, TicketId, UserId};
 use rowlock_client::{Answered, Error, Refusal, subject};
 use rowlock_proto::ErrorCode;
@@ -269,14 +270,14 @@ pub(crate) async fn transfer(
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/transfer"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let (found, acts_as) = access::ticket_with_holder(&app, ticket, &caller).await?;
-    // Of the sellers, only the clerk who made a desk sale passes its tickets on.
-    if acts_as != caller.user {
+    // Of the sellers, only the clerk who made a desk sale passes its tickets on. An imported order has no clerk.
+    if acts_as != caller.user && acts_as != IMPORTED {
         return Err(Problem::ticket_not_found());
     }
     let Answered { value: booking, at } = found;
     let place = place_of(&booking, ticket).ok_or_else(Problem::ticket_not_found)?;
     let (holder, version) = (place.holder(&booking), place.version());
-    let holds = holder == caller.user;
+    let holds = holder == acts_as;
     if holds {
         require_unused(&booking, place)?;
     }
@@ -289,7 +290,7 @@ pub(crate) async fn transfer(
         to => to?,
     };
     let version = if holds {
-        if to == caller.user {
+        if to == acts_as {
             return Err(Problem::invalid("you hold this ticket already"));
         }
         version
@@ -301,7 +302,7 @@ pub(crate) async fn transfer(
             .is_request_of(&app.inventory, (ticket.slot(), ticket.0), request.key(), at)
             .await?
             // If the key is unknown, only the first transfer has a known sender: the buyer.
-            .unwrap_or(version == 1 && caller.user == booking.user)
+            .unwrap_or(version == 1 && acts_as == booking.user)
     {
         // This is a retry of a successful transfer. Other callers must not learn who holds the
         // ticket.
@@ -311,7 +312,7 @@ pub(crate) async fn transfer(
     };
     let place = place.number;
     let key = request.key();
-    let done = app.inventory.transfer_ticket(booking.id, place, version, to, caller.user, key);
+    let done = app.inventory.transfer_ticket(booking.id, place, version, to, acts_as, key);
     let at = done.await?.at;
     let view = TransferView { ticket_id: ticket.to_string(), status: "TRANSFERRED" };
     Ok(reply::json_at(StatusCode::OK, at, &view))
