@@ -173,7 +173,7 @@ impl OrderImportResult {
         (status = 403, description = "not-allowed: needs the role organiser, or manager in the event's organisation"),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "import-incomplete (with the fields of the result): places were taken meanwhile, \
-            or time ran out; event-state-conflict, cancellation-pending, upgrade-not-finalized"),
+            or time ran out; event-state-conflict, upgrade-not-finalized"),
         (status = 413, description = "too-large"),
         (status = 422, description = "invalid (with the fields of the result, if lines have problems; with headers, if the columns are not understood), \
             idempotency-key-reused")))]

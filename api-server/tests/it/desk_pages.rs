@@ -91,20 +91,50 @@ async fn first_day(screen: Screen) {
     let id = id.as_str().unwrap();
     assert_eq!(server.get(&format!("/events/{id}"), "").await.at("/availableSeats"), &json!(136));
 
+    page.run(&format!("location.hash = '#/events/{id}/orders'")).await;
+    import_orders(&mut page).await;
     page.run("location.hash = '#/events/import'").await;
     import_a_season(&mut page).await;
+}
+
+async fn choose_file(page: &mut Browser, table: &str) {
+    let choose = format!(
+        "{{ const files = new DataTransfer(); files.items.add(new File([{}], 'table.csv')); \
+         document.querySelector('[type=file]').files = files.files; }}",
+        json!(table)
+    );
+    page.run(&choose).await;
+}
+
+/// Imports an order from a table with a header that must be explained, after a barcode is corrected.
+async fn import_orders(page: &mut Browser) {
+    page.click("Import orders").await;
+    page.see("Sold tickets").await;
+    let table = "Wisch,Area,Price,Barcode,Name\nK-17,Standing,12.50,4.00638E+12,Bo Lund\n";
+    choose_file(page, table).await;
+    page.click("Check the file").await;
+    page.see("Find by its header").await;
+    page.fill("Order number", "Wisch").await;
+    page.click("Check the file").await;
+    page.see("D (Barcode)").await;
+    page.check("order-import").await;
+    choose_file(page, &table.replace("4.00638E+12", "4006381333931")).await;
+    page.click("Check the file").await;
+    page.click("Import 1 order").await;
+    page.see("Buyers get no email.").await;
+    page.click("Import now").await;
+    page.see("Imported: 1").await;
+    page.click("Orders").await;
+    page.click("Bo Lund").await;
+    page.see("Imported · old order number K-17").await;
+    page.check("imported-order").await;
 }
 
 /// Imports a table with a header that must be explained, and a line that is refused.
 async fn import_a_season(page: &mut Browser) {
     page.see("Table of events").await;
     let table = "Wann,Name,Price,Price standing\n2099-07-01 19:30,Macbeth,30,12.50\n2099-07-02 19:30,Lear,#REF!,9\n";
-    let choose = format!(
-        "{{ const files = new DataTransfer(); files.items.add(new File([{}], 'season.csv')); \
-         document.querySelector('[type=file]').files = files.files; }}",
-        json!(table)
-    );
-    page.run(&choose).await;
+    choose_file(page, table).await;
     page.fill("Kind", "Theatre").await;
     page.fill("Currency", "EUR").await;
     page.click("Show how it is understood").await;

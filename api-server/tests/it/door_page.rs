@@ -272,6 +272,37 @@ async fn offline_door_knows_from_door_list_who_left_by_another_door() {
     server.until_as(&counts, "door", is_sent).await;
 }
 
+#[tokio::test]
+async fn door_admits_old_barcodes_online_and_offline() {
+    let server = Server::new();
+    let (event, _) = server.event_with_floor().await;
+    let orders = json!({"orderList": crate::order_imports::SOLD});
+    let imported =
+        server.post(&format!("/events/{event}/bookings/import"), "organiser", orders).await;
+    assert_eq!(imported.status, 200, "{}", imported.text);
+    let network = Network::to(&server.serve().await).await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    let key = server.token_of("door");
+    phone.open(&format!("{}/door/#key={key}&event={event}&door=North", network.url)).await;
+    phone.see("Dvořák: New World").await;
+    phone.click("Start scanning").await;
+    phone.see("0 of 5 are in").await;
+    phone.type_keys("0040063813339\r").await;
+    phone.see("BALCONY · row A · seat 1").await;
+
+    network.works.send_replace(false);
+    phone.type_keys("4111111111111111\r").await;
+    phone.see("Checked by this phone").await;
+    phone.see("FLOOR · row B · seat 1").await;
+    phone.type_keys("0040063813339\r").await;
+    phone.see("Already in").await;
+    network.works.send_replace(true);
+    phone.run("dispatchEvent(new Event('online'))").await;
+    server
+        .until_as(&format!("/events/{event}/admissions"), "door", |it| it.at("/admitted") == 2)
+        .await;
+}
+
 /// Counts the tickets of the door list that the phone has stored.
 const STORED_TICKETS: &str = "new Promise((done) => { indexedDB.open('rowlock-door').onsuccess = ({ target }) => { \
     target.result.transaction('list').objectStore('list').count().onsuccess = (it) => done(it.target.result); }; })";

@@ -49,6 +49,7 @@ mod metrics;
 mod money;
 mod multi_day_events;
 mod notify;
+mod order_imports;
 mod order_search;
 mod organisation_webhooks;
 mod organisations;

@@ -268,6 +268,28 @@ async fn check_repeats(both: &Both<'_>, venue: &str) {
     }
 }
 
+/// Neither way imports an order that the other has imported, and a dry run imports none.
+async fn check_orders(both: &Both<'_>, venue: &str) {
+    let event = json!({
+        "name": "Moved sale", "category": "music", "venueId": venue, "date": "2099-06-01T19:00:00Z",
+        "saleStartDate": "2020-01-01T00:00:00Z", "currency": "EUR", "prices": {"Front": 30, "Rear": 20},
+    });
+    let event =
+        both.over_http("/events", &[], "application/json", event.to_string().into()).await.unwrap();
+    let event = text(&event, "/id");
+    let first = b"Order,Section,Row,Seat,Price,Barcode\n1,Stalls,1,1,30,007\n";
+    let longer = [first.as_slice(), b"2,Stalls,2,1,20,008\n"].concat();
+    let args = ["order", "import", "--event", event];
+    let checked = both.by_rowctl(&[&args[..], &["--dry-run"]].concat(), &longer, &[]).unwrap();
+    assert_eq!((&checked["imported"], &checked["remaining"]), (&json!(0), &json!(2)));
+    assert_eq!(both.by_rowctl(&args, first, &[]).unwrap()["imported"], 1);
+    let path = format!("/events/{event}/bookings/import");
+    let answer = both.over_http(&path, &[], "text/csv", longer.clone()).await.unwrap();
+    assert_eq!((&answer["imported"], &answer["alreadyImported"]), (&json!(1), &json!(1)));
+    let report = both.by_rowctl(&args, &longer, &[]).unwrap();
+    assert_eq!((&report["imported"], &report["already_imported"]), (&json!(0), &json!(2)));
+}
+
 #[tokio::test]
 async fn tables_give_the_same_results_by_rowctl_and_over_http() {
     require_servers();
@@ -285,4 +307,5 @@ async fn tables_give_the_same_results_by_rowctl_and_over_http() {
     check_seasons(&both, text(&venue, "/id")).await;
     check_seat_lists(&both).await;
     check_repeats(&both, text(&venue, "/id")).await;
+    check_orders(&both, text(&venue, "/id")).await;
 }

@@ -21,6 +21,8 @@ const MEANINGS = [
   ["event", t("Event")], ["date", t("Date of the event")],
 ];
 
+const importWords = (orders) => (orders === 1 ? t("Import 1 order") : t("Import {0} orders", number(orders)));
+
 /** A table of problems. The first hundred are shown at once. */
 function problemTable({ problems, problemCount }) {
   const body = el("tbody");
@@ -71,7 +73,7 @@ export default async function importOrders({ event: id, me }) {
   function showResult(upload, answer) {
     const { orders, tickets, barcodes, totalAmount, currency, cancelledLines, alreadyImported, remaining, notes, unusedColumns, problemCount } = answer;
     const remarks = [...notes, unusedColumns.length > 0 && t("Not read: {0}", unusedColumns.join(", "))].filter(Boolean);
-    const start = () => el("div", doing(t("Import {0} orders", number(remaining)), () => run(upload, answer), "main"));
+    const start = () => el("div", doing(importWords(remaining), () => run(upload, answer), "main"));
     fill(
       result,
       el(
@@ -89,7 +91,7 @@ export default async function importOrders({ event: id, me }) {
 
   async function run(upload, checked) {
     const effects = t("Their places are sold at once, and their old barcodes let in. Buyers get no email. Only a refund undoes this.");
-    if (!(await ask(t("Import {0} orders", number(checked.remaining)), effects, { action: t("Import") }))) return;
+    if (!(await ask(importWords(checked.remaining), effects, { action: t("Import now") }))) return;
     const bar = el("progress", { max: checked.remaining, value: 0, "aria-label": t("Importing") });
     fill(result, el("section.card.stack", el("h2", t("Importing")), bar, el("p.small.soft", t("If this is interrupted, import the same file again. Nothing is imported twice."))));
     const limit = Math.max(STEP_MIN, Math.ceil(checked.remaining / STEPS));
@@ -100,7 +102,7 @@ export default async function importOrders({ event: id, me }) {
       if (!problem.body?.problems) throw problem;
       return;
     }
-    const done = el("p.notice", { role: "status" }, t("{0} orders are imported.", number(checked.remaining)));
+    const done = el("p.notice", { role: "status" }, t("Imported: {0}", number(checked.remaining)));
     fill(result, done, el("div", el("a.button.main", { href: `#/events/${id}/orders` }, t("Orders"))));
   }
 

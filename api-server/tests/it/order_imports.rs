@@ -1,0 +1,316 @@
+//! Orders that another system has sold, and their old barcodes.
+
+use api_app::notify::{Notifier, Transport};
+use axum::body::Body;
+use axum::http::{Method, Request, header};
+use rowlock_client::imports::barcode_hash;
+use rowlock_client::types::ShardId;
+use rowlock_proto::version::ClusterVersion;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::harness::{Reply, Server};
+
+const HEADER: &str = "Order,Section,Row,Seat,Area,Price,Barcode,Name,Email\n";
+/// The third barcode passes the check of card numbers, as one in ten of that length does.
+pub(crate) const SOLD: &str = "Order,Section,Row,Seat,Area,Price,Barcode,Name,Email
+OLD-1,BALCONY,A,1,,70.00,0040063813339,Ann Berg,ann@example.com
+OLD-1,BALCONY,A,2,,35.50,aB-77,Ann Berg,ann@example.com
+OLD-2,FLOOR,B,1,,200.00,4111111111111111,Bo Ek,bo@example.com
+OLD-3,,,,Pit,20.00,P-1,Cy Lund,
+OLD-3,,,,Pit,20.00,P-2,Cy Lund,
+";
+
+struct Takeover {
+    server: Server,
+    event: String,
+}
+
+impl Takeover {
+    async fn on(server: Server) -> Self {
+        let server = server.without_search();
+        let (event, _) = server.event_with_floor().await;
+        Self { server, event }
+    }
+
+    async fn imported() -> Self {
+        let it = Self::on(Server::new()).await;
+        assert_eq!(counts(&it.send("", SOLD).await), [3, 0, 0]);
+        it
+    }
+
+    async fn send_as(&self, who: &str, query: &str, file: &[u8]) -> Reply {
+        let path = format!("/api/v1/events/{}/bookings/import?{query}", self.event);
+        let request = Request::post(path)
+            .header(header::AUTHORIZATION, format!("Bearer {}", self.server.token_of(who)))
+            .header(header::CONTENT_TYPE, "text/csv");
+        self.server.raw(request.body(Body::from(file.to_vec())).unwrap()).await
+    }
+
+    async fn send(&self, query: &str, file: &str) -> Reply {
+        self.send_as("organiser", query, file.as_bytes()).await
+    }
+
+    async fn get(&self, path: &str) -> Reply {
+        let reply = self.server.get(&path.replace("{event}", &self.event), "organiser").await;
+        assert_eq!(reply.status, 200, "{path}: {}", reply.text);
+        reply
+    }
+
+    async fn post(&self, path: &str, body: Value) -> Reply {
+        let path = path.replace("{event}", &self.event);
+        let reply = self.server.post(&path, "organiser", body).await;
+        assert!(reply.status.is_success(), "{path}: {}", reply.text);
+        reply
+    }
+
+    /// Returns the path of the booking with an old order number.
+    async fn booking(&self, number: &str) -> String {
+        let found = self.get(&format!("/events/{{event}}/bookings?q={number}")).await;
+        assert_eq!(found.text_at("/bookings/0/oldOrderNumber"), number, "{}", found.text);
+        format!("/bookings/{}", found.text_at("/bookings/0/bookingId"))
+    }
+
+    async fn scan(&self, action: &str, code: &str) -> Reply {
+        let body = json!({"code": code, "eventId": self.event, "door": "North"});
+        self.server.post(&format!("/tickets/{action}"), "door", body).await
+    }
+
+    async fn is_on_door_list(&self, barcode: &str) -> bool {
+        let hash = barcode_hash(self.event.parse().unwrap(), barcode);
+        self.get("/events/{event}/door-list").await.text.contains(&hex::encode(hash))
+    }
+
+    async fn changes(&self) -> usize {
+        self.server.cluster.changes(0).await.len()
+    }
+}
+
+/// Returns the orders that were imported now, that were imported before, and that remain.
+#[track_caller]
+fn counts(reply: &Reply) -> [u64; 3] {
+    assert_eq!(reply.status, 200, "{}", reply.text);
+    ["/imported", "/alreadyImported", "/remaining"].map(|it| reply.at(it).as_u64().unwrap())
+}
+
+fn problems(reply: &Reply) -> Vec<String> {
+    let text = |it: &Value| it.as_str().unwrap_or("-").to_owned();
+    let all = reply.at("/problems").as_array().expect(&reply.text).iter();
+    all.map(|it| format!("{} {} {}", it["line"], text(&it["header"]), text(&it["code"]))).collect()
+}
+
+#[tokio::test]
+async fn dry_run_names_every_problem_and_a_file_with_one_imports_nothing() {
+    let it = Takeover::on(Server::new()).await;
+    let seat = &it.server.seats(&it.event).await[0];
+    let held = json!({"eventId": it.event, "seatIds": [seat]});
+    assert_eq!(it.server.post("/bookings", "alice", held).await.status, 201);
+    let before = it.changes().await;
+    let file = format!(
+        "{HEADER}1,BALCONY,A,1,,70,A,,\n2,BALCONY,A,9,,70,B,,\n3,BALCONY,A,2,,70,4.00638E+12,,\n\
+         4,BALCONY,A,3,,70,C,,\n5,FLOOR,B,1,,70,C,,\n6,FLOOR,B,2,,much,D,,\n7,,,,Pit,20,E,,\n"
+    );
+    let checked = it.send("dryRun=true", &file).await;
+    assert_eq!(checked.status, 200, "{}", checked.text);
+    let expected = [
+        "2 Seat seat-taken",
+        "3 Seat seat-unknown",
+        "4 Barcode invalid",
+        "6 Barcode barcode-taken",
+        "7 Price invalid",
+    ];
+    assert_eq!(problems(&checked), expected, "{}", checked.text);
+    let refused = it.send("", &file).await;
+    refused.problem(422, "invalid");
+    assert_eq!(problems(&refused), expected);
+
+    let good = format!("{HEADER}7,,,,Pit,20,E,,\n");
+    assert_eq!(counts(&it.send("dryRun=true", &good).await), [0, 0, 1]);
+    for misspelt in ["dryrun=true", "dry_run=true", "dryRun"] {
+        it.send(misspelt, &good).await.problem(422, "invalid");
+    }
+    assert_eq!(it.changes().await, before);
+}
+
+#[tokio::test]
+async fn interrupted_import_continues_and_a_repeat_changes_nothing() {
+    let it = Takeover::on(Server::new()).await;
+    assert_eq!(counts(&it.send("limit=1", SOLD).await), [1, 0, 2]);
+    assert_eq!(counts(&it.send("", SOLD).await), [2, 1, 0]);
+    let before = it.changes().await;
+    assert_eq!(counts(&it.send("", SOLD).await), [0, 3, 0]);
+    for (old, new, problem) in [
+        ("200.00", "201.00", "4 Price order-differs"),
+        ("FLOOR,B,1", "FLOOR,B,2", "4 Seat order-differs"),
+        ("P-2", "P-3", "6 Barcode order-differs"),
+        ("bo@example", "bob@example", "4 Email order-differs"),
+    ] {
+        let refused = it.send("", &SOLD.replace(old, new)).await;
+        refused.problem(422, "invalid");
+        assert_eq!(problems(&refused), [problem], "{}", refused.text);
+    }
+    let renumbered = it.send("", &SOLD.replace("OLD-2", "OLD-9")).await;
+    assert_eq!(problems(&renumbered), ["4 Barcode barcode-taken", "4 Seat seat-taken"]);
+    assert_eq!(it.changes().await, before);
+    let seat = &it.server.seats(&it.event).await[0];
+    let wanted = json!({"eventId": it.event, "seatIds": [seat]});
+    assert_eq!(it.server.post("/bookings", "alice", wanted).await.status, 409);
+}
+
+#[tokio::test]
+async fn two_imports_at_once_sell_each_place_once() {
+    let it = Takeover::on(Server::new()).await;
+    let (first, second) = tokio::join!(it.send("", SOLD), it.send("", SOLD));
+    assert_eq!(counts(&first)[0] + counts(&second)[0], 3);
+    assert_eq!(it.get("/events/{event}/admissions").await.at("/sold"), 5);
+}
+
+#[tokio::test]
+async fn rights_are_checked_before_the_file_is_read() {
+    let it = Takeover::on(Server::new()).await;
+    let garbage = b"\x00\xff\"";
+    for who in ["alice", "door"] {
+        it.send_as(who, "columns=nonsense", garbage).await.problem(403, "not-allowed");
+    }
+    assert!(it.send_as("organiser", "", garbage).await.status.is_client_error());
+}
+
+#[tokio::test]
+async fn columns_are_mapped_by_hand() {
+    let it = Takeover::on(Server::new()).await;
+    let file = "Foo;Bar;Baz;Qux\n17;Pit;12,50;X1\n";
+    let unknown = it.send("", file).await;
+    unknown.problem(422, "invalid");
+    assert_eq!(unknown.at("/headers"), &json!(["Foo", "Bar", "Baz", "Qux"]));
+    let mapped = it.send("columns=order=Foo,area=Bar,price=Baz,barcode=%234", file).await;
+    assert_eq!((counts(&mapped), mapped.at("/totalAmount")), ([1, 0, 0], &json!(12.5)));
+}
+
+#[tokio::test]
+async fn import_waits_for_the_upgrade_to_be_finalised() {
+    let it = Takeover::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await;
+    it.send("dryRun=true", SOLD).await.problem(409, "upgrade-not-finalized");
+    it.server.cluster.finalize().await;
+    assert_eq!(counts(&it.send("", SOLD).await), [3, 0, 0]);
+}
+
+#[tokio::test]
+async fn import_causes_no_message_or_receipt_and_is_reported_apart() {
+    let it = Takeover::on(Server::new()).await;
+    it.post("/shifts", json!({"currency": "USD", "cashFloat": 0})).await;
+    it.send("", SOLD).await;
+    let mut notifier = Notifier::new(it.server.app.clone(), Transport::Email);
+    notifier.changes(ShardId(0), &it.server.cluster.changes(0).await).await.unwrap();
+    assert_eq!(it.server.emails(), [""; 0]);
+    assert_eq!(it.get("/shifts").await.at("/shifts/0/sales"), 0);
+    let booking = it.booking("OLD-1").await;
+    let shown = it.get(&booking).await;
+    assert_eq!(shown.text_at("/buyer/email"), "ann@example.com");
+    assert_eq!((shown.at("/totalAmount"), shown.at("/receipts")), (&json!(105.5), &Value::Null));
+    let receipt = it.server.get(&format!("{booking}/receipt.pdf"), "organiser").await;
+    assert_eq!(receipt.status, 409, "{}", receipt.text);
+
+    let money = it.get("/events/{event}/money").await;
+    assert_eq!((money.at("/imported"), money.at("/invoice")), (&json!(345.5), &json!(0.0)));
+    let report = it.get("/reports/sales?events={event}&by=category").await;
+    let rows = report.at("/events/0/rows").as_array().expect(&report.text);
+    let imported: Vec<_> = rows.iter().map(|row| row["imported"].as_f64()).collect();
+    assert_eq!(imported, [Some(105.5), Some(240.0)], "{}", report.text);
+    let table = it.get("/reports/sales?events={event}&format=csv").await.text;
+    assert!(table.contains(",imported\r\n") && table.ends_with(",345.50\r\n"), "{table}");
+    let taxes = it.get("/reports/sales?events={event}&by=tax&format=csv").await.text;
+    assert!(taxes.contains(",(imported),"), "{taxes}");
+}
+
+#[tokio::test]
+async fn refund_is_owed_by_the_organiser_and_a_repeat_does_not_undo_it() {
+    let it = Takeover::imported().await;
+    let booking = it.booking("OLD-2").await;
+    it.post(&format!("{booking}/refund"), json!({"reason": "ill"})).await;
+    let refund = it.get(&booking).await.at("/refunds/0").clone();
+    assert_eq!((&refund["amount"], &refund["paidBy"]), (&json!(200.0), &json!("DESK")), "{refund}");
+    assert_eq!(it.get("/events/{event}/money").await.at("/owed"), 200.0);
+    assert_eq!(counts(&it.send("", SOLD).await), [0, 3, 0]);
+    assert_eq!(it.get("/events/{event}/admissions").await.at("/sold"), 4);
+    it.post(&format!("{booking}/refunds/0/settle"), json!({"reference": "bank-1"})).await;
+    assert_eq!(it.get("/events/{event}/money").await.at("/owed"), 0.0);
+    assert_eq!(it.server.ledger_lines("refund"), 0);
+}
+
+#[tokio::test]
+async fn old_barcode_and_new_code_admit_once_together() {
+    let it = Takeover::imported().await;
+    let tickets = it.get(&it.booking("OLD-1").await).await;
+    let new = |place: usize| tickets.text_at(&format!("/tickets/{place}/code"));
+    for near_miss in ["40063813339", "AB-77", "OLD-1"] {
+        assert!(it.scan("redeem", near_miss).await.status.is_client_error(), "{near_miss}");
+    }
+    for (first, second) in [("0040063813339", new(0)), (new(1), "aB-77")] {
+        let admitted = it.scan("redeem", first).await;
+        assert_eq!(admitted.status, 200, "{}", admitted.text);
+        it.scan("redeem", second).await.problem(409, "ticket-redeemed");
+    }
+    assert_eq!(it.scan("leave", "aB-77").await.status, 200);
+    assert_eq!(it.scan("redeem", "aB-77").await.status, 200);
+    assert_eq!(it.scan("redeem", "4111111111111111").await.status, 200);
+
+    let codes = ["P-1", "P-1", "4111111111111111", "P-9"].into_iter().enumerate();
+    let scans = codes.map(|(at, code)| {
+        json!({"scanId": format!("s{at}"), "code": code, "door": "Cellar", "scannedAt": "2026-11-01T18:00:00Z"})
+    });
+    let merged = it.post("/events/{event}/scans", json!({"scans": Vec::from_iter(scans)})).await;
+    let statuses = [0, 1, 2, 3].map(|at| merged.text_at(&format!("/results/{at}/status")));
+    assert_eq!(statuses, ["ADMITTED", "CONFLICT", "CONFLICT", "UNKNOWN"], "{}", merged.text);
+
+    let (event, _) = it.server.event_with_floor().await;
+    let elsewhere = json!({"code": "P-2", "eventId": event, "door": "North"});
+    assert!(it.server.post("/tickets/redeem", "door", elsewhere).await.status.is_client_error());
+}
+
+#[tokio::test]
+async fn old_barcode_ends_with_the_first_code_of_its_ticket() {
+    for end in ["refund", "chargebacks", "exchange", "new-codes", "transfer", "buyer"] {
+        let it = Takeover::imported().await;
+        let booking = it.booking("OLD-1").await;
+        assert!(it.is_on_door_list("aB-77").await);
+        let path = format!("{booking}/{end}");
+        match end {
+            "refund" => drop(it.post(&path, json!({"places": [1], "reason": "ill"})).await),
+            "chargebacks" => {
+                let body =
+                    json!({"reference": "r", "amount": 10, "reason": "fraud", "voidTickets": true});
+                it.post(&path, body).await;
+            }
+            "exchange" => {
+                let seats = it.server.seats(&it.event).await;
+                let paid = json!({"tender": "cash", "amount": 44.5, "reference": "till"});
+                it.post(&path, json!({"places": [1], "seatIds": [seats[2]], "paid": paid})).await;
+            }
+            "new-codes" => drop(it.post(&path, json!({})).await),
+            "transfer" => {
+                it.server.add_user("zoe").await;
+                let ticket = it.get(&booking).await.text_at("/tickets/1/ticketId").to_owned();
+                it.post(&format!("/tickets/{ticket}/transfer"), json!({"userId": "zoe"})).await;
+            }
+            _ => {
+                let buyer = Some(json!({"name": "Ann Berg", "email": "berg@example.com"}));
+                let set = it.server.call(Method::PUT, &path, "organiser", "", buyer).await;
+                assert_eq!(set.status, 200, "{}", set.text);
+            }
+        }
+        let refused = it.scan("redeem", "aB-77").await;
+        assert!(refused.status.is_client_error(), "{end}: {}", refused.text);
+        assert!(!it.is_on_door_list("aB-77").await, "{end}");
+        assert!(it.is_on_door_list("P-1").await, "{end}");
+    }
+}
+
+#[tokio::test]
+async fn old_barcode_stays_when_the_buyer_gets_a_first_address() {
+    let it = Takeover::imported().await;
+    let path = format!("{}/buyer", it.booking("OLD-3").await);
+    let buyer = Some(json!({"name": "Cy Lund", "email": "cy@example.com"}));
+    assert_eq!(it.server.call(Method::PUT, &path, "organiser", "", buyer).await.status, 200);
+    assert_eq!(it.scan("redeem", "P-1").await.status, 200);
+    assert_eq!(counts(&it.send("", SOLD).await), [0, 3, 0]);
+}
