@@ -141,7 +141,7 @@ async fn second_tax_is_charged_if_additional_and_named_as_unreachable_otherwise(
 async fn shop_shows_prices_with_the_taxes_on_top() {
     let office = Office::new("CAD", 20).await;
     ok(office.put("taxes", canadian_taxes(Some(true))).await);
-    office.server.until("/events", |found| found.text.contains(&office.event)).await;
+    office.server.until("/events/search", |found| found.text.contains(&office.event)).await;
     let page = async |path: &str| {
         office.server.raw(Request::get(path).body(Body::empty()).unwrap()).await.text
     };

@@ -135,6 +135,23 @@ async fn p6_new_refund_with_the_key_of_a_lost_one_is_neither_swallowed_nor_paid_
 }
 
 #[tokio::test]
+async fn p6_lost_refund_of_an_amount_voids_no_ticket_and_is_not_paid_again() {
+    for amount in [1_000, 2 * SEAT] {
+        let (psp, old) = on_stripe(ClusterVersion::V2).await;
+        let paid = sell(&old).await;
+        let new = restore(&old).await;
+        let path = format!("/bookings/{}/refund", id(&paid));
+        let body = json!({"amount": amount / 100, "reason": "pillar"});
+        assert_eq!(old.post(&path, "organiser", body.clone()).await.status, 200);
+        reconcile(&new).await;
+        assert!(has_count(&new, "restore_unresolved", 1).await);
+        assert_eq!(scan(&new, &paid, 0).await.status, 200);
+        assert_eq!(new.post(&path, "organiser", body).await.at("/refunds/0/status"), "PAID");
+        assert_eq!(psp.account(id(&paid)).refunded, amount);
+    }
+}
+
+#[tokio::test]
 async fn p6_return_fee_of_a_lost_refund_is_not_paid_out() {
     for (version, shown) in [(ClusterVersion::V1, 80.0), (ClusterVersion::V2, 70.0)] {
         let (psp, old) = on_stripe(version).await;
