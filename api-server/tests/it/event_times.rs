@@ -111,12 +111,17 @@ impl Show {
         expect(200, self.server.get(&path, "anna").await).text
     }
 
-    /// Sends the emails for the whole feed, and returns the one with this subject.
-    async fn email(&self, subject: &str) -> String {
+    /// Sends the `count` emails for the whole feed, and returns the one with this subject.
+    async fn email(&self, count: usize, subject: &str) -> String {
         let changes = self.server.cluster.changes(0).await;
         let mut notifier = Notifier::new(self.server.app.clone(), Transport::Email);
         notifier.changes(ShardId(0), &changes).await.unwrap();
-        self.server.emails().into_iter().find(|it| it.contains(subject)).expect(subject)
+        self.server
+            .until_emails(count)
+            .await
+            .into_iter()
+            .find(|it| it.contains(subject))
+            .expect(subject)
     }
 }
 
@@ -198,7 +203,10 @@ async fn desk_sells_to_latecomers_until_the_event_is_over() {
     show.advance_to("2099-01-02T18:00:06+01:00");
     show.online(&[]).await.problem(409, "sale-closed");
     let held = expect(201, show.at_desk(&[]).await);
-    expect(200, show.confirm(&held, json!({"tender": "cash", "amount": 250})).await);
+    expect(
+        200,
+        show.confirm(&held, json!({"tender": "cash", "amount": 250, "reference": "R1"})).await,
+    );
     show.put("times", json!({"endDate": "2099-01-02T20:00:00+01:00"})).await;
     show.advance_to("2099-01-02T20:00:01+01:00");
     let over = show.at_desk(&[]).await;
@@ -254,7 +262,7 @@ async fn moved_festival_admits_and_sells_on_its_new_days() {
     let list = show.server.get(&show.path("/door-list"), "door").await;
     let day = json!([{"from": "2099-03-29T04:00:00Z", "until": "2099-03-30T04:00:00Z"}]);
     assert_eq!(list.at("/tickets/0/days"), &day, "{}", list.text);
-    assert_has(&show.email("Another date").await, &["Sunday, 29 March 2099", "Pit · Day 2"]);
+    assert_has(&show.email(2, "Another date").await, &["Sunday, 29 March 2099", "Pit · Day 2"]);
     let after = show.download(&paid, "ics").await;
     let value = |text: &str, name: &str| {
         text.lines().find_map(|line| line.strip_prefix(name)).unwrap().to_owned()
@@ -293,7 +301,7 @@ async fn day_ticket_shows_its_own_day_everywhere() {
     let show = Show::festival().await;
     show.server.add_user("anna").await;
     let paid = show.buy(&["Day 2"]).await;
-    let email = show.email("Your tickets").await;
+    let email = show.email(1, "Your tickets").await;
     assert_has(&email, &["Saturday, 3 January 2099", "Pit · Day 2"]);
     assert!(!email.contains("Friday"), "{email}");
     let printed = pdf::text(&show.download(&paid, "pdf").await);
