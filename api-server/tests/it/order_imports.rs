@@ -3,6 +3,7 @@
 use api_app::notify::{Notifier, Transport};
 use axum::body::Body;
 use axum::http::{Method, Request, header};
+use rowlock_client::consume::Handle as _;
 use rowlock_client::imports::barcode_hash;
 use rowlock_client::types::ShardId;
 use rowlock_proto::version::ClusterVersion;
