@@ -97,24 +97,28 @@ fn fee_lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
     if charged == 0 {
         return Vec::new();
     }
-    let line = |fee: &Fee| {
-        let minor = i128::from(fee_amount(fee, booking, layout)?);
-        Some(Line { name: fee.name.clone(), minor })
+    let named = |are_waived: bool| {
+        let line = |fee: &Fee| {
+            let minor = i128::from(fee_amount(fee, booking, layout, are_waived)?);
+            Some(Line { name: fee.name.clone(), minor })
+        };
+        let all: Option<Vec<Line>> = fees.iter().map(line).collect();
+        all.filter(|all| all.iter().map(|line| line.minor).sum::<i128>() == charged)
     };
-    let named: Option<Vec<Line>> = fees.iter().map(line).collect();
-    let named = named.filter(|all| all.iter().map(|line| line.minor).sum::<i128>() == charged);
+    let named = named(false).or_else(|| named(true));
     let lines = named.unwrap_or_else(|| vec![Line { name: t!("Fees").to_owned(), minor: charged }]);
     lines.into_iter().filter(|line| line.minor != 0).collect()
 }
 
 /// Returns the amount that the cluster charges this booking for a fee. Returns `None` if the amount depends on how a
-/// discount is split between categories.
-fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout) -> Option<u64> {
+/// discount is split between categories. If the fee `is_waived`, places without a price don't pay it.
+fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout, is_waived: bool) -> Option<u64> {
     let is_for = |kind: PlaceKind| {
         let category = layout.category_of(kind);
         fee.categories.is_empty() || category.is_some_and(|it| fee.categories.contains(&it))
     };
     let prices = places(booking).filter(|place| is_for(place.kind)).map(|place| place.price);
+    let prices = prices.filter(|&price| price > 0 || !is_waived);
     let (count, sum) = prices.fold((0_u64, 0_u64), |(count, sum), price| (count + 1, sum + price));
     match fee.sum {
         _ if count == 0 => Some(0),

@@ -86,6 +86,13 @@ fn each_fee_gets_a_named_line() {
 }
 
 #[test]
+fn fee_that_free_places_do_not_pay_keeps_its_name() {
+    let mut booking = booking(0, 120);
+    booking.prices = vec![6_000, 0];
+    assert_lines(&booking, &[fee("Service", Sum::PerPlace(30), &[])], &["Service £1.20"]);
+}
+
+#[test]
 fn percentage_fee_applies_after_the_discount() {
     let fees = [fee("Levy", Sum::Share(1_000), &[])];
     assert_lines(&booking(1_550, 1_000), &fees, &["Discount SPRING -£15.50", "Levy £10.00"]);

@@ -86,6 +86,8 @@ function difference(more, event, cashStep, send) {
         } catch (problem) {
           const { difference, totalAmount = difference } = problem.body ?? {};
           if (totalAmount === undefined) throw problem;
+          // A discount or a refunded amount covers the difference.
+          if (totalAmount === 0) return send();
           elements.amount.value = totalAmount;
           showRounded();
           throw new api.Problem(problem.status, { detail: t("With fees the difference is {0}. Take that, and send it again.", money(totalAmount, event.currency)), field: "amount" });

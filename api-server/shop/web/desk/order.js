@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { money, when } from "../shared/format.js";
+import { money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, dialog, doing, form, say } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
@@ -40,7 +40,7 @@ export default async function order({ order: id, me }) {
           el("p.soft", `${when(event.date, event.timeZone)} · ${event.venue.name}`),
           el(
             "table.bill",
-            el("tbody", placesOf(booking).map(row), extra(t("Discount"), booking.discount && -booking.discount), extra(t("Fees"), booking.fees), taxesOnTop(booking).map(([words, tax]) => extra(words, tax)), extra(t("Cash rounding"), booking.cashRounding)),
+            el("tbody", placesOf(booking).map(row), extrasOf(booking).map(([words, value]) => extra(words, value))),
             el("tfoot", booking.refunds && booking.paidAmount ? [end(t("Paid in all"), booking.paidAmount), end(t("Left after refunds"), booking.remainingAmount)] : end(t("Total"), booking.totalAmount)),
           ),
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
@@ -54,6 +54,14 @@ export default async function order({ order: id, me }) {
       el("div.stack", isSold && actions(booking, event, me, buyer), contact(booking, buyer, me)),
     ),
   );
+}
+
+/** Returns the lines of the bill that are no places, as `[words, amount]`. */
+function extrasOf(booking) {
+  const lines = [[t("Discount"), booking.discount && -booking.discount], [t("Fees"), booking.fees], ...taxesOnTop(booking), [t("Cash rounding"), booking.cashRounding]];
+  // The taxes are net of a refunded amount already, so its line has the rest.
+  const listed = [...placesOf(booking).map(({ price }) => price), ...lines.map(([, value = 0]) => value)];
+  return [...lines, [t("Refunded amount"), booking.priceReduction && sum([booking.totalAmount, ...listed.map((it) => -it)], booking.currency)]];
 }
 
 function receipts(papers) {

@@ -42,7 +42,7 @@ export async function refundTickets(booking, buyer) {
   const lines = placesOf(booking);
   const paidBack = el("p.strong", { role: "status" });
   const usedNotice = el("p.notice.warn", t("Somebody has come in with one of these tickets. It is refunded all the same."));
-  const used = new Set((booking.tickets ?? []).filter(({ status }) => status === "REDEEMED").map(({ place }) => place));
+  const used = new Set((booking.tickets ?? []).filter(({ status, leftAt }) => status === "REDEEMED" || leftAt).map(({ place }) => place));
   const done = await dialog(t("Refund tickets"), (close) => {
     const fields = form(
       {
@@ -57,7 +57,7 @@ export async function refundTickets(booking, buyer) {
           try {
             close(await postWithTender(booking, "refund", body, tender));
           } catch (problem) {
-            // The visitor has left again, or came in after the page was loaded.
+            // The visitor came in after the page was loaded.
             if (problem.code !== "ticket-redeemed") throw problem;
             used.add(problem.body.place);
             tell();
