@@ -5,6 +5,7 @@
 //! and every kind of change.
 
 mod accounts;
+mod adjustments;
 mod blocked;
 mod buyers;
 mod callers_and_seats;
@@ -300,7 +301,7 @@ pub(crate) struct Golden {
     pub(crate) kinds: &'static [u8],
 }
 
-const GOLDENS: [Golden; 28] = [
+const GOLDENS: [Golden; 29] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -419,6 +420,13 @@ const GOLDENS: [Golden; 28] = [
         commands: grace_period::commands,
         changes: grace_period::changes,
         world: grace_period::world,
+        kinds: &[0, 1, 4, 28, 35, 38],
+    },
+    Golden {
+        file: "v2-adjustments.txt",
+        commands: adjustments::commands,
+        changes: adjustments::changes,
+        world: adjustments::world,
         kinds: &[0, 1, 4, 28, 35, 38],
     },
     Golden {
