@@ -362,11 +362,15 @@ pub(crate) async fn build_view(
     // to read the buyer's name is ignored, because the request itself has already succeeded.
     view.buyer = PersonView::of_buyer(&booking.value);
     if booking.value.user != caller.user {
-        // The user of a desk sale is the clerk, not its buyer.
-        if view.buyer.is_none()
-            && app.inventory.order(booking.value.id).await.is_ok_and(|order| !order.value.desk)
-        {
-            view.buyer = PersonView::of(app, booking.value.user).await.ok();
+        if view.buyer.is_none() {
+            view.buyer = match app.inventory.order(booking.value.id).await {
+                // The user of a desk sale is the clerk, whose name is not the buyer's.
+                Ok(order) if order.value.desk => {
+                    Some(PersonView { user_id: view.user_id.clone(), ..PersonView::default() })
+                }
+                Ok(_) => PersonView::of(app, booking.value.user).await.ok(),
+                Err(_) => None,
+            };
         }
         // Hide the codes, or a seller could enter with the buyer's tickets.
         view.tickets =

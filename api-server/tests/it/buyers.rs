@@ -98,7 +98,7 @@ async fn payments_with_one_address_on_two_servers_stop_at_the_limit_before_any_c
     let (paid, refused) = if first.status == 200 { (first, second) } else { (second, first) };
     assert_eq!(paid.status, 200, "{}", paid.text);
     refused.problem(409, "limit-exceeded");
-    assert_eq!(server.ledger_lines("charge"), 1);
+    assert_eq!(server.ledger_lines("create"), 1);
 }
 
 #[tokio::test]
