@@ -427,7 +427,7 @@ const GOLDENS: [Golden; 29] = [
         commands: adjustments::commands,
         changes: adjustments::changes,
         world: adjustments::world,
-        kinds: &[0, 1, 4, 28, 35, 38],
+        kinds: &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35],
     },
     Golden {
         file: "v1-requests.txt",
