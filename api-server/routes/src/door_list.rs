@@ -24,7 +24,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::event_bookings::read_page;
 use crate::old_barcodes::OldBarcodes;
-use crate::tickets::status;
+use crate::tickets::{is_void_at_doors, status};
 use crate::user_view::PersonView;
 use crate::values;
 
@@ -133,7 +133,11 @@ impl DoorListTicketView {
                 .then(|| words::fold(&name)),
             name,
             seat: SeatLabel::of_place(page.layout, place.kind),
-            status: status(booking, place, holder),
+            status: if is_void_at_doors(booking, place.number) {
+                "VOID"
+            } else {
+                status(booking, place, holder)
+            },
             version: place.version(),
             old_barcode_hash: page.old_barcodes.hash_of(booking, place),
             redeemed_at: redeemed_at.map(time::rfc3339),

@@ -13,7 +13,7 @@ use rowlock_client::imports::{BarcodeHash, EarlierImport, barcode_hash};
 use rowlock_client::types::{Booking, BookingId, EventId};
 use rowlock_proto::ErrorCode;
 
-use crate::tickets::is_void;
+use crate::tickets::is_void_at_doors;
 
 /// Returns what each code stands for, if it is an old barcode of the event. There may be 1,000 codes.
 pub(crate) async fn resolve(
@@ -75,7 +75,7 @@ impl OldBarcodes {
         let ticket = self.0.get(&booking.id)?.tickets.get(usize::try_from(place.number).ok()?)?;
         ticket
             .barcode
-            .filter(|_| place.version() == 0 && !is_void(booking, place.number))
+            .filter(|_| place.version() == 0 && !is_void_at_doors(booking, place.number))
             .map(hex::encode)
     }
 }

@@ -174,6 +174,12 @@ pub(crate) fn is_void(booking: &Booking, place: u32) -> bool {
     booking.extras.voids.iter().any(|void| void.place == place)
 }
 
+/// True if doors refuse the ticket: it was voided, by itself or by a chargeback that is not reversed.
+pub(crate) fn is_void_at_doors(booking: &Booking, place: u32) -> bool {
+    let mut chargebacks = booking.extras.money.iter().flat_map(|money| &money.chargebacks);
+    is_void(booking, place) || chargebacks.any(|it| it.order.void && it.reversed_ms.is_none())
+}
+
 /// Returns the place of a ticket, if `user` holds it and it is valid.
 pub(crate) fn require_valid_ticket(
     booking: &Booking,

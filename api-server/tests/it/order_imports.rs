@@ -241,8 +241,12 @@ async fn refund_is_owed_by_the_organiser_and_a_repeat_does_not_undo_it() {
 #[tokio::test]
 async fn old_barcode_and_new_code_admit_once_together() {
     let it = Takeover::imported().await;
-    let tickets = it.get(&it.booking("OLD-1").await).await;
-    let new = |place: usize| tickets.text_at(&format!("/tickets/{place}/code"));
+    let booking = it.get(&it.booking("OLD-1").await).await;
+    let mut tickets = Vec::new();
+    for id in ["/tickets/0/ticketId", "/tickets/1/ticketId"] {
+        tickets.push(it.get(&format!("/tickets/{}", booking.text_at(id))).await);
+    }
+    let new = |place: usize| tickets[place].text_at("/code");
     for near_miss in ["40063813339", "AB-77", "OLD-1"] {
         assert!(it.scan("redeem", near_miss).await.status.is_client_error(), "{near_miss}");
     }
@@ -281,6 +285,8 @@ async fn old_barcode_ends_with_the_first_code_of_its_ticket() {
                 let body =
                     json!({"reference": "r", "amount": 10, "reason": "fraud", "voidTickets": true});
                 it.post(&path, body).await;
+                let list = it.get("/events/{event}/door-list").await;
+                assert_eq!(list.text_at("/tickets/1/status"), "VOID");
             }
             "exchange" => {
                 let seats = it.server.seats(&it.event).await;
