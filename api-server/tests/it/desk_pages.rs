@@ -77,9 +77,9 @@ async fn first_day(screen: Screen) {
     page.click("Orders").await;
     page.see("Download as table").await;
     page.check("orders").await;
-    page.click("Anna Ek").await;
+    page.click("No name").await;
     page.click("Refund").await;
-    page.see("2 tickets: €63.00 back to Anna Ek").await;
+    page.see("2 tickets: €63.00 back").await;
     page.fill("Reason", "Ill").await;
     page.check("refund").await;
     page.click("Refund").await;
