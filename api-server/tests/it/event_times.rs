@@ -24,10 +24,10 @@ struct Show {
 }
 
 impl Show {
-    /// An event in Berlin on Friday, 2 January 2099 at 18:00.
+    /// An event in Stockholm on Friday, 2 January 2099 at 18:00.
     async fn on(server: Server) -> Self {
         let mut venue = venue_with_floor();
-        venue["timeZone"] = json!("Europe/Berlin");
+        venue["timeZone"] = json!("Europe/Stockholm");
         let venue = server.post("/venues", "organiser", venue).await;
         let date = json!({"date": "2099-01-02T18:00:00+01:00"});
         let event = server.event_with(venue.text_at("/id"), date).await;
