@@ -328,9 +328,11 @@ async fn owner_creates_and_ends_a_door_link_and_the_phone_forgets_the_names() {
     let link = page.run("document.querySelector('dialog input[readonly]').value").await;
     page.click("Close").await;
     page.see("End now").await;
+    page.run("scrollTo(0, document.querySelector('ul.plain.tight').offsetTop - 250)").await;
     page.check("door-card").await;
     page.run("location.hash = '#/team'").await;
     page.see("Door link for Tonight").await;
+    page.run("scrollTo(0, document.querySelector('ul.plain.tight').offsetTop - 250)").await;
     page.check("door-links").await;
 
     // The icon on an iPhone's home screen starts signed out, and takes the whole link.

@@ -40,7 +40,7 @@ const network = el("p.network", { role: "status", hidden: true });
 const main = el("main.page", { id: "main", tabindex: "-1" });
 const links = el("nav.places", { "aria-label": t("Desk") });
 const account = el("div.account");
-const search = el("input", { type: "search", name: "q", placeholder: t("Name, email, phone or booking"), "aria-label": t("Find an order"), autocomplete: "off" });
+const search = el("input", { type: "search", name: "q", placeholder: t("Name, email or booking"), "aria-label": t("Find an order"), autocomplete: "off" });
 const header = el(
   "header.top",
   el("a.brand", { href: "#/" }, el("img", { src: new URL("../shared/icon.svg", import.meta.url).href, alt: "", width: 26, height: 26 }), el("span", "Rowlock")),
