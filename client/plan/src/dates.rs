@@ -199,13 +199,16 @@ pub(crate) fn to_instant(day: Date, time: Time, zone: &TimeZone) -> Result<Times
         AmbiguousOffset::Unambiguous { .. } => {
             return instant.unambiguous().map_err(|error| error.to_string());
         }
-        AmbiguousOffset::Gap { .. } => "skip it; write a time that exists",
+        AmbiguousOffset::Gap { .. } => {
+            "does not exist, because the clocks skip it; correct the time"
+        }
         AmbiguousOffset::Fold { .. } => {
-            "show it twice; write another time, or create this event by itself with its UTC offset"
+            "is ambiguous, because the clocks show it twice; write another time, or create this \
+             event by itself with its UTC offset"
         }
     };
     let (time, zone) = (time.strftime("%H:%M"), zone.iana_name().unwrap_or("the venue"));
-    Err(format!("{time} on {day} is no single moment, because the clocks of {zone} {reason}"))
+    Err(format!("{time} on {day} in {zone} {reason}"))
 }
 
 /// Returns the months, counted from 1, that a word in lower case can stand for.

@@ -91,10 +91,12 @@ pub fn parse(text: &str, currency: &str) -> Result<u64, String> {
         let example = format(7_950, currency);
         let reason = match fault {
             Fault::Unreadable if is_formula_error(&text) => {
-                format!("is not an amount but a formula's error; repair it, or write {example}")
+                "is not an amount but a formula's error; repair it, or type the amount".to_owned()
             }
             Fault::Unreadable => {
-                format!("is not an amount in {currency}; write it as {example}, or 0 if it is free")
+                format!(
+                    "is not an amount in {currency}; write it like {example}, or 0 if it is free"
+                )
             }
             Fault::Negative => "is negative; write 0 or more".to_owned(),
             Fault::Ambiguous => {

@@ -125,8 +125,12 @@ impl<'a> Table<'a> {
 
     /// Returns the place of a cell for a message, such as `line 3, column D (Price)`.
     pub fn place(&self, line: &Line, column: usize) -> String {
+        format!("line {}, {}", line.number, self.column_name(column))
+    }
+
+    pub(crate) fn column_name(&self, column: usize) -> String {
         let header = shown(self.headers.get(column).unwrap_or_default());
-        format!("line {}, column {} ({header})", line.number, column_letters(column))
+        format!("column {} ({header})", column_letters(column))
     }
 }
 

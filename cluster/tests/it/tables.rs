@@ -69,7 +69,7 @@ const SEASONS: &[(&[u8], Settings, &[&str])] = &[
             "2099-04-25T19:30:00+02:00 One 20/20",
             "2099-04-26T19:30:00+02:00 Three 20/20",
             "line 3, column A (Date): '03/04/2099' may begin with the day or the month",
-            "line 5, column B (Time): 02:30 on 2099-03-29 is no single moment",
+            "line 5, column B (Time): 02:30 on 2099-03-29 in Europe/Berlin does not exist",
             "line 6, column B (Time): '19.3' is not a time",
         ],
     ),
@@ -102,6 +102,7 @@ const SEASONS: &[(&[u8], Settings, &[&str])] = &[
             "line 4: a quote is not closed",
         ],
     ),
+    (b"Date,Time,Name,Price\n", &[], &["the table has no events"]),
 ];
 const FIXTURES: &[u8] =
     b"Date,Time,Home,Away,Venue,Price\n2099-08-21,15:00,Owls,Bears,Town Hall,20\n\

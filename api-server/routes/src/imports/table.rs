@@ -150,14 +150,10 @@ fn parse(bytes: &[u8], charset: Option<Encoding>, shared: &Shared) -> Result<Imp
         .map_err(|errors| Problem::malformed(errors.to_string()))?;
     let zone = TimeZone::get(&shared.venue.venue.time_zone).unwrap_or(TimeZone::UTC);
     let hall = Hall::new(&shared.layout.map, zone);
-    let table = season::import(&text, &shared.options, |_| Ok(hall.clone())).map_err(|errors| {
+    season::import(&text, &shared.options, |_| Ok(hall.clone())).map_err(|errors| {
         let headers = likely_headers(&text);
         Problem::invalid(errors.to_string()).with("headers", headers.iter().collect())
-    })?;
-    if table.events.is_empty() && table.left_out == 0 {
-        return Err(Problem::field("events", format!("must be 1 to {EVENTS_MAX}")));
-    }
-    Ok(table)
+    })
 }
 
 fn start_ms(event: &season::Event) -> u64 {

@@ -380,19 +380,27 @@ fn expand_range((first, last): (u64, u64)) -> Option<Vec<String>> {
 
 /// The names seen so far, keyed by their normalised form, each with the line on which it first appeared.
 #[derive(Debug, Default)]
-pub(super) struct Spellings(BTreeMap<String, (String, u64)>);
+pub(super) struct Spellings {
+    seen: BTreeMap<String, (String, u64)>,
+    /// The column that the names come from, for messages.
+    column: String,
+}
 
 impl Spellings {
+    pub(super) fn new(column: String) -> Self {
+        Self { seen: BTreeMap::new(), column }
+    }
+
     /// Reports an error if `name` differs from an earlier name only in case or trailing punctuation. It would otherwise
     /// create a second section or category that looks the same.
     pub(super) fn check(&mut self, what: &str, name: &str, line: u64, errors: &mut PlanErrors) {
         let key = name.trim_end_matches(['.', ':', ',']).trim_end().to_lowercase();
-        let (earlier, at) = self.0.entry(key).or_insert_with(|| (name.to_owned(), line));
+        let (earlier, at) = self.seen.entry(key).or_insert_with(|| (name.to_owned(), line));
         if earlier != name {
             let what = format!(
                 "the {what} '{name}' is written '{earlier}' in line {at}: write it one way"
             );
-            errors.push(format!("line {line}"), what);
+            errors.push(format!("line {line}, {}", self.column), what);
         }
     }
 }

@@ -47,7 +47,7 @@ pub fn parse_text(
     check_length(text.len())?;
     let (table, columns) = Table::find(text, |headers| Columns::from_headers(headers, mapping))?;
     let mut reading = Reading::new(&table, &columns, mapping);
-    let mut list = seats::SeatList::default();
+    let mut list = seats::SeatList::new(&table, &columns);
     let mut errors = PlanErrors::default();
     for line in table.lines() {
         match line {

@@ -7,7 +7,9 @@ use rowlock_proto::seat_map::{
 };
 
 use super::line::{Entry, Place, Spellings};
+use super::mapping::Columns;
 use super::standing::Standing;
+use crate::table::Table;
 use crate::{PlanErrors, fit_map_to_contents, labels, layout, pretix::colour};
 
 /// Space around the outermost seats.
@@ -50,6 +52,15 @@ struct ListSeat {
 }
 
 impl SeatList {
+    pub(super) fn new(table: &Table<'_>, columns: &Columns) -> Self {
+        let spellings = |column| Spellings::new(table.column_name(column));
+        Self {
+            section_spellings: spellings(columns.section),
+            category_spellings: spellings(columns.category.unwrap_or(columns.section)),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.seats > SEATS_MAX
     }

@@ -251,8 +251,16 @@ fn cells_that_a_spreadsheet_spoiled_are_named() {
         check_refused(&list(seat), &guess(), expected);
     }
     let list = "section,row,seat,category\nParkett,1,1,Gold\nPARKETT,1,2,Gold\nParkett,1,3,gold\n";
-    check_refused(list, &guess(), "line 3: the section 'PARKETT' is written 'Parkett' in line 2");
-    check_refused(list, &guess(), "line 4: the category 'gold' is written 'Gold' in line 2");
+    check_refused(
+        list,
+        &guess(),
+        "line 3, column A (section): the section 'PARKETT' is written 'Parkett' in line 2",
+    );
+    check_refused(
+        list,
+        &guess(),
+        "line 4, column D (category): the category 'gold' is written 'Gold' in line 2",
+    );
     let list = "section,row,seat,x,y\nA,1,1,\"1,234\",0\n";
     check_refused(list, &guess(), "line 2, column D (x): '1,234' may have thousands or decimals");
     let map = parse(list.replace("1,234", "1,5").as_bytes(), &guess()).expect("a good list");

@@ -1,5 +1,6 @@
 //! Turns the lines of a season into events of their halls.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
@@ -18,6 +19,8 @@ use crate::{PlanErrors, dates};
 
 /// Maximum number of halls in one table.
 const HALLS_MAX: usize = 1_000;
+/// Maximum of lines times categories. One cell can price all categories, so the table's size does not limit this.
+const PRICES_MAX: usize = 2_000_000;
 
 /// A table as it was understood.
 #[derive(Clone, Debug)]
@@ -78,11 +81,15 @@ pub fn import(
     mut hall_of: impl FnMut(&str) -> Result<Hall, String>,
 ) -> Result<Import, PlanErrors> {
     let reading = Reading::new(text, options)?;
+    if reading.count == 0 {
+        return Err(PlanErrors::one("", "the table has no events below its headers"));
+    }
     if options.hall.is_some() && reading.columns.hall.is_none() {
         return Err(missing(reading.table.headers(), "hall"));
     }
     let clubs = travelling_clubs(&reading, options);
     let mut halls = BTreeMap::new();
+    let categories_max = Cell::new(0);
     let mut first_lines = BTreeMap::new();
     let mut event = |line: &Line| {
         check_at_home(&reading, line, options, &clubs)?;
@@ -101,6 +108,7 @@ pub fn import(
             .entry(key.clone())
             .or_insert_with(|| hall_of(&hall).map(|it| Pricing::new(it, &reading, options)));
         let pricing = pricing.as_ref().map_err(|reason| in_hall(reason.clone()))?;
+        categories_max.set(pricing.category_count().max(categories_max.get()));
         let zone = pricing.hall.zone.clone();
         let time_column = reading.columns.time.unwrap_or(reading.columns.date);
         let begins = dates::to_instant(day, time, &zone)
@@ -118,6 +126,13 @@ pub fn import(
         match (&line, &options.hall) {
             (Ok(line), Some(hall)) if names_another(&reading.hall(line), hall) => left_out += 1,
             _ => events.push(line.and_then(|line| event(&line))),
+        }
+        if reading.count * categories_max.get() > PRICES_MAX {
+            let (lines, categories) = (reading.count, categories_max.get());
+            let what = format!(
+                "{lines} lines for {categories} categories are more than {PRICES_MAX} prices; import them in parts"
+            );
+            return Err(PlanErrors::one("", what));
         }
     }
     let known: Vec<_> = halls.values().flatten().collect();

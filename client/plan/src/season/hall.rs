@@ -177,6 +177,10 @@ impl Pricing {
         }
     }
 
+    pub(super) fn category_count(&self) -> usize {
+        self.hall.categories.len()
+    }
+
     pub(super) fn has_category(&self, name: &str) -> bool {
         self.hall.categories.iter().any(|category| category.name == name)
     }

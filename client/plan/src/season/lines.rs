@@ -44,6 +44,8 @@ impl fmt::Display for Refusal {
 pub(super) struct Reading<'a> {
     pub(super) table: Table<'a>,
     pub(super) columns: Columns,
+    /// Number of lines below the headers.
+    pub(super) count: usize,
     habits: Habits,
 }
 
@@ -52,9 +54,10 @@ impl<'a> Reading<'a> {
     pub(super) fn new(text: &'a str, options: &Options) -> Result<Self, PlanErrors> {
         let (table, columns) = Table::find(text, |it| Columns::find(it, &options.columns))?;
         let mut habits = Habits::new(options.date_order);
-        let mut lacks_times = None;
-        for (count, line) in table.checked_lines().enumerate() {
-            if count == options.lines_max {
+        let (mut count, mut lacks_times) = (0, None);
+        for line in table.checked_lines() {
+            count += 1;
+            if count > options.lines_max {
                 let what = format!(
                     "the table has more than {} lines of events; import it in parts",
                     options.lines_max
@@ -74,7 +77,7 @@ impl<'a> Reading<'a> {
         if columns.time.is_none() && lacks_times == Some(true) {
             return Err(missing(table.headers(), "time"));
         }
-        Ok(Self { table, columns, habits })
+        Ok(Self { table, columns, count, habits })
     }
 
     pub(super) fn lines(&self) -> impl Iterator<Item = Result<Line, Refusal>> {

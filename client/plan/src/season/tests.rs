@@ -3,7 +3,7 @@
 use jiff::civil::{date, time};
 use jiff::tz::TimeZone;
 use rowlock_proto::ids::{OrganisationId, VenueId};
-use rowlock_proto::seat_map::Category;
+use rowlock_proto::seat_map::{Category, SeatMap};
 
 use super::*;
 use crate::csv::{self, ColumnMapping};
@@ -87,6 +87,16 @@ fn table_that_is_too_long_or_wide_is_refused_briefly() {
         let error = import_with(&text, &options).expect_err(expected).to_string();
         assert!(error.contains(expected) && error.len() < 300, "{error}");
     }
+}
+
+#[test]
+fn prices_are_limited_for_a_hall_with_many_categories() {
+    let category = |number: u8| Category { name: number.to_string(), colour: 0 };
+    let map = SeatMap { categories: (0..200).map(category).collect(), ..SeatMap::default() };
+    let text = format!("Date,Name,Price\n{}", "2027-05-01 19:30,Gala,20\n".repeat(10_001));
+    let import = import(&text, &Options::new("EUR"), |_| Ok(Hall::new(&map, TimeZone::UTC)));
+    let error = import.expect_err("too many prices").to_string();
+    assert!(error.starts_with("10001 lines for 200 categories are more than"), "{error}");
 }
 
 #[test]

@@ -54,13 +54,16 @@ struct Sheets<'a> {
     bytes_max: usize,
     /// Row and column at the end of the text.
     end: (u64, u64),
+    /// The last cell that needed quotes, without and with them. A long note may be shared by every row.
+    quoted: (String, String),
 }
 
 impl<'a> Sheets<'a> {
     fn new(wanted: Option<&'a str>, bytes_max: usize) -> Self {
         // Memory that is not written to costs nothing, whereas growing would copy the text.
         let text = String::with_capacity(bytes_max);
-        Self { wanted, names: Vec::new(), filled: Vec::new(), text, bytes_max, end: (0, 0) }
+        let quoted = (String::new(), String::new());
+        Self { wanted, names: Vec::new(), filled: Vec::new(), text, bytes_max, end: (0, 0), quoted }
     }
 
     fn begin(&mut self, name: String) {
@@ -91,6 +94,16 @@ impl<'a> Sheets<'a> {
         if (row, column) <= self.end && !self.text.is_empty() {
             bail!("the cells of sheet '{name}' are out of order; save the workbook again");
         }
+        // A search for one character is many times faster than for any of several.
+        let cell = if ['"', ',', '\n', '\r'].into_iter().any(|letter| cell.contains(letter)) {
+            if self.quoted.0 != cell {
+                let escaped = cell.replace('"', "\"\"").replace(['\r', '\n'], " ");
+                self.quoted = (cell.to_owned(), format!("\"{escaped}\""));
+            }
+            &self.quoted.1
+        } else {
+            cell
+        };
         // Rows without cells are lines too: messages name the row that people see. The space makes them records.
         let lines = row - self.end.0;
         let commas = if lines == 0 { column - self.end.1 } else { column };
@@ -109,16 +122,7 @@ impl<'a> Sheets<'a> {
             self.text.push_str(&" \n".repeat(usize::try_from(lines - 1)?));
         }
         self.text.push_str(&",".repeat(usize::try_from(commas)?));
-        // A search for one character is many times faster than for any of several.
-        let has = |letter: char| cell.contains(letter);
-        if has('"') || has('\n') || has('\r') {
-            let escaped = cell.replace('"', "\"\"").replace(['\r', '\n'], " ");
-            self.text.extend(["\"", &escaped, "\""]);
-        } else if has(',') {
-            self.text.extend(["\"", cell, "\""]);
-        } else {
-            self.text.push_str(cell);
-        }
+        self.text.push_str(cell);
         self.end = (row, column);
         Ok(())
     }
