@@ -290,8 +290,7 @@ async fn old_barcode_ends_with_the_first_code_of_its_ticket() {
             }
             "exchange" => {
                 let seats = it.server.seats(&it.event).await;
-                let paid = json!({"tender": "cash", "amount": 44.5, "reference": "till"});
-                it.post(&path, json!({"places": [1], "seatIds": [seats[2]], "paid": paid})).await;
+                it.post(&path, json!({"places": [1], "seatIds": [seats[2]]})).await;
             }
             "new-codes" => drop(it.post(&path, json!({})).await),
             "transfer" => {
