@@ -387,8 +387,9 @@ impl Stripe {
                 Err(failed) => return Err(failed.error),
                 Ok(made) => {
                     let made = Refund::entry(&made);
-                    // A charge that is refunded in full has no tickets left, which needs no note.
-                    if charge.refunded().saturating_add(made.amount) < charge.amount {
+                    // A full refund without a note stands for all tickets. One of an amount leaves them valid.
+                    let is_full = charge.refunded().saturating_add(made.amount) >= charge.amount;
+                    if !(is_full && new.is_last) {
                         self.store_note(&made.id, &new.note).await;
                     }
                     return charge.settlement_reference(&new, &made);
