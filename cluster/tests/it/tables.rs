@@ -272,7 +272,7 @@ async fn check_repeats(both: &Both<'_>, venue: &str) {
 /// Neither way imports an order that the other has imported, and a dry run imports none.
 async fn check_orders(both: &Both<'_>, venue: &str) {
     let event = json!({
-        "name": "Moved sale", "category": "music", "venueId": venue, "date": "2099-06-01T19:00:00Z",
+        "name": "Moved sale", "description": "A gala", "category": "music", "venueId": venue, "date": "2099-06-01T19:00:00Z",
         "saleStartDate": "2020-01-01T00:00:00Z", "currency": "EUR", "prices": {"Front": 30, "Rear": 20},
     });
     let event =
