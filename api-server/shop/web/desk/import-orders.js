@@ -114,6 +114,7 @@ export default async function importOrders({ event: id, me }) {
       const answer = await send(upload, { dryRun: true });
       showColumns([...answer.columns.map(({ header }) => header), ...answer.unusedColumns], answer.columns, false);
       showResult(upload, answer);
+      result.scrollIntoView({ block: "nearest" });
     } catch (problem) {
       if (problem.body?.headers) showColumns(problem.body.headers, [], true);
       throw problem;
