@@ -95,6 +95,11 @@ impl Board {
                     next: None,
                 })
             }
+            Kind::GetUserList(get) => {
+                let listings = self.rows.values().filter(|row| row.user == get.user).cloned();
+                let listings = listings.collect();
+                Found::UserList(v1::UserList { listings, ..v1::UserList::default() })
+            }
             Kind::ListOrganisations(list) => {
                 let after = |it: &&v1::Organisation| it.organisation > list.after;
                 let organisations = self.organisations.iter().filter(after).cloned().collect();
@@ -283,6 +288,25 @@ async fn what_changed_while_nobody_followed_is_read_from_the_state() {
     // The next changes follow the state that was read, so the feed need not be kept any longer.
     lists.changes(ShardId(0), &[change(ANNA, ChangeKind::Other)]).await.unwrap();
     assert_eq!(board.lock().unwrap().kept_feed, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn removing_a_clerk_hides_the_rows_that_an_earlier_release_wrote_for_desk_sales() {
+    let id = BookingId::new(BookingLocator::new(Slot::new(5).unwrap(), 1, 1).unwrap(), 1);
+    let bookings = BTreeMap::from([(raw(id.0), booking(id, ANNA))]);
+    let board = Arc::new(Mutex::new(Board { revision: 50, bookings, ..Board::default() }));
+    let mut lists = UserLists::new(client(&board).await);
+    lists.changes(ShardId(0), &[sold(id)]).await.unwrap();
+    {
+        let mut board = board.lock().unwrap();
+        assert_eq!(board.tickets(ANNA, id), Some(vec![0, 1]));
+        board.bookings.get_mut(&raw(id.0)).unwrap().desk = true;
+        board.revision += 1;
+    }
+    let removed = OrganisationChange::MemberSet { organisation: HALL, user: ANNA, role: None };
+    lists.changes(ShardId(0), &[change(BERT, ChangeKind::Organisation(removed))]).await.unwrap();
+    let row = board.lock().unwrap().rows[&(raw(ANNA.0), raw(id.0))].clone();
+    assert_eq!((row.buyer, row.tickets), (false, Vec::new()));
 }
 
 #[tokio::test]
