@@ -27,7 +27,7 @@ export default async function importEvents({ me }) {
   /** Offers a meaning for each header, and keeps what was chosen. */
   async function showColumns(headers) {
     const priced = categories(read(await api.get(`/venues/${halls.value}/seat-map`))).map(({ name }) => [`price ${name}`, `${t("Price")}: ${name}`]);
-    const choices = [["", t("Recognise by its header")], ...MEANINGS, ...priced, ["ignore", t("Leave out")]];
+    const choices = [["", t("Automatic")], ...MEANINGS, ...priced, ["ignore", t("Leave out")]];
     const chosen = new FormData(fields);
     const one = (header, at) => header && field(header, { as: select({ name: `#${at + 1}` }, choices, chosen.get(`#${at + 1}`)) });
     fill(columns, headers.map(one).filter(Boolean));
