@@ -102,14 +102,18 @@ pub(crate) async fn set_limits(
     let event = managed.event.id;
     let rules = BuyerRules { accounts_only: new.accounts_only, verified_only: new.verified_only };
     // The rules go first, so that nothing changes if the cluster's version refuses them.
-    if app.inventory.buyer_rules(event).await? != rules {
+    let has_new_rules = app.inventory.buyer_rules(event).await? != rules;
+    if has_new_rules {
         let set =
             app.inventory.set_buyer_rules(event, rules, caller.user, key::request_key()).await;
         app.buyer_rules.invalidate(event);
         managed.position_of(set)?;
     }
     let changed = app.inventory.set_limits(event, limits, caller.user, key::request_key()).await;
-    let at = managed.position_of(changed)?;
+    let at = match managed.position_of(changed) {
+        Err(problem) if has_new_rules => return Err(problem.after_side_effect()),
+        at => at?,
+    };
     Ok(reply::json_at(StatusCode::OK, at, &LimitsView::of(limits, rules)))
 }
 

@@ -149,6 +149,8 @@ impl Cluster {
                         | RecordKey::MapPart(..)
                         | RecordKey::Refusals(..)
                         | RecordKey::Requests(_)
+                        // An account's address is noted before its payment. Block 0 has the organiser's rules.
+                        | RecordKey::AddressNotes(_, 1..)
                         | RecordKey::Consumers
                         | RecordKey::UserList(..)
                         | RecordKey::Memberships(_)
