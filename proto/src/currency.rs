@@ -49,7 +49,10 @@ pub fn cash_step(currency: &[u8], time_zone: &str) -> u64 {
 
 /// Rounds an amount half up to a multiple of `step`. A step of 0 leaves it as it is.
 pub const fn round_cash(amount: u64, step: u64) -> u64 {
-    if step == 0 { amount } else { amount.saturating_add(step / 2) / step * step }
+    match amount.saturating_add(step / 2).checked_div(step) {
+        Some(steps) => steps * step,
+        None => amount,
+    }
 }
 
 /// Splits `amount` in proportion to `weights`, or evenly if all are 0. The parts add up to `amount`.

@@ -168,6 +168,7 @@ open_enum! { ErrorCode:
     OrderDiffers, BarcodeTaken, ImportIncomplete,
     ExchangeDearer, ExchangeLimitReached, BookingDisputed, NotReturnable, ReturnTooLate,
     RefundTooMuch, RefundLimitReached,
+    TicketTypeExpired,
     PromotionUnknown, PromotionUsedUp, PromotionNotNow, PromotionDoesNotFit, TicketTypeUnknown,
     TicketTypeLimit, CapacityReached, CapacityInUse, EmailTaken, UserNotFound, WrongCredentials,
     CredentialsChanged, LinkUnknown, ApiKeyLimitReached, ApiKeyNotFound, SessionEnded,
