@@ -18,5 +18,5 @@ constants! {
 
 functions! { budgets::Counter:
     fn allows(it: &budgets::Counter, charge: &budgets::Charge) -> bool;
-    fn add(it: &mut budgets::Counter, charge: &budgets::Charge) -> ();
+    fn add(it: &mut budgets::Counter, charge: &budgets::Charge);
 }
