@@ -5,9 +5,9 @@
 //! /events/{id}/money`). Tickets are those that are valid now. By day, a booking counts on the day of its sale, a
 //! refund or chargeback on the day on which it came, by the clock of the venue. By category and by ticket type, a
 //! booking's money is split by the value of its places, with their discounts, fees and taxes. By rate of tax, money is
-//! the price of the bookings that are sold now; the rest of the net revenue has a line without a name.
+//! the price of the bookings that are sold now; untaxed amounts and return fees have a line without a name.
 //!
-//! In every grouping the rows add up to the total.
+//! By day, category and ticket type, the rows add up to the total.
 
 use std::collections::BTreeMap;
 
@@ -201,14 +201,15 @@ impl<'a> ReportBuilder<'a> {
         }
     }
 
-    /// Adds the amounts at each rate that the booking pays for the places it still has, and the rest of its revenue.
+    /// Adds the amounts at each rate that the booking pays for the places it still has, and its return fees.
     fn add_taxes(&mut self, booking: &Booking, ledger: &Ledger, its: Sums) {
         let mut add = |rate: Rate, gross: i128, tax: i128| {
             let sums = self.taxes.entry(rate).or_default();
             (sums.gross, sums.tax) = (sums.gross + gross, sums.tax + tax);
         };
-        let mut rest = its.net();
+        let mut rest = i128::from(its.return_fees);
         if booking.state == BookingState::Confirmed {
+            rest += i128::from(booking.total);
             for line in &booking.extras.taxes {
                 add(
                     (line.name.clone(), line.rate, line.included),

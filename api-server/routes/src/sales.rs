@@ -39,9 +39,9 @@ struct EventSalesView {
     total: SumsView,
     /// Ordered by name. They add up to `total`. Empty in a report by event or tax.
     rows: Vec<RowView>,
-    /// Price of the currently sold bookings, by tax rate. The rest, such as return fees and chargebacks, is in a line
+    /// Price of the currently sold bookings, by tax rate. Amounts that have no rate, such as return fees, are in a line
     /// without a name. An amount with several taxes is in the line of each, and the negative line `(taxed more than
-    /// once)` takes that back. So `gross` adds up to the total's `net`. Missing if the event has no taxes.
+    /// once)` takes that back. Chargebacks are not deducted. Missing if the event has no taxes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     taxes: Vec<TaxLineView>,
 }

@@ -108,7 +108,9 @@ impl Office {
         }
         let report = by("tax").await;
         if let Some(taxes) = report.get("taxes") {
-            let total = cents(vec![number(&report["total"]["net"])]);
+            // The lines are the prices of what is sold, which a chargeback does not change.
+            let total = ["net", "chargedBack"].map(|name| number(&report["total"][name]));
+            let total = cents(total.to_vec());
             assert_eq!(cents(column(taxes, "gross")), total, "{report}");
         }
         by("category").await
