@@ -177,7 +177,7 @@ pub(crate) async fn hold(
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, \
-            payment-in-progress, sale-paused, sale-closed, limit-exceeded, promotion-used-up"),
+            payment-in-progress, sale-paused, sale-closed, ticket-type-expired, limit-exceeded, promotion-used-up"),
         (status = 422, description = "amount-mismatch, invalid, idempotency-key-reused")))]
 pub(crate) async fn confirm(
     State(app): State<App>,

@@ -28,7 +28,7 @@ pub(crate) const NO_BODY: [u8; 32] = [0; 32];
     responses((status = 200, description = "The hold with its new `expiresAt`", body = BookingView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "hold-already-extended, booking-expired, \
-            booking-state-conflict")))]
+            booking-state-conflict, sale-closed, ticket-type-expired")))]
 pub(crate) async fn extend(
     State(app): State<App>,
     caller: Caller,

@@ -93,8 +93,8 @@ struct PendingPaymentView {
         (status = 403, description = "order-refused: the fraud score is too high; nothing was charged"),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired, booking-state-conflict, payment-in-progress, \
-            sale-paused, sale-closed; limit-exceeded, promotion-used-up: other orders with this email address were \
-            paid meanwhile"),
+            sale-paused, sale-closed, ticket-type-expired; limit-exceeded, promotion-used-up: other orders with this \
+            email address were paid meanwhile"),
         (status = 503, description = "payment-provider-down: nothing was charged, and the places are still held"),
         (status = 422, description = "amount-mismatch, payment-method-unknown, card-number-refused, \
             idempotency-key-reused; invalid: the payment method can't charge exactly this \

@@ -11,6 +11,7 @@ use super::context::Context;
 use super::event::Event;
 use super::terms::window::check_state;
 use crate::request::refuse;
+use crate::seats::booking::Booking;
 
 /// Assumed duration of an event whose end is not set.
 const ASSUMED_DURATION_MS: u64 = 6 * 60 * 60 * 1_000;
@@ -76,8 +77,13 @@ impl Context<'_> {
         Ok(Reply::Done)
     }
 
-    /// Refuses to extend or sell an existing hold after the end of the online sale or, if `at_desk`, of the desk's.
-    pub(crate) fn check_sale_continues(&self, at_desk: bool) -> Result<(), Refusal> {
+    /// Refuses to extend or sell an existing hold after the end of the online sale or, if `at_desk`, of the desk's, and
+    /// after the last day of one of its tickets.
+    pub(crate) fn check_sale_continues(
+        &self,
+        hold: &Booking,
+        at_desk: bool,
+    ) -> Result<(), Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
         let at_desk = at_desk && self.outbox.version >= ClusterVersion::V2;
         match self.event.state_at(clock_ms) {
@@ -88,6 +94,15 @@ impl Context<'_> {
             }
         }
         let ends_ms = self.event.lifecycle.desk_ends_ms;
-        if at_desk && ends_ms != 0 { check_before(clock_ms, ends_ms) } else { Ok(()) }
+        if at_desk && ends_ms != 0 {
+            check_before(clock_ms, ends_ms)?;
+        }
+        match self.event.terms.as_deref().filter(|terms| !terms.capacities.is_empty()) {
+            Some(terms) => {
+                let types = hold.typed_places_without(&[]).into_iter().map(|(_, no)| no);
+                terms.check_none_expired(types, self.days_cutoff_ms())
+            }
+            None => Ok(()),
+        }
     }
 }

@@ -33,7 +33,7 @@ impl Context<'_> {
             check_seller(principal)?;
         }
         self.check_unsold(booking)?;
-        self.check_sale_continues(booking.terms.desk || check_seller(principal).is_ok())?;
+        self.check_sale_continues(booking, booking.terms.desk || check_seller(principal).is_ok())?;
         self.event.check_no_grace_period()?;
         let given_away = sale.tender == Tender::Complimentary;
         let limit = if given_away { 0 } else { self.event.total_of(booking) };

@@ -87,7 +87,7 @@ impl Context<'_> {
                 return refuse(ErrorCode::BookingStateConflict);
             }
         }
-        self.check_sale_continues(booking.terms.desk)?;
+        self.check_sale_continues(booking, booking.terms.desk)?;
         self.event.check_no_grace_period()?;
         let total = self.event.total_of(booking);
         if amount != total {

@@ -165,7 +165,7 @@ impl Context<'_> {
         }
         let ttl_ms = self.event.spec.hold_ttl_ms;
         self.check_live_hold(booking)?;
-        self.check_sale_continues(booking.terms.desk)?;
+        self.check_sale_continues(booking, booking.terms.desk)?;
         let seq = booking.seq();
         if booking.extras.as_ref().is_some_and(|extras| extras.extended_from_ms != 0) {
             return refuse(ErrorCode::HoldAlreadyExtended);

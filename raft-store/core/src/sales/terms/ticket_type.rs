@@ -6,6 +6,7 @@
 //! The code handles these failures:
 //! - A request names no types: its places get the first type that is on sale and has not expired.
 //! - On Saturday, a buyer asks for Friday's ticket: refused. A pass is sold until its last day is over.
+//! - A ticket's last day ends while it is held: the hold can't be paid or extended while it has that ticket.
 //! - A buyer takes a wheelchair place to get a carer's ticket for nothing, and gives the place back: refused. Only
 //!   the organiser may leave more such tickets than there are wheelchair places.
 //! - Limits are lowered after a sale: a change of the booking is refused only if it adds tickets over the limit.
@@ -49,6 +50,19 @@ impl Terms {
         let its = self.capacities.iter().filter(|it| it.types.contains(&no));
         let last_ms = its.filter_map(|it| Some(it.day?.until_ms)).max();
         last_ms.is_some_and(|until_ms| until_ms <= cutoff_ms)
+    }
+
+    /// Refuses if one of the ticket types has expired at `cutoff_ms`.
+    pub(crate) fn check_none_expired(
+        &self,
+        mut types: impl Iterator<Item = u8>,
+        cutoff_ms: u64,
+    ) -> Result<(), Refusal> {
+        let expired = types.find(|&no| self.is_expired(no, cutoff_ms));
+        match expired.and_then(|no| self.ticket_type(no)) {
+            Some(it) => Err(about(ErrorCode::TicketTypeExpired, &it.name)),
+            None => Ok(()),
+        }
     }
 
     /// Returns the type of places that name none. It has expired only if all types have.
@@ -122,11 +136,10 @@ impl Event {
             }
             Some(_) | None => names.iter().map(number).collect::<Result<_, _>>()?,
         };
-        let expired = |&no: &u8| terms.filter(|it| it.is_expired(no, cutoff_ms))?.ticket_type(no);
-        match types.iter().find_map(expired) {
-            Some(it) => Err(about(ErrorCode::TicketTypeExpired, &it.name)),
-            None => Ok(types),
+        if let Some(terms) = terms {
+            terms.check_none_expired(types.iter().copied(), cutoff_ms)?;
         }
+        Ok(types)
     }
 
     /// Returns the ticket types of a new booking's places. Refuses types that exceed their limits or a capacity.

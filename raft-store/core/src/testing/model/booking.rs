@@ -101,7 +101,12 @@ impl Model {
     ) -> Option<Response> {
         let event = self.events.get(event_no)?;
         let booking = event.bookings.get((number as usize).checked_sub(1)?)?;
-        event.closed_for_holds(by_seller || booking.cart.desk, self.clock_ms)
+        let has_expired = booking.places().into_iter().any(|(place, ..)| {
+            let ticket_type = booking.terms.ticket_types.get(place as usize);
+            ticket_type.is_some_and(|it| event.has_expired(it, self.clock_ms))
+        });
+        let closed = event.closed_for_holds(by_seller || booking.cart.desk, self.clock_ms);
+        closed.or_else(|| has_expired.then(|| refuse(ErrorCode::TicketTypeExpired)))
     }
 
     pub(super) fn extend(&mut self, event_no: usize, number: u32, user: u64, key: u64) -> Response {
