@@ -1,19 +1,17 @@
 //! "My tickets": a visitor's bookings, and tickets transferred to them.
 
-use std::sync::Arc;
-
 use api_app::app::App;
 use api_app::auth::orders;
 use api_base::i18n::{many, t};
-use api_base::places::ticket_item;
+use api_base::places::{places, ticket_item};
 use api_base::problem::Problem;
 use api_base::query::Query;
-use api_base::time;
+use api_base::ticket_days::{DaysByType, TicketDays};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{BookingState, Event};
+use rowlock_client::types::BookingState;
 use rowlock_client::user_lists::Listing;
 
 use crate::extractors::IdentifiedVisitor;
@@ -36,7 +34,7 @@ pub(crate) async fn list(
         .value;
     let mut all = Vec::with_capacity(found.items.len());
     for listing in &found.items {
-        all.push((listing, app.events.get(&app.inventory, listing.event).await?));
+        all.push(booking_card(&app, listing, listing_path(listing)).await?);
     }
     // The first page also lists bookings that were made as a guest with the account's email address.
     let mut guest = Vec::new();
@@ -44,8 +42,7 @@ pub(crate) async fn list(
         for (listing, token) in
             orders::guest_bookings_of_account(&app, &caller, PAGE_BOOKINGS).await?.value
         {
-            let event = app.events.get(&app.inventory, listing.event).await?;
-            guest.push((listing, token, event));
+            guest.push(booking_card(&app, &listing, format!("/orders/{token}")).await?);
         }
     }
     let content = html! {
@@ -54,7 +51,7 @@ pub(crate) async fn list(
             p.empty { (t!("You have no tickets yet. New ones may take a moment to show up here.")) }
         }
         ul.plain.events {
-            @for (listing, event) in &all { li { (booking_card(listing, event, listing_path(listing))) } }
+            @for card in &all { li { (card) } }
         }
         @if page > 1 || found.more {
             nav.pages aria-label=(t!("Pages")) {
@@ -65,9 +62,7 @@ pub(crate) async fn list(
         @if !guest.is_empty() {
             h2 { (t!("Bought without signing in")) }
             ul.plain.events {
-                @for (listing, token, event) in &guest {
-                    li { (booking_card(listing, event, format!("/orders/{token}"))) }
-                }
+                @for card in &guest { li { (card) } }
             }
         }
         p.small { a href="/account" { (t!("Your account and your data")) } }
@@ -85,15 +80,29 @@ fn listing_path(listing: &Listing) -> String {
     }
 }
 
-fn booking_card(listing: &Listing, event: &Arc<Event>, link: String) -> Markup {
-    let spec = &event.spec;
+/// Returns the days on which the listed tickets are valid.
+async fn listed_days(app: &App, listing: &Listing) -> Result<TicketDays, Problem> {
+    if listing.state != BookingState::Confirmed {
+        return Ok(TicketDays::default());
+    }
+    let booking = app.inventory.booking(listing.booking).await?.value;
+    let by_type = DaysByType::read(&app.inventory, &booking).await?;
+    let listed =
+        places(&booking).filter(|it| listing.buyer || listing.tickets.contains(&it.number));
+    Ok(by_type.of(listed))
+}
+
+async fn booking_card(app: &App, listing: &Listing, link: String) -> Result<Markup, Problem> {
+    let event = app.events.get(&app.inventory, listing.event).await?;
+    let (spec, days) = (&event.spec, listed_days(app, listing).await?);
+    let starts_ms = days.attendances(&event).first().map_or(spec.date_ms, |it| it.starts_ms);
     let (label, class) = state_badge(listing.state);
-    html! {
+    Ok(html! {
         a.event href=(link) {
-            (events::date_icon(spec.date_ms, &spec.time_zone))
+            (events::date_icon(starts_ms, &spec.time_zone))
             span.what {
                 span.title { (spec.name) }
-                span { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
+                span { (days.display_at_venue(&event)) }
                 span.soft { (spec.venue_name) ", " (spec.city) }
             }
             span.price {
@@ -101,7 +110,7 @@ fn booking_card(listing: &Listing, event: &Arc<Event>, link: String) -> Markup {
                 span class={ "badge " (class) } { (label) }
             }
         }
-    }
+    })
 }
 
 /// Returns the text and CSS class of the badge for a booking's state.

@@ -310,12 +310,30 @@ async fn day_ticket_shows_its_own_day_everywhere() {
     }
     let entry = show.download(&paid, "ics").await;
     assert_has(&entry, &["DTSTART:20990103T050000Z", "DTEND:20990103T220000Z"]);
+    let receipt = format!("/bookings/{}/receipt.pdf", paid.text_at("/bookingId"));
+    let receipt = pdf::text(&expect(200, show.server.get(&receipt, "anna").await).text);
+    assert_has(&receipt, &["Saturday, 3 January 2099"]);
 
     let pass = show.buy(&["Pass"]).await;
     let printed = pdf::text(&show.download(&pass, "pdf").await);
     assert_has(&printed, &["Fri 2 Jan 2099, 18:00 CET – Sat 3 Jan 2099"]);
     let entry = show.download(&pass, "ics").await;
     assert_has(&entry, &["DTSTART:20990102T170000Z", "DTEND:20990103T220000Z"]);
+}
+
+#[tokio::test]
+async fn my_tickets_lists_a_day_ticket_with_its_own_day() {
+    let show = Show::festival().await;
+    let mut shop = pages::Browser::new(&show.server);
+    pages::sign_up(&mut shop, "ann", "/").await;
+    let login = json!({"email": "ann@example.org", "password": "correct horse"});
+    let signed_in = expect(200, show.server.post("/auth/login", "", login).await);
+    let user = signed_in.text_at("/user/id");
+    let mut cart = show.cart(&["Day 2"]);
+    cart["eventId"] = json!(show.event);
+    show.server.pay(&expect(201, show.server.post("/bookings", user, cart).await), user).await;
+    let page = shop.open("/bookings").await.text;
+    assert!(page.contains("Sat 3 Jan 2099") && !page.contains("Fri 2"), "{page}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -343,4 +361,18 @@ async fn desk_form_moves_both_ends_with_the_date() {
     let saved = show.server.get(&show.path(""), "organiser").await;
     let seen = ["/status", "/saleEndDate", "/deskSaleEndDate"].map(|name| saved.text_at(name));
     assert_eq!(seen, ["ON_SALE", "2099-01-09T16:00:00Z", "2099-01-09T18:00:00Z"]);
+    exchange_at_desk_keeps_the_ticket_type(&show, &mut page).await;
+}
+
+async fn exchange_at_desk_keeps_the_ticket_type(show: &Show, page: &mut browser::Browser) {
+    show.put("ticket-types", json!({"ticketTypes": [{"name": "Day 1"}, {"name": "Day 2"}]})).await;
+    let seat = &show.server.seats(&show.event).await[1];
+    let cart = json!({"eventId": show.event, "seatIds": [seat], "ticketTypes": ["Day 2"]});
+    let held = expect(201, show.server.post("/bookings", "anna", cart).await);
+    show.server.pay(&held, "anna").await;
+    page.run(&format!("location.hash = '#/orders/{}'", held.text_at("/bookingReference"))).await;
+    page.click("Change seats").await;
+    page.click("Choose from a list").await;
+    page.run("document.querySelector('.seat-list button:enabled').click()").await;
+    assert_eq!(page.run("document.querySelector('.stays select').value").await, "Day 2");
 }

@@ -270,7 +270,10 @@ impl Notifier {
         let wants_sms = self.app.inventory.account(user.id).await?.value.texts;
         let Some(number) = to_e164(&user.user.phone).filter(|_| wants_sms) else { return Ok(()) };
         let language = email_language(&self.app, notification.event).await;
-        let Some(text) = language.sync_scope(|| notification.sms(number)) else { return Ok(()) };
+        let days = DaysByType::read(&self.app.inventory, notification.booking).await?;
+        let Some(text) = language.sync_scope(|| notification.sms(number, &days)) else {
+            return Ok(());
+        };
         match sms_sender.send(text).await {
             Ok(()) => Ok(()),
             Err(error @ (sms::Error::Refused(_) | sms::Error::DailyLimit)) => {

@@ -284,10 +284,10 @@ impl Notification<'_> {
     }
 
     /// Writes the SMS. Only urgent triggers have one.
-    pub(super) fn sms(&self, to: String) -> Option<Sms> {
+    pub(super) fn sms(&self, to: String, by_type: &DaysByType) -> Option<Sms> {
         let name: String = self.event.spec.name.chars().take(NAME_CHARS_MAX).collect();
         let zone = &self.event.spec.time_zone;
-        let date = time::display(self.event.spec.date_ms, zone);
+        let date = by_type.of(self.places()).display(self.event);
         let line = match self.trigger {
             Trigger::Sold => t!("Your tickets for {0}:", name),
             Trigger::Offered => {

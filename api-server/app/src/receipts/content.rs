@@ -1,7 +1,9 @@
 //! The stored content of a receipt or credit note. New fields need a default, since older receipts lack them.
 
 use api_base::i18n::{Language, t};
+use api_base::places::places;
 use api_base::problem::Problem;
+use api_base::ticket_days::{DaysByType, TicketDays};
 use api_base::time;
 use api_payments::test_mode::is_test_payment;
 use rowlock_client::Error;
@@ -165,6 +167,7 @@ impl Content {
 /// Input for new receipts of a booking.
 pub(super) struct Inputs<'a> {
     pub(super) event: &'a Event,
+    pub(super) days: TicketDays,
     pub(super) history: History<'a>,
     pub(super) seller: Vec<String>,
     pub(super) buyer: Vec<String>,
@@ -186,7 +189,7 @@ impl Inputs<'_> {
                 issued_ms: self.now_ms,
                 time_zone: spec.time_zone.clone(),
                 event: spec.name.clone(),
-                date: time::display_long(spec.date_ms, &spec.time_zone),
+                date: self.days.display_long(self.event),
                 venue: format!("{}, {}", spec.venue_name, spec.city),
                 seller: self.seller.clone(),
                 buyer: self.buyer.clone(),
@@ -294,6 +297,15 @@ fn refund_taxes(history: &History<'_>, number: usize) -> Vec<Tax> {
 fn non_empty_lines<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let lines = lines.into_iter().map(str::trim).filter(|line| !line.is_empty());
     lines.map(str::to_owned).collect()
+}
+
+/// Returns the days that the booking's receipts name. After a partial refund they name the event's start, since the
+/// booking no longer says which days were returned.
+pub(super) async fn days(app: &App, booking: &Booking) -> Result<TicketDays, Problem> {
+    if booking.extras.refunds.len() > usize::from(booking.state == BookingState::Refunded) {
+        return Ok(TicketDays::default());
+    }
+    Ok(DaysByType::read(&app.inventory, booking).await?.of(places(booking)))
 }
 
 /// Returns the event's seller (its organisation, or the operator of this server), and the language of its receipts.

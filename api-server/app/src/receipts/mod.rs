@@ -178,11 +178,12 @@ async fn store_missing_receipts(
     let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
     let (seller, language) = content::seller(app, event).await?;
     let buyer = content::buyer(app, booking).await?;
+    let days = content::days(app, booking).await?;
     let now_ms = found.at.log_time_ms.max(time::now_ms());
     let (_, ledger) = app.inventory.booking_with_ledger(booking.id).await?.value;
     let current = language.sync_scope(|| lines::itemise(booking, &layout, &fees));
     let history = History { booking, ledger: &ledger, notes: &notes, current };
-    let inputs = content::Inputs { event, history, seller, buyer, language, now_ms };
+    let inputs = content::Inputs { event, days, history, seller, buyer, language, now_ms };
     let is_payment = |subject| !matches!(subject, Subject::Refund(_));
     let payments = receipts.iter().filter(|(subject, _)| is_payment(*subject));
     let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();

@@ -15,9 +15,9 @@ export const PLACES_MAX = 100;
 /**
  * `changed()` is called whenever the choice changes. `may` has the states of seats that can be chosen: A is free. With
  * `many`, a frame can be drawn around seats; without `standing`, only seats can be chosen. `types` are ticket types,
- * the first of which is the default.
+ * the first of which is the default, unless `nextType(names)` names another for a seat that joins seats of those types.
  */
-export function chooser({ event, hall, signal, changed, types = [], may = "A", many = false, standing = true, most = PLACES_MAX, label = t("Choose seats") }) {
+export function chooser({ event, hall, signal, changed, types = [], nextType = () => undefined, may = "A", many = false, standing = true, most = PLACES_MAX, label = t("Choose seats") }) {
   /** Ticket type of each chosen seat, by its index in the map. */
   const chosen = new Map();
   /** Number of people, by area and ticket type. */
@@ -39,7 +39,8 @@ export function chooser({ event, hall, signal, changed, types = [], may = "A", m
     if (chosen.delete(seat.index)) return tell();
     if (!fits(seat)) return say(t("{0} is {1}.", seatName(seat), STATES[seat.state]));
     if (chosen.size >= most) return say(t("One order has up to {0} places.", most));
-    chosen.set(seat.index, kinds[0]);
+    const name = nextType([...chosen.values()].map((type) => type?.name));
+    chosen.set(seat.index, types.find((type) => type.name === name) ?? kinds[0]);
     tell();
   };
   const frame = (seats) => {

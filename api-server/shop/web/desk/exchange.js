@@ -23,7 +23,13 @@ export default async function exchange({ order: id, me, signal }) {
   const old = lines.map(({ words, price, places }, at) => ({ ...kinds[at], words, price, places, input: el("input", { type: "checkbox", checked: true, onchange: () => show() }) }));
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
   const { ticketTypes: types = [], cashStep } = await api.get(`/events/${event.id}/prices`).catch(() => ({}));
-  const places = chooser({ event, hall, signal, types, changed: () => show(), label: t("Choose the new seats") });
+  // New seats take over the types of the old ones, so that a ticket for Saturday doesn't become one for Friday.
+  const nextType = (taken) => {
+    const left = old.filter(({ input }) => input.checked).flatMap((line) => line.places.map(() => line.type));
+    for (const name of taken) if (left.includes(name)) left.splice(left.indexOf(name), 1);
+    return left[0];
+  };
+  const places = chooser({ event, hall, signal, types, nextType, changed: () => show(), label: t("Choose the new seats") });
 
   const send = async (paid) => {
     const give = old.filter(({ input }) => input.checked).flatMap((line) => line.places);

@@ -245,7 +245,7 @@ fn only_urgent_triggers_send_an_sms() {
             order: None,
             receipts: Vec::new(),
         };
-        notification.sms("+46701234567".to_owned()).map(|text| text.text)
+        notification.sms("+46701234567".to_owned(), &DaysByType::default()).map(|text| text.text)
     };
     let refunded = Trigger::Refunded { refund: 0, amount: 8_000 };
     let off = "New World, Tue 24 Nov 2026, 19:30 UTC, is cancelled:";
