@@ -180,6 +180,31 @@ async fn waitlisted_user_over_limit_is_notified() {
 }
 
 #[tokio::test]
+async fn sms_about_a_new_date_names_the_day_of_a_day_ticket() {
+    let server = Server::new();
+    let path = format!("/events/{}", server.event().await);
+    let day = json!({"name": "Day 2", "places": 9, "ticketTypes": ["Day 2"], "date": "2099-12-16"});
+    for (route, body) in [
+        ("ticket-types", json!({"ticketTypes": [{"name": "Day 2"}]})),
+        ("capacities", json!({"capacities": [day]})),
+    ] {
+        let set =
+            server.call(Method::PUT, &format!("{path}/{route}"), "organiser", "", Some(body)).await;
+        assert_eq!(set.status, 200, "{}", set.text);
+    }
+    let ann = user(&server, "ann", true).await;
+    buys(&server, path.trim_start_matches("/events/"), &ann, 0).await;
+    let later = Some(json!({"date": "2099-12-22T19:00:00Z"}));
+    assert_eq!(server.call(Method::PATCH, &path, "organiser", "", later).await.status, 200);
+    let phones = Phones::start().await;
+    let texts = Transport::Sms(Arc::new(phones.client("+46700000000")));
+    let mut notifier = Notifier::new(server.app.clone(), texts);
+    notifier.changes(ShardId(0), &feed(&server).await).await.unwrap();
+    let sent = phones.sent();
+    assert!(sent.iter().any(|(_, text)| text.contains("date, Wed 23 Dec 2099:")), "{sent:?}");
+}
+
+#[tokio::test]
 async fn sms_is_sent_only_to_verified_number() {
     let phones = Phones::start().await;
     let server =
