@@ -68,6 +68,9 @@ fn name_of_rest(booking: &Booking, rest: i128) -> &'static str {
     let has_refunds = booking.extras.refunds.iter().any(|refund| refund.amount != 0);
     if has(Tender::Cash) && (!has_refunds || rest > -i128::from(coin)) {
         t!("Cash rounding")
+    } else if has_refunds && booking.extras.taxes.iter().any(|tax| !tax.included) {
+        // The lines of these taxes are net of the refund already.
+        t!("Refunded amount, before added taxes")
     } else if has_refunds {
         t!("Refunded amount")
     } else {

@@ -133,6 +133,19 @@ async fn buyer_gives_an_address_in_the_shop() {
 }
 
 #[tokio::test]
+async fn credit_note_says_that_an_earlier_refund_is_listed_without_its_added_tax() {
+    let server = Server::new();
+    let event = taxed_event(&server, "America/New_York").await;
+    let added = json!({"taxes": [{"name": "GST", "percent": 10, "included": false}]});
+    put(&server, &event, "taxes", added).await;
+    let id = desk_sale(&server, &event, 0, "card", json!({"name": "Ann"})).await;
+    refund(&server, &id, "organiser", json!({"amount": 11, "reason": "pillar"})).await;
+    refund(&server, &id, "organiser", json!({"reason": "ill"})).await;
+    let note = text(&server, &id, "?refund=1").await;
+    assert_has(&note, &["Refunded amount, before added taxes", "$10.00", "$44.00"]);
+}
+
+#[tokio::test]
 async fn credit_notes_list_the_seat_and_the_kept_fee() {
     let server = Server::new();
     let event = taxed_event(&server, "America/New_York").await;
@@ -365,7 +378,7 @@ async fn lines_and_taxes_add_up_for_every_kind_of_sale_and_refund() {
                         Step::ReturnOverGrpc
                     }
                     "Refunded with another credit note" => Step::ExchangeDearer,
-                    "Refunded amount" => Step::RefundAmount,
+                    "Refunded amount" | "Refunded amount, before added taxes" => Step::RefundAmount,
                     _ => Step::IssueReceipts,
                 };
                 assert!(

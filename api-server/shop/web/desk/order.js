@@ -61,7 +61,8 @@ function extrasOf(booking) {
   const lines = [[t("Discount"), booking.discount && -booking.discount], [t("Fees"), booking.fees], ...taxesOnTop(booking), [t("Cash rounding"), booking.cashRounding]];
   // The taxes are net of a refunded amount already, so its line has the rest.
   const listed = [...placesOf(booking).map(({ price }) => price), ...lines.map(([, value = 0]) => value)];
-  return [...lines, [t("Refunded amount"), booking.priceReduction && sum([booking.totalAmount, ...listed.map((it) => -it)], booking.currency)]];
+  const words = taxesOnTop(booking).length > 0 ? t("Refunded amount, before added taxes") : t("Refunded amount");
+  return [...lines, [words, booking.priceReduction && sum([booking.totalAmount, ...listed.map((it) => -it)], booking.currency)]];
 }
 
 function receipts(papers) {
