@@ -12,6 +12,12 @@ const SHOWN_BYTES_MAX: usize = 60;
 /// Placeholders that programs write for a missing value.
 const NOTHING: &str = "n/a|nan|null|none|undefined|inf|infinity|-inf";
 
+/// Stands for a workbook's cell that is covered by a merged one. It has the form of a formula's error, so it is refused
+/// wherever the cell is used.
+pub const MERGED: &str = "#MERGED!";
+pub(super) const MERGED_REASON: &str =
+    "is part of a merged cell; unmerge it, and write the value into each cell";
+
 /// Normalises a cell's text to NFC, collapses whitespace and removes invisible characters. Line breaks are preserved,
 /// because a line break in a label reveals a missing quote.
 pub(super) fn clean(text: &str) -> Cow<'_, str> {
@@ -66,6 +72,9 @@ pub(super) fn is_formula_error(text: &str) -> bool {
 
 /// Returns the reason if a label looks corrupted by a spreadsheet or an export, and `None` if it looks intact.
 pub fn corruption_reason(text: &str) -> Option<&'static str> {
+    if text == MERGED {
+        return Some(MERGED_REASON);
+    }
     let small = text.to_lowercase();
     if is_formula_error(&text.to_uppercase())
         || is_formula_error(text)

@@ -3,7 +3,7 @@
 //! Every character of the text must be understood. Nothing is trimmed away or rounded, because `#DIV/0!` contains a
 //! zero, and `.50` a fifty.
 
-use crate::cell::{clean, is_digits, is_formula_error, shown};
+use crate::cell::{MERGED, MERGED_REASON, clean, is_digits, is_formula_error, shown};
 use crate::table::is_among;
 
 /// The largest amount, in minor units.
@@ -90,6 +90,7 @@ pub fn parse(text: &str, currency: &str) -> Result<u64, String> {
     parse_amount(&text, currency).map_err(|fault| {
         let example = format(7_950, currency);
         let reason = match fault {
+            Fault::Unreadable if text == MERGED => MERGED_REASON.to_owned(),
             Fault::Unreadable if is_formula_error(&text) => {
                 "is not an amount but a formula's error; repair it, or type the amount".to_owned()
             }

@@ -11,8 +11,8 @@ use std::io::{Read as _, Take};
 use csv::{Reader, ReaderBuilder, StringRecord};
 
 use super::PlanErrors;
+pub use super::cell::{MERGED, corruption_reason, shown};
 use super::cell::{clean, cut};
-pub use super::cell::{corruption_reason, shown};
 pub use super::mapping::Mapping;
 
 /// Maximum number of lines that are searched for the header line.
@@ -184,6 +184,8 @@ pub(crate) fn list_headers(headers: &StringRecord) -> String {
 /// Normalises a header's text, and joins its lines into one.
 fn clean_header(text: &str) -> Cow<'_, str> {
     match clean(text) {
+        // A header that spans several columns names only the first.
+        text if text == MERGED => Cow::Borrowed(""),
         text if text.len() > HEADER_BYTES_MAX => cut(&text, HEADER_BYTES_MAX).into_owned().into(),
         text if text.contains(['\n', '\r']) => {
             Cow::Owned(text.split_whitespace().collect::<Vec<_>>().join(" "))

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use super::Options;
 use super::hall::{Hall, Pricing};
 use super::lines::{Reading, Refusal};
-use crate::cell::shown;
+use crate::cell::{is_formula_error, shown};
 use crate::mapping::missing;
 use crate::table::{Line, list, plain};
 use crate::{PlanErrors, dates};
@@ -158,7 +158,7 @@ pub fn import(
 }
 
 fn names_another(cell: &str, hall: &str) -> bool {
-    !cell.is_empty() && plain(cell) != plain(hall)
+    !cell.is_empty() && !is_formula_error(cell) && plain(cell) != plain(hall)
 }
 
 /// Refuses a line whose event takes place elsewhere, such as an away game.
@@ -169,6 +169,10 @@ fn check_at_home(
     clubs: &BTreeSet<String>,
 ) -> Result<(), Refusal> {
     let hall = reading.hall(line);
+    if let Some(column) = reading.columns.hall.filter(|_| is_formula_error(&hall)) {
+        let reason = format!("'{}' is not a hall but a formula's error; repair it", shown(&hall));
+        return Err(reading.refuse(line, column, reason));
+    }
     if let (Some(column), Some(venue), None) = (reading.columns.hall, &options.venue, &options.hall)
         && names_another(&hall, venue)
     {

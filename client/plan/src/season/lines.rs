@@ -9,7 +9,7 @@ use rowlock_proto::seat_map::TEXT_MAX;
 use super::Options;
 use super::columns::{Columns, Name, PriceColumn};
 use crate::PlanErrors;
-use crate::cell::{is_digits, is_formula_error, shown};
+use crate::cell::{MERGED, MERGED_REASON, is_digits, is_formula_error, shown};
 use crate::dates::{self, Habits};
 use crate::mapping::missing;
 use crate::table::{Line, Table};
@@ -96,6 +96,8 @@ impl<'a> Reading<'a> {
     }
 
     pub(super) fn refuse(&self, line: &Line, column: usize, reason: String) -> Refusal {
+        let is_merged = line.cell(column) == MERGED;
+        let reason = if is_merged { format!("'{MERGED}' {MERGED_REASON}") } else { reason };
         let place = self.table.place(line, column);
         Refusal { line: line.number, column: Some(self.header(column).to_owned()), place, reason }
     }

@@ -65,6 +65,17 @@ fn price_that_could_be_lost_refuses_its_line() {
         ("PriceFront,Price", "45,20", "column D (PriceFront): the column may have prices"),
         ("Price,Price", "45,20", "column E (Price): an earlier column has another price"),
         ("Price,", "24,50", "column D (Price): '24' is followed by a number without a header"),
+        (
+            "Price Front,Price",
+            "#MERGED!,20",
+            "column D (Price Front): '#MERGED!' is part of a merged",
+        ),
+        (
+            "Price,#MERGED!",
+            "45,20",
+            "column D (Price): '45' is followed by a number without a header",
+        ),
+        ("Price,Hall", "20,#REF!", "column E (Hall): '#REF!' is not a hall"),
         ("Price Front,Price Rear", "45,", "column E (Price Rear): there is no price for 'Rear'"),
     ] {
         let refusal = prices(headers, cells).expect_err(headers);

@@ -5,6 +5,7 @@
 //! - Many cells can share one string, and a cell can be repeated or far from the last. [`Sheets`] measures the text.
 
 mod archive;
+mod merged;
 mod number;
 mod ods;
 mod xlsx;
@@ -12,6 +13,8 @@ mod xlsx;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
+
+use self::merged::Merge;
 
 fn has_ending(file: &Path, endings: &[&str]) -> bool {
     let ending = file.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
@@ -39,7 +42,7 @@ pub fn read(file: &Path, sheet: Option<&str>, bytes_max: u64) -> anyhow::Result<
         (None, several @ [_, _, ..]) => {
             bail!("'{}' have cells; say which with --sheet", several.join("', '"))
         }
-        (Some(_), _) | (None, [_]) => Ok(sheets.text),
+        (Some(_), _) | (None, [_]) => merged::mark(sheets.text, sheets.merges, sheets.bytes_max),
     }
 }
 
@@ -51,6 +54,7 @@ struct Sheets<'a> {
     /// Names of the sheets that have cells. The text is that of the first.
     filled: Vec<String>,
     text: String,
+    merges: Vec<Merge>,
     bytes_max: usize,
     /// Row and column at the end of the text.
     end: (u64, u64),
@@ -63,11 +67,22 @@ impl<'a> Sheets<'a> {
         // Memory that is not written to costs nothing, whereas growing would copy the text.
         let text = String::with_capacity(bytes_max);
         let quoted = (String::new(), String::new());
-        Self { wanted, names: Vec::new(), filled: Vec::new(), text, bytes_max, end: (0, 0), quoted }
+        let (names, filled, merges) = Default::default();
+        Self { wanted, names, filled, text, merges, bytes_max, end: (0, 0), quoted }
     }
 
     fn begin(&mut self, name: String) {
         self.names.push(name);
+        if self.filled.is_empty() {
+            self.merges.clear();
+        }
+    }
+
+    /// Notes a merged cell of the current sheet.
+    fn merge(&mut self, merge: Merge) {
+        if self.filled.first().is_none_or(|first| Some(first) == self.names.last()) {
+            self.merges.push(merge);
+        }
     }
 
     /// Returns true if further cells of the current sheet can change the result.

@@ -14,7 +14,7 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use zip::ZipArchive;
 
-use super::Sheets;
+use super::{Merge, Sheets};
 
 /// Maximum bytes of the cells of one row, which are kept until it ends.
 const ROW_BYTES_MAX: usize = 1 << 20;
@@ -57,6 +57,14 @@ pub(super) fn read(file: &Path, sheets: &mut Sheets<'_>) -> anyhow::Result<()> {
                         date: attribute(&tag, "office:date-value")?
                             .filter(|it| !it.starts_with("1899")),
                     };
+                    let height = repeats(&tag, "table:number-rows-spanned")?;
+                    let width = repeats(&tag, "table:number-columns-spanned")?;
+                    if height > 1 || width > 1 {
+                        sheets.merge(Merge {
+                            rows: row..row.saturating_add(height),
+                            columns: cell.column..cell.column.saturating_add(width),
+                        });
+                    }
                 }
                 // Comments and drawings have paragraphs too.
                 "annotation" | "shapes" | "frame" | "custom-shape" => {

@@ -49,8 +49,10 @@ fn workbook(dir: &Path, sheets: &[(&str, &str)], strings: &str) -> PathBuf {
     let styles = r#"<cellXfs><xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="20"/><xf numFmtId="2"/></cellXfs>"#;
     put("xl/styles.xml", &format!(r#"<styleSheet xmlns="{MAIN}">{styles}</styleSheet>"#));
     for (id, (_, rows)) in numbered() {
-        let sheet =
-            format!(r#"<worksheet xmlns="{MAIN}"><sheetData>{rows}</sheetData></worksheet>"#);
+        let (rows, merges) = rows.split_at(rows.find("<mergeCells").unwrap_or(rows.len()));
+        let sheet = format!(
+            r#"<worksheet xmlns="{MAIN}"><sheetData>{rows}</sheetData>{merges}</worksheet>"#
+        );
         put(&format!("xl/worksheets/sheet{id}.xml"), &sheet);
     }
     zip.finish().expect("a workbook");
@@ -105,6 +107,29 @@ fn open_document_cells_are_what_people_see() {
     let dir = tempfile::tempdir().expect("a folder");
     let text = read(&open_document(dir.path(), rows), None, BYTES_MAX).expect("a sheet");
     assert_eq!(text, "\n \n,,2027-04-03,\"19,30\",Tom & Jo,Tom & Jo");
+}
+
+#[test]
+fn cells_that_a_merged_value_covers_are_marked_except_in_titles() {
+    let rows = r#"<row r="1"><c r="A1"><v>2027</v></c></row>
+        <row r="2"><c r="A2" t="inlineStr"><is><t>a,b</t></is></c><c r="B2"><v>45</v></c><c r="C2"><v>20</v></c></row>
+        <row r="3"><c r="A3"><v>2</v></c><c r="C3"><v>20</v></c></row>
+        <row r="4"><c r="A4"><v>3</v></c><c r="B4"><v>30</v></c></row>
+        <row r="5"><c r="A5"><v>4</v></c><c r="D5"><v>1</v></c></row>
+        <mergeCells><mergeCell ref="B4:C4"/><mergeCell ref="A1:C1"/><mergeCell ref="B2:B3"/>
+        <mergeCell ref="B5:C5"/></mergeCells>"#;
+    let dir = tempfile::tempdir().expect("a folder");
+    let text = read(&workbook(dir.path(), &[("Season", rows)], ""), None, BYTES_MAX);
+    assert_eq!(text.expect("a sheet"), "2027\n\"a,b\",45,20\n2,#MERGED!,20\n3,30,#MERGED!\n4,,,1");
+
+    let cell = "<table:table-cell><text:p>1</text:p></table:table-cell>";
+    let rows = format!(
+        r#"<table:table-row>{cell}<table:table-cell table:number-rows-spanned="2"><text:p>45</text:p>
+        </table:table-cell></table:table-row>
+        <table:table-row>{cell}<table:covered-table-cell/>{cell}</table:table-row>"#
+    );
+    let text = read(&open_document(dir.path(), &rows), None, BYTES_MAX);
+    assert_eq!(text.expect("a sheet"), "1,45\n1,#MERGED!,1");
 }
 
 #[test]

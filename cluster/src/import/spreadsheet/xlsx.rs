@@ -11,7 +11,7 @@ use calamine::{
     DataRef, ExcelDateTime, ExcelDateTimeType, Reader as _, Xlsx, XlsxError, open_workbook,
 };
 
-use super::{Sheets, number};
+use super::{Merge, Sheets, number};
 
 type Workbook = Xlsx<BufReader<File>>;
 
@@ -35,7 +35,15 @@ pub(super) fn read(file: &Path, sheets: &mut Sheets<'_>) -> anyhow::Result<()> {
 fn read_sheet(workbook: &mut Workbook, name: &str, sheets: &mut Sheets<'_>) -> anyhow::Result<()> {
     let has_empty_cells = put_cells(workbook, name, &BTreeSet::new(), sheets)?;
     let is_kept = sheets.filled.first().is_some_and(|first| first == name) && sheets.needs_cells();
-    if !has_empty_cells || !is_kept {
+    if !is_kept {
+        return Ok(());
+    }
+    let range = |first: u32, last: u32| u64::from(first)..u64::from(last) + 1;
+    for area in workbook.merge_cells_by_sheet_name(name)? {
+        let (rows, columns) = (range(area.start.0, area.end.0), range(area.start.1, area.end.1));
+        sheets.merge(Merge { rows, columns });
+    }
+    if !has_empty_cells {
         return Ok(());
     }
     // The reader gives either a cell's style or its formula, so this takes another pass.
