@@ -6,7 +6,7 @@
 //! Lines are read one at a time, and their length is limited, so memory does not depend on the table's shape.
 
 use std::borrow::Cow;
-use std::io::{Read as _, Take};
+use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
 use csv::{Reader, ReaderBuilder, StringRecord};
 
@@ -23,6 +23,8 @@ const COLUMNS_MAX: usize = 512;
 const HEADER_BYTES_MAX: usize = 300;
 /// Approximate maximum of a line's bytes. The reader needs eight bytes more for each cell.
 const LINE_BYTES_MAX: u64 = 1 << 20;
+/// Blank lines of more bytes than this are skipped without the reader, which is many times slower.
+const BLANK_BYTES_MAX: usize = 64;
 /// Maximum number of names that a message lists.
 const LISTED_MAX: usize = 20;
 /// The delimiters to try. If several fit equally well, the first one wins.
@@ -207,11 +209,32 @@ pub fn is_among(words: &str, word: &str) -> bool {
     words.split('|').any(|known| known == word)
 }
 
+/// Text that ends early, after `limit` more bytes. Unlike `io::Take`, it seeks within the whole text.
+struct Limited<'a> {
+    bytes: Cursor<&'a [u8]>,
+    limit: u64,
+}
+
+impl Read for Limited<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.bytes.by_ref().take(self.limit).read(buffer)?;
+        self.limit -= count as u64;
+        Ok(count)
+    }
+}
+
+impl Seek for Limited<'_> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.bytes.seek(to)
+    }
+}
+
 /// An iterator over the lines of CSV text that are not blank.
 struct Lines<'a> {
     text: &'a str,
+    delimiter: u8,
     /// The limit is set anew for each line. Once a line reaches it, the reader has seen its end.
-    reader: Reader<Take<&'a [u8]>>,
+    reader: Reader<Limited<'a>>,
 }
 
 impl<'a> Lines<'a> {
@@ -220,8 +243,31 @@ impl<'a> Lines<'a> {
             .delimiter(delimiter)
             .has_headers(false)
             .flexible(true)
-            .from_reader(text.as_bytes().take(0));
-        Self { text, reader }
+            .from_reader(Limited { bytes: Cursor::new(text.as_bytes()), limit: 0 });
+        Self { text, delimiter, reader }
+    }
+
+    /// Skips a long run of lines that have only spaces and delimiters. Spreadsheets export up to a million of them.
+    fn skip_blank_lines(&mut self) -> csv::Result<()> {
+        let mut position = self.reader.position().clone();
+        let from = usize::try_from(position.byte()).unwrap_or(usize::MAX);
+        let rest = self.text.as_bytes().get(from..).unwrap_or_default();
+        let (mut at, mut bytes, mut lines) = (0, 0, 0);
+        while at < rest.len() {
+            match rest[at] {
+                b'\n' => (bytes, lines) = (at + 1, lines + 1),
+                b' ' | b'\t' | b'\r' => {}
+                byte if byte == self.delimiter => {}
+                _ => break,
+            }
+            at += 1;
+        }
+        if bytes <= BLANK_BYTES_MAX {
+            return Ok(());
+        }
+        let (byte, line) = (position.byte() + bytes as u64, position.line() + lines);
+        position.set_byte(byte).set_line(line);
+        self.reader.seek_raw(SeekFrom::Start(byte), position)
     }
 }
 
@@ -231,11 +277,13 @@ impl Iterator for Lines<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         let mut cells = StringRecord::new();
         loop {
+            // Seeking in memory can't fail.
+            self.skip_blank_lines().ok()?;
             let start = self.reader.position().clone();
-            self.reader.get_mut().set_limit(LINE_BYTES_MAX);
+            self.reader.get_mut().limit = LINE_BYTES_MAX;
             // The text is valid UTF-8 in memory, so reading only fails if the limit cuts a character in two.
             let has_line = self.reader.read_record(&mut cells).unwrap_or(false);
-            let is_cut = self.reader.get_ref().limit() == 0;
+            let is_cut = self.reader.get_ref().limit == 0;
             if !has_line && !is_cut {
                 return None;
             }
@@ -249,7 +297,7 @@ impl Iterator for Lines<'_> {
             let empty = bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
             let number = start.line() + empty.filter(|&&byte| byte == b'\n').count() as u64;
             if is_cut {
-                *self.reader.get_mut().get_mut() = &[];
+                self.reader.get_mut().bytes = Cursor::new(&[]);
                 let what = "the line is longer than 1 MiB, and nothing below it was read; shorten it, or close its quote";
                 return Some(Err((number, what.to_owned())));
             }
@@ -308,6 +356,19 @@ mod tests {
             let lines: Vec<_> = table.checked_lines().map(|it| it.map(|it| it.number)).collect();
             let [Ok(2), Err((3, what))] = lines.as_slice() else { panic!("{lines:?}") };
             assert!(what.starts_with("the line is longer than 1 MiB"), "{what}");
+        }
+    }
+
+    #[test]
+    fn long_runs_of_blank_lines_are_skipped_and_counted() {
+        for (blank, count) in [("\n", 1_100_000), (" ,,\r\n", 1_000), ("\r\n", 32), ("\r\n", 33)] {
+            let run = blank.repeat(count);
+            let text = format!("{run}x,name\r\n{run},A\r\n,B\n{run}");
+            let (table, name) = Table::find(&text, with_name).expect("a table");
+            let lines = table.lines().map(|line| line.expect("a good line"));
+            let lines: Vec<_> = lines.map(|it| (it.number, it.cell(name).into_owned())).collect();
+            let first = 2 * count as u64 + 2;
+            assert_eq!(lines, [(first, "A".to_owned()), (first + 1, "B".to_owned())], "{blank:?}");
         }
     }
 

@@ -73,14 +73,22 @@ impl Event {
     }
 }
 
-/// Reads a table of events. `hall_of` is called once for each name in the hall column, or with an empty name; its error
-/// becomes the refusal of that hall's lines. Fails if the table as a whole, or an option, can't be used.
+/// Reads a table of events. `hall_of` is called once for each name in the hall column, or with an empty name if there is
+/// only one hall; its error becomes the refusal of that hall's lines. Fails if the table as a whole, or an option, can't be used.
 pub fn import(
     text: &str,
     options: &Options,
     mut hall_of: impl FnMut(&str) -> Result<Hall, String>,
 ) -> Result<Import, PlanErrors> {
-    let reading = Reading::new(text, options)?;
+    // A table's only hall is known beforehand, so too many prices are refused before any line is parsed.
+    let mut only_hall = None;
+    let reading = Reading::new(text, options, |lines, columns| {
+        if options.venue.is_some() || columns.hall.is_none() {
+            only_hall = Some(hall_of(""));
+        }
+        let hall = only_hall.as_ref().and_then(|hall| hall.as_ref().ok());
+        check_price_count(lines, hall.map_or(0, Hall::category_count))
+    })?;
     if reading.count == 0 {
         return Err(PlanErrors::one("", "the table has no events below its headers"));
     }
@@ -104,11 +112,12 @@ pub fn import(
         if halls.len() == HALLS_MAX && !halls.contains_key(&key) {
             return Err(in_hall(format!("a table may name {HALLS_MAX} halls; import it in parts")));
         }
-        let pricing: &Result<Pricing, String> = halls
-            .entry(key.clone())
-            .or_insert_with(|| hall_of(&hall).map(|it| Pricing::new(it, &reading, options)));
+        let pricing: &Result<Pricing, String> = halls.entry(key.clone()).or_insert_with(|| {
+            let found = only_hall.take().unwrap_or_else(|| hall_of(&hall));
+            found.map(|it| Pricing::new(it, &reading, options))
+        });
         let pricing = pricing.as_ref().map_err(|reason| in_hall(reason.clone()))?;
-        categories_max.set(pricing.category_count().max(categories_max.get()));
+        categories_max.set(pricing.hall.category_count().max(categories_max.get()));
         let zone = pricing.hall.zone.clone();
         let time_column = reading.columns.time.unwrap_or(reading.columns.date);
         let begins = dates::to_instant(day, time, &zone)
@@ -127,13 +136,7 @@ pub fn import(
             (Ok(line), Some(hall)) if names_another(&reading.hall(line), hall) => left_out += 1,
             _ => events.push(line.and_then(|line| event(&line))),
         }
-        if reading.count * categories_max.get() > PRICES_MAX {
-            let (lines, categories) = (reading.count, categories_max.get());
-            let what = format!(
-                "{lines} lines for {categories} categories are more than {PRICES_MAX} prices; import them in parts"
-            );
-            return Err(PlanErrors::one("", what));
-        }
+        check_price_count(reading.count, categories_max.get())?;
     }
     let known: Vec<_> = halls.values().flatten().collect();
     let mut priced = options.prices.iter().flat_map(|rule| rule.names());
@@ -155,6 +158,16 @@ pub fn import(
         columns: reading.meanings(),
         notes: notes.into_iter().collect(),
     })
+}
+
+fn check_price_count(lines: usize, categories: usize) -> Result<(), PlanErrors> {
+    if lines * categories <= PRICES_MAX {
+        return Ok(());
+    }
+    let what = format!(
+        "{lines} lines for {categories} categories are more than {PRICES_MAX} prices; import them in parts"
+    );
+    Err(PlanErrors::one("", what))
 }
 
 fn names_another(cell: &str, hall: &str) -> bool {

@@ -41,6 +41,10 @@ impl Hall {
         Self { zone, categories: categories.collect() }
     }
 
+    pub(super) fn category_count(&self) -> usize {
+        self.categories.len()
+    }
+
     /// Returns the category with this name. Case and then punctuation are ignored, as long as only one fits.
     fn category(&self, name: &str) -> Option<usize> {
         // Punctuation inside a name may tell categories apart, as in `A` and `A+`.
@@ -175,10 +179,6 @@ impl Pricing {
             Some(at) => reading.refuse(line, reading.columns.prices[at].column, reason),
             None => Refusal::of_line(line.number, reason),
         }
-    }
-
-    pub(super) fn category_count(&self) -> usize {
-        self.hall.categories.len()
     }
 
     pub(super) fn has_category(&self, name: &str) -> bool {

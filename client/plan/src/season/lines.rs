@@ -50,21 +50,25 @@ pub(super) struct Reading<'a> {
 }
 
 impl<'a> Reading<'a> {
-    /// Finds the columns, and scans the lines for their number and for the way in which they write dates.
-    pub(super) fn new(text: &'a str, options: &Options) -> Result<Self, PlanErrors> {
+    /// Finds the columns, counts the lines, and scans them for the way in which they write dates. `check_count` can
+    /// refuse the table before any cell is parsed.
+    pub(super) fn new(
+        text: &'a str,
+        options: &Options,
+        check_count: impl FnOnce(usize, &Columns) -> Result<(), PlanErrors>,
+    ) -> Result<Self, PlanErrors> {
         let (table, columns) = Table::find(text, |it| Columns::find(it, &options.columns))?;
-        let mut habits = Habits::new(options.date_order);
-        let (mut count, mut lacks_times) = (0, None);
-        for line in table.checked_lines() {
-            count += 1;
-            if count > options.lines_max {
-                let what = format!(
-                    "the table has more than {} lines of events; import it in parts",
-                    options.lines_max
-                );
-                return Err(PlanErrors::one("", what));
-            }
-            let Ok(line) = line else { continue };
+        let count = table.checked_lines().take(options.lines_max.saturating_add(1)).count();
+        if count > options.lines_max {
+            let what = format!(
+                "the table has more than {} lines of events; import it in parts",
+                options.lines_max
+            );
+            return Err(PlanErrors::one("", what));
+        }
+        check_count(count, &columns)?;
+        let (mut habits, mut lacks_times) = (Habits::new(options.date_order), None);
+        for line in table.checked_lines().flatten() {
             let cell = line.cell(columns.date);
             let (date, time) = dates::split_time(&cell);
             habits.observe_date(date);

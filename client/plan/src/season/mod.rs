@@ -92,7 +92,7 @@ pub struct BadLine {
 /// Reads the table. Errors of single lines are in [`Season::events`].
 pub fn read(text: &str) -> Result<Season, PlanErrors> {
     let options = Options::new("");
-    let reading = Reading::new(text, &options)?;
+    let reading = Reading::new(text, &options, |_, _| Ok(()))?;
     let events = reading.lines().map(|line| -> Result<Listed, Refusal> {
         let line = line?;
         let (name, day, time) = reading.parse(&line)?;
