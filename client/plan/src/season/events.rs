@@ -12,6 +12,7 @@ use sha2::{Digest as _, Sha256};
 use super::Options;
 use super::hall::{Hall, Pricing};
 use super::lines::{Reading, Refusal};
+use super::unused::Unused;
 use crate::cell::{is_formula_error, shown};
 use crate::mapping::missing;
 use crate::table::{Line, list, plain};
@@ -96,6 +97,7 @@ pub fn import(
         return Err(missing(reading.table.headers(), "hall"));
     }
     let clubs = travelling_clubs(&reading, options);
+    let unused = Unused::find(&reading);
     let mut halls = BTreeMap::new();
     let categories_max = Cell::new(0);
     let mut first_lines = BTreeMap::new();
@@ -123,12 +125,15 @@ pub fn import(
         let begins = dates::to_instant(day, time, &zone)
             .map_err(|reason| reading.refuse(line, time_column, reason))?;
         let prices = pricing.prices(&reading, line, options)?;
-        let first = *first_lines.entry((key, begins, name.to_lowercase())).or_insert(line.number);
+        let event = Event { line: line.number, name, hall, day, time, zone, begins, prices };
+        unused.check(&reading, line, &event, &options.currency)?;
+        let first =
+            *first_lines.entry((key, begins, event.name.to_lowercase())).or_insert(line.number);
         if first != line.number {
             let reason = format!("the same event stands in an earlier line ({first}); remove one");
             return Err(Refusal::of_line(line.number, reason));
         }
-        Ok(Event { line: line.number, name, hall, day, time, zone, begins, prices })
+        Ok(event)
     };
     let (mut events, mut left_out) = (Vec::new(), 0);
     for line in reading.lines() {

@@ -14,6 +14,8 @@ use crate::table::{Line, is_among, list, plain};
 
 /// Words in the header of a price that name no category, as in `Base price` and `Price per ticket`.
 const ANY_CATEGORY: &str = "|ticket|base|default|perticket|perseat|in";
+/// Words beside a category's name that may mean its price, but not surely enough to read it.
+const COST: &str = "cost|costs|admission|rate|kosten|eintritt|tarif|tarifa";
 
 /// The properties of a venue that a season's events depend on. It is cheap to clone.
 #[derive(Clone, Debug)]
@@ -102,8 +104,13 @@ impl Pricing {
                 let rest = header
                     .strip_prefix(name.as_str())
                     .or_else(|| header.strip_suffix(name.as_str()));
-                !name.is_empty()
-                    && rest.is_some_and(|rest| rest.is_empty() || is_among(PRICE, rest))
+                let is_price = |rest: &str| {
+                    rest.is_empty()
+                        || is_among(PRICE, rest)
+                        || is_among(COST, rest)
+                        || rest.eq_ignore_ascii_case(&options.currency)
+                };
+                !name.is_empty() && rest.is_some_and(is_price)
             };
             let category = names.iter().position(is_named)?;
             (!targets.contains(&Ok(Some(category)))).then_some((column, category))

@@ -12,6 +12,7 @@ mod columns;
 mod events;
 mod hall;
 mod lines;
+mod unused;
 
 use jiff::civil::{Date, Time};
 

@@ -63,6 +63,8 @@ fn price_that_could_be_lost_refuses_its_line() {
         ("Price (USD)", "20", "column D (Price (USD)): the hall has no category"),
         ("Front,Price", "45,20", "column D (Front): the column may have prices of 'Front'"),
         ("PriceFront,Price", "45,20", "column D (PriceFront): the column may have prices"),
+        ("Front EUR,Price", "45,20", "column D (Front EUR): the column may have prices"),
+        ("Eintritt Front,Price", "45,20", "column D (Eintritt Front): the column may have prices"),
         ("Price,Price", "45,20", "column E (Price): an earlier column has another price"),
         ("Price,", "24,50", "column D (Price): '24' is followed by a number without a header"),
         (
@@ -80,6 +82,25 @@ fn price_that_could_be_lost_refuses_its_line() {
     ] {
         let refusal = prices(headers, cells).expect_err(headers);
         assert!(refusal.starts_with(&format!("line 2, {expected}")), "{refusal}");
+    }
+}
+
+#[test]
+fn unused_column_that_contradicts_its_line_refuses_it() {
+    for (header, agrees, contradicts) in [
+        ("Currency", "€", "CHF"),
+        ("AM/PM", "PM", "a.m."),
+        ("Time zone", "UTC", "Europe/Berlin"),
+        ("Status", "Confirmed", "CANCELLED"),
+        ("H/A", "H", "Away"),
+    ] {
+        let with = |cell: &str| prices(&format!("Price,{header}"), &format!("20,{cell}"));
+        for cell in [agrees, ""] {
+            assert_eq!(with(cell), Ok(vec![2_000; 3]), "{header}");
+        }
+        let refusal = with(contradicts).expect_err(header);
+        assert!(refusal.starts_with(&format!("line 2, column E ({header}): '{contradicts}'")));
+        assert!(refusal.ends_with(&format!("ignore={header}")), "{refusal}");
     }
 }
 
