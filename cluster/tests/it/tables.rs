@@ -79,7 +79,7 @@ const SEASONS: &[(&[u8], Settings, &[&str])] = &[
         &["2099-04-26T18:45:00+02:00 Owls at Bears 30/12.5"],
     ),
     (
-        b"Spielplan;;;\n\nTag;Datum;Einlass;Beginn;Titel;Preis FRONT;Preis\n\
+        b"[Spielplan];;;\n\nTag;Datum;Einlass;Beginn;Titel;Preis FRONT;Preis\n\
           Do;12 Nov 2099;19.00;20 Uhr;B\xe4ren;1.250,00 \x80;12,-\n;;;\n",
         &[("--encoding", "encoding", "windows-1252")],
         &["2099-11-12T20:00:00+01:00 Bären 1250/12"],

@@ -227,7 +227,7 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
         .map_err(|error| anyhow!("{error}"))
         .context("apply the rules, nothing changed")?;
     drafts.refused.splice(0..0, refused);
-    notes.extend(catalogue_notes(&concerts, now_ms));
+    notes.extend(catalogue_notes(&concerts, now_ms, !columns.is_empty()));
     let mut are_there = vec![false; drafts.events.len()];
     let loaded = match &client {
         Some(client) if !args.dry_run => put(client, &drafts, args.publish).await?,
@@ -284,8 +284,9 @@ fn read_file(args: &ImportArgs) -> anyhow::Result<Catalogue> {
         bail!("{} is larger than {} bytes", args.file.display(), nyphil::FILE_BYTES_MAX);
     }
     let wrong = |error: String| anyhow!(error).context(format!("read {}", args.file.display()));
-    // Unlike JSON, a table of events never begins with a bracket.
-    if !text.trim_start().starts_with(['{', '[']) {
+    // A table's title may be in square brackets too.
+    let start = text.trim_start_matches(|letter: char| letter == '[' || letter.is_whitespace());
+    if !start.starts_with(['{', ']']) {
         if args.shift_years != 0 {
             bail!("--shift-years is for programmes of the past; a table has its own dates");
         }
@@ -378,7 +379,7 @@ async fn existing(
     Ok(venues)
 }
 
-fn catalogue_notes(concerts: &[Concert], now_ms: u64) -> Vec<String> {
+fn catalogue_notes(concerts: &[Concert], now_ms: u64, is_table: bool) -> Vec<String> {
     let mut notes = Vec::new();
     let untimed = concerts.iter().filter(|concert| concert.time_unknown).count();
     if untimed > 0 {
@@ -388,9 +389,8 @@ fn catalogue_notes(concerts: &[Concert], now_ms: u64) -> Vec<String> {
         |concert: &&Concert| u64::try_from(concert.begins.as_millisecond()).unwrap_or(0) < now_ms;
     let past = concerts.iter().filter(past).count();
     if past > 0 {
-        notes.push(format!(
-            "{past} concerts lie in the past and can't be sold; --shift-years moves them"
-        ));
+        let advice = if is_table { "check their dates" } else { "--shift-years moves them" };
+        notes.push(format!("{past} concerts lie in the past and can't be sold; {advice}"));
     }
     notes
 }
