@@ -75,7 +75,8 @@ impl Event {
 }
 
 /// Reads a table of events. `hall_of` is called once for each name in the hall column, or with an empty name if there is
-/// only one hall; its error becomes the refusal of that hall's lines. Fails if the table as a whole, or an option, can't be used.
+/// only one hall; its error becomes the refusal of that hall's lines. Fails if the table as a whole, or an option,
+/// can't be used.
 pub fn import(
     text: &str,
     options: &Options,
