@@ -3,7 +3,7 @@
 
 use api_app::access::{self, Permission};
 use api_app::app::App;
-use api_app::auth::person::{check_email, check_name, check_phone};
+use api_app::auth::person::{check_email, check_name, check_phone, plain_address};
 use api_app::auth::{emails, orders};
 use api_app::email_budget::BookingEmail;
 use api_app::http::rate_limit::{self, Policy};
@@ -60,7 +60,7 @@ impl NewBuyer {
             address: trimmed(self.address),
         };
         check_buyer(&buyer)?;
-        Ok(buyer)
+        Ok(Buyer { email: plain_address(&buyer.email), ..buyer })
     }
 }
 

@@ -110,9 +110,9 @@ async fn guest_and_account_with_one_address_share_the_limit() {
         server.add_user(who).await;
     }
     server.pay(&server.book(&event, "ann").await, "ann").await;
-    holds(&server, &event, &[&seats[2]], "ann@example.com", "")
-        .await
-        .problem(409, "limit-exceeded");
+    for spelling in ["ann@example.com", "\"ann\"@example.com", "ann@ｅxample.com"] {
+        holds(&server, &event, &[&seats[2]], spelling, "").await.problem(409, "limit-exceeded");
+    }
 
     pays(&server, &holds(&server, &event, &[&seats[2], &seats[3]], "bob@example.com", "").await)
         .await;

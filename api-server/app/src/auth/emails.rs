@@ -16,7 +16,7 @@ use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
 
 use super::secrets::{EmailToken, hash};
-use super::{orders, sessions};
+use super::{orders, person, sessions};
 use crate::app::App;
 use crate::email_budget::BookingEmail;
 use crate::email_queue::Priority;
@@ -276,8 +276,8 @@ pub async fn send_tickets(app: &App, booking: &Order, by_staff: bool) -> Result<
 /// Sends the links of all guest bookings with this address, if there are any.
 pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     require_mailer(app)?;
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, email)?;
-    let email = email.to_owned();
+    let email = person::plain_address(email);
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
     send_in_background(app, move |app| async move {
         let found = orders::bookings_of_address(&app, &email, LINKS_MAX).await?;
         let mut lines = String::new();

@@ -33,6 +33,21 @@ fn is_mail_domain(domain: &str) -> bool {
     last.contains(|character: char| !character.is_ascii_digit())
 }
 
+/// Returns an address without needless quotes, and with its domain as DNS reads it. Limits per person would otherwise
+/// count `"anna"@ｅxample.org` apart from `anna@example.org`. A domain in Punycode stays so, since browsers send it so.
+pub fn plain_address(email: &str) -> String {
+    let Some((name, domain)) = email.rsplit_once('@') else { return email.to_owned() };
+    let quoted = name.strip_prefix('"').and_then(|name| name.strip_suffix('"'));
+    let unquoted = quoted.filter(|name| !name.contains('"') && !name.contains("\\\\"));
+    let unquoted = unquoted.map(|name| name.replace('\\', ""));
+    let unquoted = unquoted.filter(|name| Address::new(name, "example.org").is_ok());
+    let name = unquoted.as_deref().unwrap_or(name);
+    match idna::domain_to_ascii_strict(domain) {
+        Ok(ascii) if ascii != domain => format!("{name}@{}", idna::domain_to_unicode(&ascii).0),
+        Ok(_) | Err(_) => format!("{name}@{domain}"),
+    }
+}
+
 pub fn check_name(field: &str, name: &str) -> Result<(), Problem> {
     if name.chars().count() > NAME_CHARS_MAX || name.chars().any(char::is_control) {
         let what = format!("may have {NAME_CHARS_MAX} characters, and no control characters");
@@ -52,6 +67,21 @@ pub fn check_phone(phone: &str) -> Result<(), Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn spellings_of_one_mailbox_have_one_plain_address() {
+        for (spelled, plain) in [
+            (r#""anna"@example.org"#, "anna@example.org"),
+            (r#""an\na"@example.org"#, "anna@example.org"),
+            ("anna@ｅxample。org", "anna@example.org"),
+            ("jo@mu\u{308}ller.example", "jo@müller.example"),
+        ] {
+            assert_eq!(plain_address(spelled), plain);
+        }
+        for same in ["", "jo@müller.example", "x@xn--bcher-kva.example", r#""a,b"@example.org"#] {
+            assert_eq!(plain_address(same), same);
+        }
+    }
 
     #[test]
     fn email_check_accepts_only_deliverable_addresses() {
