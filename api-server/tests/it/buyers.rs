@@ -411,6 +411,32 @@ async fn holder_of_a_given_ticket_reads_and_renews_only_that_ticket() {
 }
 
 #[tokio::test]
+async fn holder_is_told_when_the_organiser_refunds_a_given_ticket() {
+    let server = Server::new();
+    let event = server.event().await;
+    for who in ["ann", "bob", "carl"] {
+        server.add_user(who).await;
+    }
+    let paid = server.pay(&server.book(&event, "ann").await, "ann").await;
+    for (place, to) in ["bob", "carl"].into_iter().enumerate() {
+        let ticket = paid.text_at(&format!("/tickets/{place}/ticketId"));
+        let path = format!("/tickets/{ticket}/transfer");
+        assert_eq!(server.post(&path, "ann", json!({"userId": to})).await.status, 200);
+    }
+    // The second refund ends the booking.
+    for (place, expected) in [(0, [false, true, false]), (1, [false, true, true])] {
+        let order = json!({"reason": "asked for", "places": [place]});
+        let refunded = server.post(&(path_of(&paid) + "/refund"), "organiser", order).await;
+        assert_eq!(refunded.status, 200, "{}", refunded.text);
+        settle(&server).await;
+        let told = ["ann", "bob", "carl"].map(|who| {
+            has_email(&server, &format!("{who}@example.com"), "A ticket is no longer valid")
+        });
+        assert_eq!(told, expected);
+    }
+}
+
+#[tokio::test]
 async fn account_exports_and_deletes_what_was_bought_with_its_address() {
     let server = Server::new();
     let event = server.event().await;

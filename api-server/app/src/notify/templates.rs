@@ -9,6 +9,7 @@ use api_base::{money, time};
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
+use super::ticket_change::TicketChange;
 use super::trigger::{PassedOver, Reschedule, Trigger, refunded_amount};
 use crate::bill;
 use crate::layout::{Layout, SeatLabel};
@@ -77,6 +78,8 @@ impl Notification<'_> {
         };
         match self.trigger {
             Trigger::Offered => format!("{page}?offer"),
+            // The ticket has no page any more.
+            Trigger::Changed(TicketChange::Refunded { .. }) => format!("{base}/bookings"),
             // The query keeps the link unique, since all tickets that are transferred back to the buyer link to the
             // same page.
             Trigger::Received { place, version } => format!("{page}?passed={place}-{version}"),
@@ -158,13 +161,14 @@ impl Notification<'_> {
         let before = if before.is_empty() { before } else { format!("{before}\n\n") };
         let (name, venue, city, link) = (&spec.name, &spec.venue_name, &spec.city, self.link());
         let receipt = self.receipt_link();
+        let places = if places.is_empty() { places } else { format!("{places}\n\n") };
         Email {
             dedup_key: Some(self.trigger.dedup_key(booking, self.recipient)),
             to: to.to_owned(),
             reply_to: None,
             subject: format!("{subject}: {name}"),
             text: format!(
-                "{name}\n{date}\n{venue}, {city}\n\n{before}{places}\n\n{after}\n{link}\n{receipt}"
+                "{name}\n{date}\n{venue}, {city}\n\n{before}{places}{after}\n{link}\n{receipt}"
             ),
         }
     }

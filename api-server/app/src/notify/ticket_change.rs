@@ -6,6 +6,8 @@ use rowlock_client::types::{Booking, BookingId, BookingState, Change, ChangeKind
 
 /// Name of the command that changes a buyer.
 const SET_BUYER: &str = "set-buyer";
+/// Names of the commands with which organisers refund places. Buyers can't return a ticket that they have passed on.
+const REFUNDS: [&str; 2] = ["refund-places", "refund-booking"];
 
 /// A change to the tickets of a sold booking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +34,10 @@ pub(super) enum TicketChange {
         by: UserId,
     },
     Voided {
+        place: u32,
+    },
+    /// The organiser refunded a place, whose ticket may have been transferred. The buyer gets the refund's email.
+    Refunded {
         place: u32,
     },
 }
@@ -61,6 +67,18 @@ impl TicketChange {
         })
     }
 
+    /// Returns a change for each place that an organiser refunded.
+    pub(super) fn of_refund(change: &Change) -> Vec<(BookingId, Self)> {
+        match &change.kind {
+            ChangeKind::PlacesRefunded { booking, places, .. }
+                if REFUNDS.contains(&change.command.as_str()) =>
+            {
+                places.iter().map(|&place| (*booking, Self::Refunded { place })).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// True if the change is a transfer that gives a ticket to nobody new.
     pub(super) fn is_renewal(change: &Change) -> bool {
         matches!(change.kind, ChangeKind::TicketTransferred { to, .. }
@@ -72,7 +90,7 @@ impl TicketChange {
         match self {
             Self::Exchanged { .. } | Self::PassedOn { .. } => booking.user,
             Self::ExchangedForHolder { holder, .. } | Self::Renewed { holder, .. } => holder,
-            Self::Voided { place } => {
+            Self::Voided { place } | Self::Refunded { place } => {
                 let ticket = booking.extras.tickets.iter().find(|ticket| ticket.place == place);
                 ticket.and_then(|ticket| ticket.holder).unwrap_or(booking.user)
             }
@@ -84,6 +102,7 @@ impl TicketChange {
         match self {
             Self::Exchanged { by, .. } => !is_desk && by == Some(booking.user),
             Self::PassedOn { by, .. } => !is_desk || by != booking.user,
+            Self::Refunded { .. } => self.recipient(booking) == booking.user,
             Self::ExchangedForHolder { .. } | Self::Renewed { .. } | Self::Voided { .. } => false,
         }
     }
@@ -91,7 +110,9 @@ impl TicketChange {
     /// Returns the one place that the change is about; `None` if the email lists all of the recipient's places.
     pub(super) const fn place(self) -> Option<u32> {
         match self {
-            Self::PassedOn { place, .. } | Self::Voided { place } => Some(place),
+            Self::PassedOn { place, .. } | Self::Voided { place } | Self::Refunded { place } => {
+                Some(place)
+            }
             Self::Exchanged { .. } | Self::ExchangedForHolder { .. } | Self::Renewed { .. } => None,
         }
     }
@@ -104,6 +125,7 @@ impl TicketChange {
             Self::Renewed { version, .. } => format!("codes-{booking}-{version}"),
             Self::PassedOn { place, version, .. } => format!("passed-{booking}-{place}-{version}"),
             Self::Voided { place } => format!("void-{booking}-{place}"),
+            Self::Refunded { place } => format!("taken-back-{booking}-{place}"),
         }
     }
 
@@ -138,6 +160,13 @@ impl TicketChange {
                 t!("A ticket is no longer valid"),
                 t!("The organiser has made this ticket void:"),
                 question,
+            ),
+            Self::Refunded { .. } => (
+                t!("A ticket is no longer valid"),
+                t!(
+                    "The organiser has taken back a ticket that you were given. It no longer works."
+                ),
+                t!("The tickets that you still have are here:").to_owned(),
             ),
         };
         (subject, before.to_owned(), after)

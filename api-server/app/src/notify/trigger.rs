@@ -30,7 +30,7 @@ pub(super) enum Trigger {
     TooLate,
     /// The event was moved to another date.
     Rescheduled(Reschedule),
-    /// Tickets were exchanged, renewed, passed on or made void.
+    /// Tickets were exchanged, renewed, passed on, made void or taken back.
     Changed(TicketChange),
 }
 
@@ -74,6 +74,7 @@ impl Batch {
     pub(super) fn of(changes: &[Change]) -> Self {
         let mut batch = Self::default();
         let changed = changes.iter().filter_map(TicketChange::of);
+        let changed = changed.chain(changes.iter().flat_map(TicketChange::of_refund));
         batch.bookings.extend(changed.map(|(booking, it)| (booking, Trigger::Changed(it))));
         // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
         // orders have their tickets already.
@@ -135,6 +136,7 @@ impl Trigger {
         match self {
             // Tickets that wait for a review are sent once they are approved.
             Self::Sold => is_sold && !are_tickets_withheld(booking),
+            Self::Changed(TicketChange::Refunded { .. }) => is_on,
             Self::Changed(_) => is_sold,
             Self::Offered => booking.state == BookingState::Held,
             Self::Received { place, version } => {
