@@ -344,13 +344,14 @@ function judge(ticket) {
   if (listed?.days && !listed.days.some(isNow)) return notToday(listed.days.find(({ from }) => Date.parse(from) > Date.now())?.from);
   if (first) return again(first, listed);
   if (listed?.status === "VOID") return refused(t("This ticket is no longer valid."));
-  if (ticket.version < listed?.version) return refused(t("This ticket was passed on. Only its new code is valid."));
+  if (ticket.version < listed?.version) return refused(replaced());
   return welcome(ticket.ticketId, listed?.seat);
 }
 
 const welcome = (ticketId, seat) => ({ kind: "welcome", ticketId, seat, name: list.get(ticketId)?.name });
 const goodbye = (ticketId, seat) => ({ ...welcome(ticketId, seat), kind: "out" });
 const refused = (why) => ({ kind: "refused", why });
+const replaced = () => t("This is an old code. The ticket was passed on, exchanged or given a new code.");
 const notToday = (from) => refused(from ? t("This ticket is valid from {0}.", day(from, at.event.timeZone)) : t("This ticket was for another day."));
 const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name });
 
@@ -361,7 +362,7 @@ function explain({ code, message, problem }, listed) {
   if (code === "ticket-not-today") return notToday(problem.validFrom);
   if (problem.tickets) return { kind: "several", tickets: problem.tickets };
   const why = {
-    "ticket-replaced": t("This ticket was passed on or exchanged. Only its new code is valid."),
+    "ticket-replaced": replaced(),
     "ticket-void": t("This ticket is no longer valid: it was refunded or cancelled."),
     "ticket-not-redeemed": t("This visitor is not inside."),
     "ticket-not-found": t("This is no ticket of this shop."),
