@@ -7,7 +7,8 @@
 //! booking's money is split by the value of its places, with their discounts, fees and taxes. By rate of tax, money is
 //! the price of the bookings that are sold now; untaxed amounts and return fees have a line without a name.
 //!
-//! By day, category and ticket type, the rows add up to the total.
+//! By day, category and ticket type, the rows add up to the total. In rows by category and ticket type, releases have
+//! published the price of the places that are still sold as `gross`, so all income is named `income` there.
 
 use std::collections::BTreeMap;
 
@@ -55,6 +56,8 @@ pub struct Sums {
     pub tickets: u64,
     /// All income.
     pub gross: u64,
+    /// Amount paid for the places that are still sold. Only rows by category or ticket type have it.
+    pub still_sold: u64,
     pub refunded: u64,
     /// Chargebacks that were not reversed.
     pub charged_back: u64,
@@ -70,6 +73,7 @@ impl Sums {
         self.complimentary += other.complimentary;
         self.tickets += other.tickets;
         self.gross += other.gross;
+        self.still_sold += other.still_sold;
         self.refunded += other.refunded;
         self.charged_back += other.charged_back;
         self.return_fees += other.return_fees;
@@ -189,6 +193,7 @@ impl<'a> ReportBuilder<'a> {
             let refunded = of_amounts[at] + of_places[at];
             let sums = Sums {
                 gross: gross[at],
+                still_sold: price[at],
                 imported: imported[at],
                 refunded,
                 charged_back: charged_back[at],
@@ -278,6 +283,7 @@ fn booking_sums(booking: &Booking) -> Sums {
         complimentary: u64::from(given_away),
         tickets: u64::try_from(tickets).unwrap_or(u64::MAX),
         gross: charged + at_desk,
+        still_sold: 0,
         refunded: booking.extras.refunds.iter().map(|refund| refund.amount).sum(),
         charged_back: unreversed_chargebacks(booking).map(|taken| taken.order.amount).sum(),
         return_fees: money.map_or(0, |money| money.return_fees),
@@ -328,7 +334,9 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
     if !by_place {
         names.extend(["bookings", "complimentary"]);
     }
-    names.extend(["tickets", "gross", "refunded", "charged_back", "net", "return_fees"]);
+    names.extend(["tickets", "gross"]);
+    names.extend(by_place.then_some("income"));
+    names.extend(["refunded", "charged_back", "net", "return_fees"]);
     let has_imports = reports.iter().any(|report| report.total.imported != 0);
     names.extend(has_imports.then_some("imported"));
     let mut out = csv.header(&names);
@@ -343,7 +351,9 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
             if !by_place {
                 cells.extend([sums.bookings.to_string(), sums.complimentary.to_string()]);
             }
-            cells.extend([sums.tickets.to_string(), money(sums.gross)]);
+            cells.push(sums.tickets.to_string());
+            cells.extend(by_place.then(|| money(sums.still_sold)));
+            cells.push(money(sums.gross));
             cells.extend([money(sums.refunded), money(sums.charged_back)]);
             let net = csv.amount(signed(sums.net(), &report.currency));
             cells.extend([net, money(sums.return_fees)]);

@@ -68,10 +68,15 @@ struct SumsView {
     complimentary: Option<u64>,
     /// Valid tickets.
     tickets: u64,
-    /// Total income. In rows by category or ticket type, a booking's discount, fees, taxes and refunds count with its
-    /// places.
+    /// Total income. In rows by category or ticket type: the price of the places that are sold now, with their share
+    /// of discounts, fees and taxes.
     #[schema(value_type = f64)]
     gross: Amount,
+    /// Only in rows by category or ticket type: total income, including what was refunded since. It adds up to `gross`
+    /// of the total.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    income: Option<Amount>,
     /// Refunds, paid or still owed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
@@ -80,7 +85,7 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     charged_back: Option<Amount>,
-    /// `gross` less `refunded` and `chargedBack`.
+    /// Total income less `refunded` and `chargedBack`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     net: Option<Amount>,
@@ -88,20 +93,21 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     return_fees: Option<Amount>,
-    /// Amount that another system took for imported orders. It is included in `gross`, and missing if it is 0.
+    /// Amount that another system took for imported orders. It is part of the income, and missing if it is 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     imported: Option<Amount>,
 }
 
 impl SumsView {
-    fn of(sums: &Sums, currency: &str, with_booking_totals: bool) -> Self {
+    fn of(sums: &Sums, currency: &str, by_place: bool) -> Self {
         let amount = |minor| Some(Amount::new(minor, currency));
         Self {
-            bookings: with_booking_totals.then_some(sums.bookings),
-            complimentary: with_booking_totals.then_some(sums.complimentary),
+            bookings: (!by_place).then_some(sums.bookings),
+            complimentary: (!by_place).then_some(sums.complimentary),
             tickets: sums.tickets,
-            gross: Amount::new(sums.gross, currency),
+            gross: Amount::new(if by_place { sums.still_sold } else { sums.gross }, currency),
+            income: amount(sums.gross).filter(|_| by_place),
             refunded: amount(sums.refunded),
             charged_back: amount(sums.charged_back),
             net: Some(Amount::signed(sums.net(), currency)),
@@ -116,7 +122,7 @@ impl EventSalesView {
         let currency = report.currency;
         let row = |(name, sums): (String, Sums)| RowView {
             name,
-            sums: SumsView::of(&sums, &currency, by == GroupBy::Day),
+            sums: SumsView::of(&sums, &currency, by != GroupBy::Day),
         };
         let rows =
             if matches!(by, GroupBy::Event | GroupBy::Tax) { Vec::new() } else { report.rows };
@@ -128,7 +134,7 @@ impl EventSalesView {
                 .map(|(rate, sums)| TaxLineView::of(rate, sums, &currency))
                 .collect(),
             rows: rows.into_iter().map(row).collect(),
-            total: SumsView::of(&report.total, &currency, true),
+            total: SumsView::of(&report.total, &currency, false),
             event_id: report.event,
             name: report.name,
             currency,

@@ -180,7 +180,7 @@ async fn an_evening_in_euros_with_two_rates_adds_up() {
             (name, tickets, row["gross"].as_f64().unwrap())
         })
         .collect();
-    assert_eq!(rows, [("Adult", 2, 91.11), ("Carer", 1, 1.5), ("Child", 2, 85.7)]);
+    assert_eq!(rows, [("Adult", 2, 91.11), ("Carer", 1, 1.5), ("Child", 2, 58.1)]);
     let table = server
         .get(&format!("/reports/sales?events={}&by=tax&format=csv", evening.event), "organiser")
         .await;

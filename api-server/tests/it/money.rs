@@ -103,6 +103,7 @@ impl Office {
             let report = by(grouping).await;
             for name in ["tickets", "gross", "refunded", "chargedBack", "net", "returnFees"] {
                 let total = cents(vec![number(&report["total"][name])]);
+                let name = if name == "gross" && grouping != "day" { "income" } else { name };
                 assert_eq!(cents(column(&report["rows"], name)), total, "{name}: {report}");
             }
         }
@@ -292,8 +293,9 @@ async fn report_rows_carry_their_discounts_fees_and_refunds() {
     let taken = json!({"reference": "case-1", "amount": 20, "reason": "not recognised"});
     ok(office.act(&held, "chargebacks", taken).await);
     let rows = &office.report().await["rows"];
-    let columns = ["gross", "refunded", "net"].map(|name| column(rows, name));
+    let columns = ["income", "refunded", "net"].map(|name| column(rows, name));
     assert_eq!(columns, [[100.0, 255.0], [10.0, 252.0], [70.0, 3.0]]);
+    assert_eq!(column(rows, "gross"), [90.0, 0.0]);
     ok(office.act(&held, "refund", json!({"reason": "ill"})).await);
     office.report().await;
 }

@@ -164,7 +164,7 @@ async fn sales_report_exports_as_csv() {
     let by_day = server.get(&format!("{path}&by=day"), "organiser").await;
     assert!(by_day.text.starts_with("event,name,day,currency,bookings,"), "{}", by_day.text);
     let by_category = server.get(&format!("{path}&by=category"), "organiser").await;
-    assert!(by_category.text.starts_with("event,name,category,currency,tickets,gross,refunded,"));
+    assert!(by_category.text.starts_with("event,name,category,currency,tickets,gross,income,"));
 }
 
 #[tokio::test]
