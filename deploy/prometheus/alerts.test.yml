@@ -128,37 +128,6 @@ tests:
           - exp_labels: { severity: warning, location: "y" }
             exp_annotations: { summary: "Recent times can't be restored from y until a new backup is made" }
 
-  - name: an upgrade that leaves a node of an earlier release behind
-    interval: 5m
-    input_series:
-      - series: 'rowlock_clock_checked{instance="a"}'
-        values: "1x2100"
-      - series: 'rowlock_clock_checked{instance="b"}'
-        values: "1x2100"
-      - series: 'rowlock_build_info{instance="a", version="0.1.0", commit="c"}'
-        values: "1x2100"
-      - series: 'rowlock_cluster_version{instance="a", shard="0"}'
-        values: "1x2100"
-      - series: 'rowlock_cluster_version_max{instance="a"}'
-        values: "2x2100"
-    alert_rule_test:
-      - eval_time: 5h
-        alertname: MixedVersions
-      - eval_time: 7h
-        alertname: MixedVersions
-        exp_alerts:
-          - exp_labels: { severity: warning }
-            exp_annotations: { summary: "Nodes and API servers have run different programs for six hours" }
-      - eval_time: 7h
-        alertname: UpgradeHalfFinalized
-      - eval_time: 6d
-        alertname: UpgradeNotFinalized
-      - eval_time: 7d1h
-        alertname: UpgradeNotFinalized
-        exp_alerts:
-          - exp_labels: { severity: warning }
-            exp_annotations: { summary: "An upgrade has not been finalised for a week: see rowctl upgrade status" }
-
   - name: finalising that was interrupted
     interval: 1m
     input_series:

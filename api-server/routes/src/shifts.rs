@@ -238,6 +238,7 @@ async fn shift_response(
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 201, description = "The shift", body = ShiftView),
         (status = 403, description = "not-allowed: needs the role organiser, or seller in the organisation"),
+        (status = 404, description = "organisation-not-found"),
         (status = 409, description = "shift-open"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn open(
@@ -310,6 +311,7 @@ pub(crate) async fn close(
     responses((status = 200, description = "The shifts", content(
             (ShiftsView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: needs the role organiser, or seller in the organisation"),
+        (status = 404, description = "organisation-not-found"),
         (status = 422, description = "invalid")))]
 pub(crate) async fn list(
     State(app): State<App>,

@@ -176,6 +176,7 @@ fn alerts_fire_when_they_should() {
     };
     promtool(&["check", "rules", "../deploy/prometheus/alerts.yml"]);
     promtool(&["test", "rules", "../deploy/prometheus/alerts.test.yml"]);
+    promtool(&["test", "rules", "../deploy/prometheus/alerts-slow.test.yml"]);
 }
 
 #[test]

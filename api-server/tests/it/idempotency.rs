@@ -219,6 +219,8 @@ async fn p4_idempotency_key_is_bound_to_one_body_on_every_route() {
         // Bodies are compared by their bytes. A cancellation ignores all of its body but the grace period.
         let other = match ask.path {
             "/events/{eventId}/cancel" => json!({"graceSeconds": 61}).to_string(),
+            // The file in the body counts, not the JSON around it.
+            "/events/{eventId}/bookings/import" => body.to_string().replace(",77", ",78"),
             _ => format!("{body} "),
         };
         let token = world.server.token_of(who);
