@@ -137,27 +137,40 @@ fn histories_for(bug: RuleBug) -> Option<fn() -> Histories> {
 /// other seeds.
 fn first_seed(bug: RuleBug) -> u64 {
     match bug {
-        RuleBug::ResetKeepsApiKeys
+        RuleBug::LapsedUncounted
+        | RuleBug::ReleasedPlacesCharged
+        | RuleBug::LeaversNotWritten
+        | RuleBug::CollectedEarly => 1,
+        RuleBug::ComplimentaryTicketCharged
+        | RuleBug::DeskRefundSentToProvider
+        | RuleBug::RefundedAfterChargeback
+        | RuleBug::ReturnDeadlineIgnored
+        | RuleBug::ChargedBackTicketAdmitted
         | RuleBug::AllocatedSeatSold
-        | RuleBug::RevokedApiKeyReissued
-        | RuleBug::ExchangeBypassesRefundPolicy
-        | RuleBug::VoidTicketAdmitted => 2,
-        RuleBug::StaleAttemptAccepted
-        | RuleBug::WaitlistReversed
-        | RuleBug::ExchangeSurplusKept
-        | RuleBug::LinkUsedAgain
-        | RuleBug::DrawSkipped
+        | RuleBug::QuotaCountsSoldSeats
+        | RuleBug::InvitationUsedAgain => 2,
+        RuleBug::VoidTicketAdmitted
+        | RuleBug::UpgradeUncharged
+        | RuleBug::QuotaIgnored
+        | RuleBug::ResetKeepsApiKeys
         | RuleBug::ExtensionIgnored
-        | RuleBug::ReturnFeeForgotten => 3,
-        RuleBug::BuyerOvertakesWaitlist => 6,
-        RuleBug::PaymentCollected => 7,
-        RuleBug::RejoinAddsDrawEntry => 11,
-        RuleBug::CaptureNotAwaited => 20,
-        RuleBug::LateSaleNotRefunded => 21,
-        RuleBug::OfferIgnoresLimits => 38,
-        RuleBug::ExchangeUnfenced => 41,
-        RuleBug::DailyAreaCapacityExceeded => 45,
-        RuleBug::ArchivedWithUnpaidRefund => 158,
+        | RuleBug::StaleAttemptAccepted
+        | RuleBug::WaitlistReversed
+        | RuleBug::RefundOmitsTax => 3,
+        RuleBug::ExchangeBypassesRefundPolicy => 4,
+        RuleBug::DrawSkipped | RuleBug::RevokedApiKeyReissued => 6,
+        RuleBug::OldTicketCodeAccepted => 7,
+        RuleBug::ReturnFeeForgotten => 11,
+        RuleBug::DeskSaleUnfenced => 15,
+        RuleBug::ExchangeSurplusKept => 17,
+        RuleBug::RejoinAddsDrawEntry | RuleBug::LinkUsedAgain => 18,
+        RuleBug::PaymentCollected | RuleBug::BuyerOvertakesWaitlist => 19,
+        RuleBug::LateSaleNotRefunded => 31,
+        RuleBug::OfferIgnoresLimits => 48,
+        RuleBug::CaptureNotAwaited => 52,
+        RuleBug::DailyAreaCapacityExceeded => 68,
+        RuleBug::ExchangeUnfenced => 96,
+        RuleBug::ArchivedWithUnpaidRefund => 198,
         _ => 0,
     }
 }
