@@ -86,6 +86,7 @@ constants! {
     plan::companion::AREAS_MAX: usize;
     plan::companion::CAPACITY_MAX: u32;
     plan::csv::CSV_BYTES_MAX: u64;
+    plan::table::MERGED: &str;
     plan::csv::RUN_SEATS_MAX: u64;
     plan::layout::SEAT_PITCH_MM: i32;
     plan::layout::ROW_PITCH_MM: i32;
