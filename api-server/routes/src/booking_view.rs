@@ -14,6 +14,7 @@ use api_payments::test_mode::strip_test_prefix;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
+use rowlock_client::buyers::Order;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{
     AreaLine, Booking, BookingExtras, BookingState, Chargeback, Receipt, Refund, Tender, UserId,
@@ -296,6 +297,28 @@ impl BookingView {
         let view = Self::of(app, caller, part, layout, 0, false);
         Self { payment_id: None, role: Some("HOLDER"), ..view }
     }
+}
+
+/// Responds with as much of a booking as the caller may see.
+pub(crate) async fn order_response(
+    app: &App,
+    caller: &Caller,
+    found: Answered<Order>,
+) -> Result<Response, Problem> {
+    let (order, at) = (&found.value, found.at);
+    let view = if access::owns(app, caller, order).await?
+        || access::is_allowed_for_event(app, caller, Permission::Sell, order.event).await?
+    {
+        let at_desk = order.desk;
+        let mut view = build_view(app, caller, &found.map(|order| order.booking)).await?;
+        view.at_desk = at_desk;
+        view
+    } else {
+        let part = part_given_to(order, caller.user).ok_or_else(Problem::booking_not_found)?;
+        let layout = find::layout_of(app, order.event).await?;
+        BookingView::of_given_tickets(app, caller, &part, &layout)
+    };
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 /// Returns the places of somebody else's booking whose tickets `user` holds, as a booking without prices or a buyer.

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use api_app::access::{self, Permission};
+use api_app::access;
 use api_app::app::App;
 use api_app::auth::orders;
 use api_app::buyers::{GuestPlaces, cart_size, require_eligible};
@@ -14,9 +14,7 @@ use api_app::metrics::BookingStatus;
 use api_app::{find, risk_checks};
 use api_base::problem::Problem;
 use axum::extract::State;
-use axum::http::StatusCode;
 use axum::response::Response;
-use rowlock_client::buyers::Order;
 use rowlock_client::types::{Booking, BookingId, BookingState, Cart, EventId, Position, UserId};
 use rowlock_client::{Answered, Error, key};
 use rowlock_proto::ErrorCode;
@@ -26,7 +24,7 @@ use utoipa::ToSchema;
 
 use crate::areas::AreaRequest;
 use crate::best_available::BestAvailable;
-use crate::booking_view::{BookingView, build_view, hold_response, part_given_to};
+use crate::booking_view::{BookingView, hold_response, order_response};
 use crate::buyers::{self, NewBuyer};
 use crate::cart::parse_cart;
 use crate::codes;
@@ -245,28 +243,6 @@ pub(crate) async fn get(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     order_response(&app, &caller, find::order(&app, &id).await?).await
-}
-
-/// Responds with as much of a booking as the caller may see.
-pub(crate) async fn order_response(
-    app: &App,
-    caller: &Caller,
-    found: Answered<Order>,
-) -> Result<Response, Problem> {
-    let (order, at) = (&found.value, found.at);
-    let view = if access::owns(app, caller, order).await?
-        || access::is_allowed_for_event(app, caller, Permission::Sell, order.event).await?
-    {
-        let at_desk = order.desk;
-        let mut view = build_view(app, caller, &found.map(|order| order.booking)).await?;
-        view.at_desk = at_desk;
-        view
-    } else {
-        let part = part_given_to(order, caller.user).ok_or_else(Problem::booking_not_found)?;
-        let layout = find::layout_of(app, order.event).await?;
-        BookingView::of_given_tickets(app, caller, &part, &layout)
-    };
-    Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 
 /// Release a hold.

@@ -13,8 +13,7 @@ use rowlock_client::types::{Booking, RequestKey, UserId};
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 
-use crate::booking_view::BookingView;
-use crate::bookings::order_response;
+use crate::booking_view::{BookingView, order_response};
 use crate::endpoint::endpoints;
 use crate::ticket_downloads::places_held_by;
 
