@@ -272,6 +272,10 @@ impl Group {
         self.leadership.is_here()
     }
 
+    pub(crate) fn last_log_index(&self) -> Option<u64> {
+        self.raft.metrics().borrow_watched().last_log_index
+    }
+
     /// Returns the number of log entries that are not purged yet.
     pub(crate) fn log_entries(&self) -> u64 {
         let watch = self.raft.metrics();

@@ -181,8 +181,13 @@ impl Connection {
             }
         };
         // A follower without space falls behind instead of failing a write. It still answers heartbeats and votes.
+        // A new leader that searches for the end of this log sends entries that are here already. They need no space,
+        // and refusing one would stop the search for good.
         let fits = |entry: &Entry| match &entry.payload {
-            EntryPayload::Normal(batch) => group.health().has_room_for(batch.bytes().len()),
+            EntryPayload::Normal(batch) => {
+                group.health().has_room_for(batch.bytes().len())
+                    || Some(entry.log_id.index) <= group.last_log_index()
+            }
             EntryPayload::Blank | EntryPayload::Membership(_) => true,
         };
         if !request.entries.iter().all(fits) {
