@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState};
 
 use crate::visitor::Visitor;
-use crate::{card_form, receipt_address, template};
+use crate::{card_form, template};
 
 /// Renders a form for each way to pay the booking.
 pub(crate) fn payment_forms(
@@ -26,7 +26,7 @@ pub(crate) fn payment_forms(
         @if booking.total == 0 {
             (free_form(visitor, booking))
         } @else {
-            @if booking.state == BookingState::Held { (receipt_address::form(visitor, booking)) }
+            @if booking.state == BookingState::Held { (address_form(visitor, booking)) }
             @if let Some(cards) = cards { (card_form::pay_form(visitor, booking, cards)) }
             (other_method_forms(app, visitor, booking, cards.is_some()))
         }
@@ -143,6 +143,35 @@ pub(crate) fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
                 form method="post" action={ "/bookings/" (booking.id) "/extend" } {
                     (template::form_token_field(visitor))
                     button type="submit" { (t!("I need more time")) }
+                }
+            }
+        }
+    }
+}
+
+fn address_form(visitor: &Visitor, booking: &Booking) -> Markup {
+    let buyer = booking.extras.buyer.as_deref().cloned().unwrap_or_default();
+    let lines: Vec<&str> = std::iter::once(&*buyer.name).chain(buyer.address.lines()).collect();
+    html! {
+        form method="post" action={ "/bookings/" (booking.id) "/address" } {
+            (template::form_token_field(visitor))
+            details {
+                summary {
+                    @if buyer.address.is_empty() {
+                        (t!("Do you need an address on the receipt?"))
+                    } @else {
+                        (t!("On the receipt: {0}", lines.join(", ")))
+                    }
+                }
+                div.stack {
+                    label { (t!("Name or company"))
+                        input name="name" maxlength="100" required autocomplete="name" value=(buyer.name); }
+                    label { (t!("Postal address"))
+                        textarea name="address" maxlength="500" rows="3" autocomplete="street-address" {
+                            (buyer.address)
+                        }
+                    }
+                    button type="submit" { (t!("Save")) }
                 }
             }
         }
