@@ -33,24 +33,45 @@ pub struct ParseIdError {
 
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
-/// The low `digits * 5` bits of `bits` as base 32, most significant digit first.
-fn encode32(bits: u128, digits: u32, out: &mut String) {
-    for place in (0..digits).rev() {
-        let digit = (bits >> (place * 5)) as usize & 31;
-        out.push(char::from(ALPHABET[digit]));
+/// The value of each byte as a digit, in either case.
+const DIGITS: [Option<u8>; 256] = {
+    let mut digits = [None; 256];
+    let mut digit = 0_u8;
+    while digit < 32 {
+        let letter = ALPHABET[digit as usize];
+        digits[letter as usize] = Some(digit);
+        digits[letter.to_ascii_uppercase() as usize] = Some(digit);
+        digit += 1;
     }
+    digits
+};
+
+/// Returns `prefix`, followed by as many of the low digits of `bits` in base 32 as fill `N` bytes.
+fn encode32<const N: usize>(prefix: &str, mut bits: u128) -> [u8; N] {
+    let mut text = [0; N];
+    let (head, digits) = text.split_at_mut(prefix.len());
+    head.copy_from_slice(prefix.as_bytes());
+    for digit in digits.iter_mut().rev() {
+        *digit = ALPHABET[(bits & 31) as usize];
+        bits >>= 5;
+    }
+    text
+}
+
+/// Writes an id in one piece, so that `to_string` allocates once.
+fn write_ascii(f: &mut fmt::Formatter<'_>, text: &[u8]) -> fmt::Result {
+    f.write_str(str::from_utf8(text).map_err(|_| fmt::Error)?)
 }
 
 /// Decodes a number in base 32. `None` if `text` is not one, or does not fit 128 bits.
 fn decode32(text: &str) -> Option<u128> {
     let mut bits = 0_u128;
     for byte in text.bytes() {
-        let byte = byte.to_ascii_lowercase();
-        let digit = ALPHABET.iter().position(|&letter| letter == byte)?;
+        let digit = DIGITS[usize::from(byte)]?;
         if bits >> 123 != 0 {
             return None;
         }
-        bits = (bits << 5) | digit as u128;
+        bits = (bits << 5) | u128::from(digit);
     }
     Some(bits)
 }
@@ -82,11 +103,8 @@ macro_rules! id128 {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                let mut text = String::with_capacity($prefix.len() + 27);
-                text.push_str($prefix);
-                text.push('-');
-                encode32(self.0, 26, &mut text);
-                f.write_str(&text)
+                let text = encode32::<{ $prefix.len() + 27 }>(concat!($prefix, "-"), self.0);
+                write_ascii(f, &text)
             }
         }
 
@@ -288,9 +306,9 @@ const fn unscramble(bits: u64) -> u64 {
 
 impl fmt::Display for BookingReference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = String::with_capacity(12);
-        encode32(u128::from(scramble(self.0.to_bits())), 12, &mut text);
-        write!(f, "BKG-{}", text.to_ascii_uppercase())
+        let mut text = encode32::<16>("BKG-", u128::from(scramble(self.0.to_bits())));
+        text.make_ascii_uppercase();
+        write_ascii(f, &text)
     }
 }
 
@@ -325,10 +343,8 @@ impl SeatId {
 
 impl fmt::Display for SeatId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = String::with_capacity(25);
-        text.push_str("seat-");
-        encode32(u128::from(self.event_tag) << 32 | u128::from(self.index), 20, &mut text);
-        f.write_str(&text)
+        let bits = u128::from(self.event_tag) << 32 | u128::from(self.index);
+        write_ascii(f, &encode32::<25>("seat-", bits))
     }
 }
 
