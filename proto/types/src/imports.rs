@@ -88,7 +88,7 @@ impl EarlierImport {
 }
 
 /// Returns 16 bits each of a buyer's name, email address, phone number and postal address, from the highest bits down.
-/// That is enough to notice that a repeated order differs, and too little to identify a buyer who was deleted.
+/// These bits are enough to notice that a repeated order differs, and too few to identify a deleted buyer.
 pub fn buyer_digest(buyer: Option<&Buyer>) -> u64 {
     let fields = buyer.map_or([""; 4], |Buyer { name, email, phone, address }| {
         [name, email, phone, address].map(String::as_str)

@@ -286,7 +286,7 @@ pub struct EventLife {
     pub refunding: bool,
     /// When the event was archived, which removes it from all lists; 0 if it is not archived.
     pub archived_ms: u64,
-    /// How long before the start the doors open, and how long the event lasts. Each is 0 if it is not set.
+    /// Time from the opening of the doors to the start, and duration of the event. Each is 0 if it is not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
 }

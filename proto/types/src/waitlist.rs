@@ -188,7 +188,7 @@ pub struct Waitlist {
 /// The name of [`Waitlist`] in the core, whose own `Waitlist` is the stored state.
 pub type WaitlistView = Waitlist;
 
-/// What a waitlist entry asks for: a number of places, optionally in given categories. Entries with equal wishes form
+/// The request of a waitlist entry: a number of places, optionally in given categories. Entries with equal wishes form
 /// one line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = Wish)]

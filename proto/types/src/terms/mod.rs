@@ -275,7 +275,7 @@ impl Tax {
 #[wire(message = TicketType)]
 pub struct TicketType {
     pub name: String,
-    /// Who may use this ticket type, as shown to buyers.
+    /// Condition for using this ticket type, as shown to buyers.
     pub condition: String,
     pub price: TypePrice,
     /// Most places of this type in one booking; 0 means no limit.

@@ -57,7 +57,7 @@ pub struct Lifecycle {
     /// Time at which the desk stops selling; 0 if that is when the event is over.
     pub desk_ends_ms: u64,
     pub ending: Ending,
-    /// How long before the start the doors open, and how long the event lasts. Each is 0 if it is not set.
+    /// Time from the opening of the doors to the start, and duration of the event. Each is 0 if it is not set.
     pub doors_before_ms: u64,
     pub lasts_ms: u64,
     /// Number of bookings of the cancelled event that were checked for refunds.
