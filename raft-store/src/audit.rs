@@ -17,8 +17,9 @@
 //! them, so a restore can write them under any version.
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use rowlock_core::codec::ChainRecord;
 use rowlock_core::codec::record_key::EventNo;
@@ -31,6 +32,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::engine::Batch;
 use crate::fault::{Disk, Fault};
+pub use crate::feed::ChangeBytes;
+use crate::feed::{Encoded, Run};
 use crate::keys;
 use crate::keys::{Generation, KeyRange, Space};
 
@@ -43,35 +46,6 @@ const AT_RESTORE: u16 = 0x8000;
 const RESTORES: u16 = u16::MAX;
 
 const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS < RESTORES);
-
-/// Function that returns the bytes of a change to hash.
-#[derive(Clone, Copy)]
-pub struct ChangeBytes(pub fn(&Change) -> Vec<u8>);
-
-impl Default for ChangeBytes {
-    /// Encodes changes as the feed does: for tests without a wire format.
-    fn default() -> Self {
-        Self(|change| {
-            let mut out = Vec::new();
-            codec::encode_row(std::iter::once(change), &mut out);
-            out
-        })
-    }
-}
-
-impl fmt::Debug for ChangeBytes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ChangeBytes")
-    }
-}
-
-impl PartialEq for ChangeBytes {
-    fn eq(&self, other: &Self) -> bool {
-        std::ptr::fn_addr_eq(self.0, other.0)
-    }
-}
-
-impl Eq for ChangeBytes {}
 
 /// Head of an event's audit chain, as of a revision of its shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -101,6 +75,8 @@ pub fn fold(head: &[u8; 32], change: &[u8; 32]) -> [u8; 32] {
 #[derive(Debug, Default)]
 pub(crate) struct Chains {
     heads: BTreeMap<EventNo, ChainRecord>,
+    /// Reused for the bytes of changes that no watcher needs.
+    scratch: Encoded,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -170,58 +146,62 @@ fn restore_number(revision: u64) -> u32 {
 }
 
 impl Chains {
-    /// Adds the next `changes`, and writes the new heads to the batch. `numbers` maps event ids to event numbers, for
-    /// changes that name no booking.
-    pub(crate) fn add<'a>(
+    /// Adds the changes of the next `runs`, and writes the new heads to the batch. `numbers` maps event ids to event
+    /// numbers, for changes that name no booking.
+    pub(crate) fn add(
         &mut self,
         disk: &Disk,
         group: ShardId,
         generation: Generation,
-        (changes, numbers): (impl Iterator<Item = &'a Change>, &BTreeMap<EventId, EventNo>),
+        (runs, numbers): (&[Arc<Run>], &BTreeMap<EventId, EventNo>),
         (bytes_of, batch): (ChangeBytes, &mut Batch),
     ) -> Result<(), Fault> {
-        let mut updated: BTreeMap<EventNo, ChainRecord> = BTreeMap::new();
-        for change in changes {
-            let events = events_of(change, numbers);
-            if events.is_empty() {
-                continue;
-            }
-            let digest: [u8; 32] = Sha256::digest((bytes_of.0)(change)).into();
-            for no in events {
-                let record = match (updated.get(&no), self.heads.get(&no)) {
-                    (Some(record), _) | (None, Some(record)) => *record,
-                    (None, None) => read_head(disk, group, generation, no)?,
-                };
-                let head = fold(&record.head, &digest);
-                let (changes, revision) = (record.changes + 1, change.revision);
-                updated.insert(no, ChainRecord { head, changes, revision });
+        let Self { heads, scratch } = self;
+        let Some(first) = runs.iter().find_map(|run| run.first()) else { return Ok(()) };
+        let mut events = Vec::new();
+        for run in runs {
+            for (change, bytes) in run.with_bytes(bytes_of, scratch) {
+                events_of(change, numbers, &mut events);
+                if events.is_empty() {
+                    continue;
+                }
+                let digest: [u8; 32] = Sha256::digest(bytes).into();
+                for &no in &events {
+                    let record = match heads.entry(no) {
+                        Entry::Occupied(known) => known.into_mut(),
+                        Entry::Vacant(new) => new.insert(read_head(disk, group, generation, no)?),
+                    };
+                    let (head, changes) = (fold(&record.head, &digest), record.changes + 1);
+                    *record = ChainRecord { head, changes, revision: change.revision };
+                }
             }
         }
+        let is_updated = |record: &ChainRecord| record.revision >= first.revision;
         let prefix = keys::generation(group, generation);
-        for (no, record) in &updated {
-            let row = [&prefix[..], &RecordKey::Chain(*no).to_bytes()[..]].concat();
+        let mut row = prefix.to_vec();
+        for (no, record) in heads.iter().filter(|(_, record)| is_updated(record)) {
+            row.truncate(prefix.len());
+            row.extend_from_slice(&RecordKey::Chain(*no).to_bytes());
             batch.put(Space::State, &row, &record.encode());
         }
-        if self.heads.len() + updated.len() > HEADS_MAX {
-            self.heads.clear();
+        if heads.len() > HEADS_MAX {
+            heads.retain(|_, record| is_updated(record));
         }
-        self.heads.append(&mut updated);
         Ok(())
     }
 }
 
-/// Returns the events that a change concerns, without duplicates.
-fn events_of(change: &Change, numbers: &BTreeMap<EventId, EventNo>) -> Vec<EventNo> {
+/// Replaces `events` with those that a change concerns, without duplicates.
+fn events_of(change: &Change, numbers: &BTreeMap<EventId, EventNo>, events: &mut Vec<EventNo>) {
+    events.clear();
     match change.kind.about() {
-        About::Nothing => Vec::new(),
-        About::Event(event) => numbers.get(&event).copied().into_iter().collect(),
-        About::Booking(booking) => vec![booking_no(booking)],
+        About::Nothing => {}
+        About::Event(event) => events.extend(numbers.get(&event)),
+        About::Booking(booking) => events.push(booking_no(booking)),
         About::Holds(holds) => {
-            let mut events: Vec<EventNo> =
-                holds.iter().map(|hold| booking_no(hold.booking)).collect();
+            events.extend(holds.iter().map(|hold| booking_no(hold.booking)));
             events.sort_unstable();
             events.dedup();
-            events
         }
     }
 }

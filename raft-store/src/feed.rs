@@ -18,19 +18,21 @@
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-pub(crate) use encoded::Encoded;
 use rowlock_core::codec;
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::shard::ShardId;
 use rowlock_types::Change;
 
+pub use self::run::{ChangeBytes, SLICE_CHANGES_MAX, Slice};
+pub(crate) use self::run::{Encoded, Run, slices};
 use crate::engine::Batch;
 use crate::fault::{Disk, Fault};
 use crate::keys::{Generation, KeyRange, Space};
 use crate::{checksum, keys};
 
-mod encoded;
+mod run;
 
 /// Rows of version 1 do not record the command that caused each change.
 const VERSION_1: u8 = 1;
@@ -99,17 +101,19 @@ pub(crate) enum Corruption {
 /// The newest changes.
 #[derive(Debug, Default)]
 pub(crate) struct Tail {
-    runs: VecDeque<Arc<[Change]>>,
+    runs: VecDeque<Arc<Run>>,
     /// Revision before the first change in the tail.
     base: u64,
     revision: u64,
     flushed: u64,
+    /// One more than the revision at which a watcher last read the tail; 0: none has.
+    watched_next: AtomicU64,
 }
 
 impl Tail {
     /// Returns an empty tail at `revision`.
     pub(crate) fn at(revision: u64) -> Self {
-        Self { runs: VecDeque::new(), base: revision, revision, flushed: revision }
+        Self { base: revision, revision, flushed: revision, ..Self::default() }
     }
 
     pub(crate) const fn revision(&self) -> u64 {
@@ -120,8 +124,10 @@ impl Tail {
     pub(crate) fn push(&mut self, changes: Vec<Change>) {
         let Some(last) = changes.last() else { return };
         assert_eq!(last.revision, self.revision + changes.len() as u64, "revisions are dense");
+        let watched = self.watched_next.get_mut().checked_sub(1);
+        let is_watched = watched.is_some_and(|read| self.revision - read <= TAIL_CHANGES_MAX);
         self.revision = last.revision;
-        self.runs.push_back(changes.into());
+        self.runs.push_back(Arc::new(Run::new(changes, is_watched)));
         while let Some(first) = self.runs.front() {
             let end = self.base + first.len() as u64;
             if end > self.flushed || self.revision - self.base <= TAIL_CHANGES_MAX {
@@ -133,7 +139,7 @@ impl Tail {
     }
 
     /// Returns the changes that are not on disk yet, grouped by entry.
-    pub(crate) fn unflushed(&self) -> Vec<Arc<[Change]>> {
+    pub(crate) fn unflushed(&self) -> Vec<Arc<Run>> {
         let newest = self.runs.iter().rev();
         let mut unflushed: Vec<_> = newest
             .take_while(|run| run.last().is_some_and(|last| last.revision > self.flushed))
@@ -147,8 +153,13 @@ impl Tail {
         self.flushed = revision;
     }
 
-    /// Up to `max` changes after `revision`; `None` if the tail begins later.
-    fn after(&self, revision: u64, max: usize) -> Option<Vec<Change>> {
+    /// Records that a watcher reads the tail, so that a flush keeps the bytes of the next changes for it.
+    pub(crate) fn mark_watched(&self) {
+        self.watched_next.store(self.revision + 1, Ordering::Relaxed);
+    }
+
+    /// Returns the runs with the next `max` changes after `revision`; `None` if the tail begins later.
+    fn after(&self, revision: u64, max: usize) -> Option<Vec<Arc<Run>>> {
         if revision < self.base {
             return None;
         }
@@ -156,8 +167,13 @@ impl Tail {
         let start = self
             .runs
             .partition_point(|run| run.last().is_some_and(|last| last.revision <= revision));
-        let changes = self.runs.iter().skip(start).flat_map(|run| run.iter());
-        Some(changes.filter(|change| change.revision > revision).take(max).cloned().collect())
+        let mut missing = max;
+        let needed = self.runs.range(start..).take_while(|run| {
+            let is_needed = missing > 0;
+            missing = missing.saturating_sub(run.after(revision).len());
+            is_needed
+        });
+        Some(needed.cloned().collect())
     }
 }
 
@@ -214,7 +230,7 @@ impl Rows {
         &mut self,
         group: ShardId,
         generation: Generation,
-        runs: &[Arc<[Change]>],
+        runs: &[Arc<Run>],
         positions: &[u64],
         batch: &mut Batch,
     ) {
@@ -275,16 +291,16 @@ impl Rows {
     }
 }
 
-/// Returns up to `max` changes after `revision` from the tail, if they are there.
+/// Returns the runs of the tail with the next `max` changes after `revision`, if they are there.
 pub(crate) fn from_tail(
     tail: &Tail,
     floor: u64,
     revision: u64,
     max: usize,
-) -> Result<Option<Vec<Change>>, Compacted> {
+) -> Result<Option<Vec<Arc<Run>>>, Compacted> {
     let revision = if is_injected(Bug::FeedGapped) { revision.max(tail.base) } else { revision };
-    if let Some(changes) = tail.after(revision, max.min(READ_CHANGES_MAX)) {
-        return Ok(Some(changes));
+    if let Some(runs) = tail.after(revision, max) {
+        return Ok(Some(runs));
     }
     if revision < floor { Err(Compacted { oldest: floor }) } else { Ok(None) }
 }
@@ -307,7 +323,6 @@ pub(crate) fn from_disk(
     revision: u64,
     max: usize,
 ) -> Result<Vec<Change>, Error> {
-    let max = max.min(READ_CHANGES_MAX);
     let range = KeyRange {
         from: keys::feed(group, generation, revision.saturating_add(1)).to_vec(),
         to: KeyRange::prefix(&keys::generation(group, generation)).to,

@@ -19,7 +19,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use bytes::Bytes;
 use rowlock_core::codec::record_key::EventNo;
 use rowlock_core::events::eviction::Left;
 use rowlock_core::fault_injection::{Bug, is_injected};
@@ -36,7 +35,7 @@ use crate::cut::Cuts;
 use crate::engine::Batch;
 use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
-use crate::feed::{Encoded, Retention, Rows, Tail};
+use crate::feed::{Retention, Rows, Run, Tail};
 use crate::keys::{Generation, Meta, Space};
 use crate::log::{GroupLog, Pins};
 use crate::log_writer::Syncer;
@@ -113,7 +112,7 @@ pub(crate) struct DiskState {
 /// Data that a flush takes from the live state.
 struct FlushData {
     applied: Applied,
-    runs: Vec<Arc<[rowlock_types::Change]>>,
+    runs: Vec<Arc<Run>>,
     /// Event numbers for the changes that name no booking.
     numbers: BTreeMap<EventId, EventNo>,
     /// Position of each named consumer.
@@ -141,7 +140,6 @@ pub(crate) struct Group {
     pub(crate) diverged: AtomicBool,
     live: RwLock<Live>,
     disk_state: Mutex<DiskState>,
-    encoded: Mutex<Encoded>,
     pub(crate) progress: watch::Sender<Progress>,
     /// One more than the log index up to which the state is on disk; 0: none.
     persisted_next: AtomicU64,
@@ -249,7 +247,6 @@ impl Group {
                 unchecked: 0,
                 halted: None,
             }),
-            encoded: Mutex::default(),
             progress: watch::Sender::new(progress),
             persisted_next: AtomicU64::new(applied_next),
             generation_seen: AtomicU32::new(applied.generation.0),
@@ -307,7 +304,7 @@ impl Group {
         };
         let FlushData { mut applied, runs, numbers, positions } = taken;
         failpoint::pass(Point::FlushEncoded);
-        let changes = (runs.iter().flat_map(|run| run.iter()), &numbers);
+        let changes = (&runs[..], &numbers);
         let into = (self.change_bytes, &mut *batch);
         chains.add(&self.disk, self.id, applied.generation, changes, into)?;
         let pins_broken = feed.usage().pins_broken;
@@ -401,20 +398,28 @@ impl Group {
         Ok(audit::read_restores(&self.disk, self.id, generation, no, revision)?)
     }
 
+    /// Returns the runs with the next `max` changes after `revision`, from memory or from disk.
+    fn runs_after(&self, revision: u64, max: usize) -> Result<Vec<Arc<Run>>, feed::Error> {
+        let generation = {
+            let live = self.read();
+            if let Some(runs) = feed::from_tail(&live.tail, live.feed.floor, revision, max)? {
+                return Ok(runs);
+            }
+            live.generation
+        };
+        let changes = feed::from_disk(&self.disk, self.id, generation, revision, max)?;
+        Ok(vec![Arc::new(Run::new(changes, false))])
+    }
+
     /// Up to `max` changes after `revision`.
     pub(crate) fn feed_after(
         &self,
         revision: u64,
         max: usize,
     ) -> Result<Vec<rowlock_types::Change>, feed::Error> {
-        let generation = {
-            let live = self.read();
-            if let Some(changes) = feed::from_tail(&live.tail, live.feed.floor, revision, max)? {
-                return Ok(changes);
-            }
-            live.generation
-        };
-        feed::from_disk(&self.disk, self.id, generation, revision, max)
+        let max = max.min(feed::READ_CHANGES_MAX);
+        let runs = self.runs_after(revision, max)?;
+        Ok(runs.iter().flat_map(|run| run.after(revision)).take(max).cloned().collect())
     }
 
     /// Returns up to `max` changes after `revision`, encoded for watchers.
@@ -422,30 +427,10 @@ impl Group {
         &self,
         revision: u64,
         max: usize,
-    ) -> Result<Vec<Bytes>, feed::Error> {
-        let encode = |change: &rowlock_types::Change| Bytes::from((self.change_bytes.0)(change));
-        let newest = self.read().tail.revision();
-        if revision >= newest {
-            return Ok(Vec::new());
-        }
-        {
-            let mut encoded = self.encoded.lock().expect("encoding a change does not panic");
-            if revision > encoded.last() {
-                *encoded = Encoded::at(revision);
-            }
-            if revision >= encoded.first() {
-                let live = self.read();
-                let new = feed::from_tail(&live.tail, live.feed.floor, encoded.last(), max)?;
-                drop(live);
-                if let Some(new) = new {
-                    encoded.extend(new.iter().map(encode));
-                    // The new changes may have pushed out those that this watcher needs.
-                    if revision >= encoded.first() {
-                        return Ok(encoded.after(revision, max));
-                    }
-                }
-            }
-        }
-        Ok(self.feed_after(revision, max)?.iter().map(encode).collect())
+    ) -> Result<Vec<feed::Slice>, feed::Error> {
+        let max = max.min(feed::READ_CHANGES_MAX);
+        self.read().tail.mark_watched();
+        let runs = self.runs_after(revision, max)?;
+        Ok(feed::slices(runs.iter().map(Arc::as_ref), revision, max, self.change_bytes))
     }
 }

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload as Payload, OptionalSend};
@@ -202,7 +201,11 @@ impl StateHandle {
     }
 
     /// Returns the same changes, as `ChangeBytes` encodes them. New ones are encoded only once for all readers.
-    pub fn encoded_feed_after(&self, revision: u64, max: usize) -> Result<Vec<Bytes>, feed::Error> {
+    pub fn encoded_feed_after(
+        &self,
+        revision: u64,
+        max: usize,
+    ) -> Result<Vec<feed::Slice>, feed::Error> {
         self.group.encoded_after(revision, max)
     }
 

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::Group;
 
 /// Maximum number of changes in one message.
-const CHANGES_PER_BATCH_MAX: usize = 1024;
+const CHANGES_PER_BATCH_MAX: usize = feed::SLICE_CHANGES_MAX;
 /// A watcher that lags by more changes may have to read from disk.
 const IN_MEMORY_CHANGES: u64 = 8192;
 /// Minimum interval between messages. During a sale, one message per log entry and watcher would cost the node more
@@ -33,7 +33,7 @@ const STALLED_WAIT: Duration = Duration::from_secs(1);
 /// Changes that a watcher gets in one message.
 #[derive(Debug)]
 pub(crate) struct Batch {
-    /// Each change as encoded for the wire.
+    /// The encoded field `WatchBatch.changes`, in parts.
     pub(crate) changes: Vec<Bytes>,
     pub(crate) revision: u64,
     pub(crate) log_time_ms: u64,
@@ -46,7 +46,7 @@ pub(crate) struct Feed {
     /// Everything up to this revision was sent or is in `ready`.
     after: u64,
     /// Changes that were read, and not sent yet.
-    ready: VecDeque<Bytes>,
+    ready: VecDeque<feed::Slice>,
     progress: watch::Receiver<Progress>,
     /// When all changes were last read. `None`: the next message may be sent at once.
     caught_up: Option<Instant>,
@@ -87,12 +87,12 @@ impl Feed {
             self.read().await?;
         }
         let progress = *self.progress.borrow();
-        let count = self.ready.len().min(CHANGES_PER_BATCH_MAX);
-        Ok(Some(Batch {
-            changes: self.ready.drain(..count).collect(),
-            revision: progress.revision,
-            log_time_ms: progress.clock_ms,
-        }))
+        let (mut changes, mut room) = (Vec::new(), CHANGES_PER_BATCH_MAX);
+        while let Some(slice) = self.ready.pop_front_if(|slice| slice.changes <= room) {
+            room -= slice.changes;
+            changes.push(slice.bytes);
+        }
+        Ok(Some(Batch { changes, revision: progress.revision, log_time_ms: progress.clock_ms }))
     }
 
     /// Waits until the next message is due.
@@ -150,7 +150,7 @@ impl Feed {
             state.encoded_feed_after(after, feed::READ_CHANGES_MAX)?
         };
         if !changes.is_empty() {
-            self.after += changes.len() as u64;
+            self.after += changes.iter().map(|slice| slice.changes as u64).sum::<u64>();
             self.caught_up = Some(Instant::now());
             if self.after < newest {
                 // There are more changes already: continue without a pause.

@@ -8,15 +8,16 @@ use std::future::{Ready, ready};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use prost::Message as _;
 use rowlock_proto::v1;
 use rowlock_proto::v1::inventory_server::InventoryServer;
 use tonic::body::Body;
+use tonic::codec::{Codec, EncodeBuf, Encoder};
 use tonic::codegen::http;
 use tonic::server::{Grpc, NamedService, ServerStreamingService};
 use tonic::{Request, Response, Status};
-use tonic_prost::ProstCodec;
+use tonic_prost::ProstDecoder;
 
 use super::inventory::{BoxStream, Service};
 use crate::group::FeedBatch;
@@ -25,28 +26,56 @@ use crate::net::MESSAGE_BYTES_MAX;
 const WATCH: &str = "/rowlock.v1.Inventory/Watch";
 
 /// A `WatchBatch`.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub(super) struct FeedMessage {
-    #[prost(bytes = "bytes", repeated, tag = "1")]
-    changes: Vec<Bytes>,
-    #[prost(uint64, tag = "2")]
-    revision: u64,
-    #[prost(uint64, tag = "3")]
-    log_time_ms: u64,
-}
+#[derive(Debug)]
+pub(super) struct FeedMessage(FeedBatch);
 
 impl From<FeedBatch> for FeedMessage {
-    fn from(FeedBatch { changes, revision, log_time_ms }: FeedBatch) -> Self {
-        Self { changes, revision, log_time_ms }
+    fn from(batch: FeedBatch) -> Self {
+        Self(batch)
     }
 }
 
 impl FeedMessage {
+    /// Returns the parts whose concatenation is the encoded message.
+    fn into_parts(self) -> Vec<Bytes> {
+        let FeedBatch { mut changes, revision, log_time_ms } = self.0;
+        let rest = v1::WatchBatch { changes: Vec::new(), revision, log_time_ms };
+        changes.push(rest.encode_to_vec().into());
+        changes
+    }
+
     pub(super) fn decode(self) -> Result<v1::WatchBatch, Status> {
-        let Self { changes, revision, log_time_ms } = self;
-        let changes = changes.into_iter().map(v1::Change::decode).collect::<Result<_, _>>();
-        let changes = changes.map_err(|error| Status::internal(error.to_string()))?;
-        Ok(v1::WatchBatch { changes, revision, log_time_ms })
+        v1::WatchBatch::decode(Bytes::from(self.into_parts().concat()))
+            .map_err(|error| Status::internal(error.to_string()))
+    }
+}
+
+struct FeedCodec;
+
+impl Codec for FeedCodec {
+    type Encode = FeedMessage;
+    type Decode = v1::WatchRequest;
+    type Encoder = Self;
+    type Decoder = ProstDecoder<v1::WatchRequest>;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self::Decoder {
+        ProstDecoder::default()
+    }
+}
+
+impl Encoder for FeedCodec {
+    type Item = FeedMessage;
+    type Error = Status;
+
+    fn encode(&mut self, message: FeedMessage, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        let parts = message.into_parts();
+        out.reserve(parts.iter().map(Bytes::len).sum());
+        parts.iter().for_each(|part| out.put_slice(part));
+        Ok(())
     }
 }
 
@@ -84,9 +113,7 @@ impl tower::Service<http::Request<Body>> for Feeds {
             return self.others.call(request);
         }
         let watch = Watch(self.service.clone());
-        Box::pin(async move {
-            Ok(Grpc::new(ProstCodec::default()).server_streaming(watch, request).await)
-        })
+        Box::pin(async move { Ok(Grpc::new(FeedCodec).server_streaming(watch, request).await) })
     }
 }
 
@@ -109,14 +136,14 @@ mod tests {
     #[test]
     fn a_message_reads_as_the_contract_has_it() {
         let change = |revision| v1::Change { revision, ..v1::Change::default() };
-        let message = FeedMessage {
-            changes: vec![change(7).encode_to_vec().into(), change(8).encode_to_vec().into()],
-            revision: 9,
-            log_time_ms: 10,
+        let slice = |revision| {
+            let changes = vec![change(revision)];
+            v1::WatchBatch { changes, ..v1::WatchBatch::default() }.encode_to_vec().into()
         };
+        let changes = vec![slice(7), slice(8)];
+        let message = FeedMessage(FeedBatch { changes, revision: 9, log_time_ms: 10 });
         let expected =
             v1::WatchBatch { changes: vec![change(7), change(8)], revision: 9, log_time_ms: 10 };
-        assert_eq!(v1::WatchBatch::decode(message.encode_to_vec().as_slice()).unwrap(), expected);
         assert_eq!(message.decode().unwrap(), expected);
     }
 }

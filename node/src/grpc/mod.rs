@@ -4,6 +4,7 @@
 //! `rowlock_types`. Must not: decide anything about inventory or Raft. Wire types stop here.
 
 mod backup;
+mod change_bytes;
 mod cluster;
 mod command;
 mod diagnosis;
@@ -16,6 +17,7 @@ mod repair;
 mod reply;
 
 pub(crate) use backup::{Service as Backup, saved_moment};
+pub(crate) use change_bytes::change_bytes;
 pub(crate) use cluster::{Service as Cluster, audit};
 pub(crate) use command::decode as decode_command;
 pub(crate) use diagnosis::Service as Diagnosis;
@@ -25,4 +27,3 @@ pub(crate) use log_archive::Service as LogArchive;
 pub(crate) use members::Service as Members;
 pub(crate) use query::decode as decode_query;
 pub(crate) use repair::Service as Repair;
-pub(crate) use reply::change_bytes;

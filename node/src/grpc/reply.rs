@@ -1,16 +1,14 @@
-//! Encodes answers and changes as wire messages.
+//! Encodes answers as wire messages.
 //!
-//! Replies and changes derive their conversions. Those here are written by hand: `Answer` and `Found` belong to the
+//! Replies derive their conversions. Those here are written by hand: `Answer` and `Found` belong to the
 //! node's groups, which know no wire types, and `Blocked`, `Revenue` and an audit head are stored state.
 
 use std::collections::BTreeMap;
 
-use prost::Message as _;
 use rowlock_core::{Blocked, Revenue};
 use rowlock_proto::v1;
 use rowlock_proto::wire::IntoWire;
 use rowlock_raft_store::feed;
-use rowlock_types::Change;
 use tonic::Status;
 
 use crate::group::{Answer, Body, Found, NO_LEADER_RETRY_MS, Position, Retry};
@@ -77,12 +75,6 @@ pub(super) fn feed_error(error: &feed::Error) -> Status {
         }
         feed::Error::Fault(_) => Status::unavailable("the node stops"),
     }
-}
-
-/// Returns the bytes that audit chains are made of: a change as watchers get it.
-pub(crate) fn change_bytes(of: &Change) -> Vec<u8> {
-    let change: v1::Change = of.clone().into_wire();
-    change.encode_to_vec()
 }
 
 fn found_reply(found: Found) -> v1::QueryReply {
@@ -197,6 +189,3 @@ fn revenue(sums: &Revenue) -> v1::EventMoney {
         complimentary: sums.complimentary,
     }
 }
-
-#[cfg(test)]
-pub(super) mod tests;

@@ -1,5 +1,3 @@
-use std::sync::Arc;
-
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::Slot;
@@ -64,8 +62,8 @@ fn heads(changes: &[Change], runs: &[usize], reopen: bool) -> Vec<ChainRecord> {
         rest = more;
         let mut batch = Batch::default();
         let into = (ChangeBytes::default(), &mut batch);
-        let numbers = numbers();
-        chains.add(&disk, GROUP, Generation::FIRST, (run.iter(), &numbers), into).unwrap();
+        let (run, numbers) = ([Arc::new(Run::new(run.to_vec(), reopen))], numbers());
+        chains.add(&disk, GROUP, Generation::FIRST, (&run, &numbers), into).unwrap();
         disk.write("heads", &batch).unwrap();
         if reopen {
             chains = Chains::default();
@@ -92,7 +90,7 @@ fn head_does_not_depend_on_flush_boundaries() {
             _ => change.revision % 3 == 1,
         };
         if about_it {
-            head = fold(&head, &Sha256::digest((ChangeBytes::default().0)(change)).into());
+            head = fold(&head, &Sha256::digest(ChangeBytes::default().of(change)).into());
             count += 1;
         }
     }

@@ -26,17 +26,23 @@ fn revisions(changes: &[Change]) -> Vec<u64> {
     changes.iter().map(|change| change.revision).collect()
 }
 
+/// Returns the revisions of up to `max` changes that the tail has after `revision`.
+fn after(tail: &Tail, revision: u64, max: usize) -> Option<Vec<u64>> {
+    let runs = tail.after(revision, max)?;
+    Some(runs.iter().flat_map(|run| revisions(run.after(revision))).take(max).collect())
+}
+
 #[test]
 fn tail_returns_the_changes_after_a_revision() {
     let mut tail = Tail::at(10);
     tail.push(changes(11..=13));
     tail.push(Vec::new());
     tail.push(changes(14..=15));
-    assert_eq!(revisions(&tail.after(10, 100).unwrap()), [11, 12, 13, 14, 15]);
-    assert_eq!(revisions(&tail.after(12, 2).unwrap()), [13, 14]);
-    assert_eq!(tail.after(15, 100), Some(Vec::new()));
-    assert_eq!(tail.after(99, 100), Some(Vec::new()));
-    assert_eq!(tail.after(9, 100), None, "the tail begins after 10");
+    assert_eq!(after(&tail, 10, 100).unwrap(), [11, 12, 13, 14, 15]);
+    assert_eq!(after(&tail, 12, 2).unwrap(), [13, 14]);
+    assert_eq!(after(&tail, 15, 100), Some(Vec::new()));
+    assert_eq!(after(&tail, 99, 100), Some(Vec::new()));
+    assert_eq!(after(&tail, 9, 100), None, "the tail begins after 10");
 }
 
 #[test]
@@ -51,7 +57,7 @@ fn tail_drops_only_flushed_changes() {
     assert!(tail.unflushed().is_empty());
     tail.push(changes(last + 1..=last + 1));
     assert!(tail.after(0, 1).is_none());
-    assert_eq!(revisions(&tail.after(last, 9).unwrap()), [last + 1]);
+    assert_eq!(after(&tail, last, 9).unwrap(), [last + 1]);
     assert_eq!(tail.unflushed().len(), 1);
 }
 
@@ -72,7 +78,7 @@ fn filled(retention: Retention, count: u64) -> (Disk, Rows) {
 fn fill(disk: &Disk, rows: &mut Rows, after: std::ops::Range<u64>, positions: &[u64]) {
     for first in after.step_by(10) {
         let mut batch = Batch::default();
-        let run: Arc<[Change]> = changes(first + 1..=first + 10).into();
+        let run = Arc::new(Run::new(changes(first + 1..=first + 10), false));
         rows.put(GROUP, Generation::FIRST, &[run], positions, &mut batch);
         disk.write("fill", &batch).unwrap();
     }
@@ -92,8 +98,8 @@ fn rows_return_later_changes_or_report_compaction() {
     assert!(read(100, 9).unwrap().is_empty());
     assert!(matches!(read(12, 9), Err(Error::Compacted(Compacted { oldest: 70 }))));
     let tail = Tail::at(100);
-    assert_eq!(from_tail(&tail, rows.usage().floor, 69, 9), Err(Compacted { oldest: 70 }));
-    assert_eq!(from_tail(&tail, rows.usage().floor, 70, 9), Ok(None));
+    assert_eq!(from_tail(&tail, rows.usage().floor, 69, 9).unwrap_err(), Compacted { oldest: 70 });
+    assert!(from_tail(&tail, rows.usage().floor, 70, 9).unwrap().is_none());
 }
 
 #[test]

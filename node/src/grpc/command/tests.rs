@@ -4,7 +4,7 @@ use prost::Message as _;
 use rowlock_core::codec::encode_batch;
 use rowlock_proto::RequestKey;
 
-use super::super::reply::tests::goldens_file::{self, LINES, hex, unhex};
+use super::super::change_bytes::tests::goldens_file::{self, LINES, hex, unhex};
 use super::*;
 
 /// Returns the command as the log would store it, or the code of its refusal.

@@ -17,13 +17,18 @@ const CHANGE_BYTES: usize = 128;
 
 /// Encodes changes without their commands.
 pub fn encode_changes<'a>(changes: impl ExactSizeIterator<Item = &'a Change>) -> Vec<u8> {
-    let mut out = Vec::with_capacity(16 + changes.len() * CHANGE_BYTES);
-    out.push(FORMAT_VERSION);
-    encode_onto(&mut out, changes.len() as u64);
-    for Change { revision, index, time_ms, principal, command: _, key: _, kind } in changes {
-        encode_onto(&mut out, (revision, index, time_ms, principal, kind));
-    }
+    let mut out = Vec::new();
+    append_changes(changes, &mut out);
     out
+}
+
+fn append_changes<'a>(changes: impl ExactSizeIterator<Item = &'a Change>, out: &mut Vec<u8>) {
+    out.reserve(16 + changes.len() * CHANGE_BYTES);
+    out.push(FORMAT_VERSION);
+    encode_onto(out, changes.len() as u64);
+    for Change { revision, index, time_ms, principal, command: _, key: _, kind } in changes {
+        encode_onto(out, (revision, index, time_ms, principal, kind));
+    }
 }
 
 pub fn decode_changes(bytes: &[u8]) -> Result<Vec<Change>, Error> {
@@ -42,10 +47,11 @@ pub fn encode_row<'a>(
     changes: impl ExactSizeIterator<Item = &'a Change> + Clone,
     out: &mut Vec<u8>,
 ) {
-    let first = encode_changes(changes.clone());
-    let length = u32::try_from(first.len()).expect("a row is under 4 GiB");
-    out.extend_from_slice(&length.to_be_bytes());
-    out.extend_from_slice(&first);
+    let header = out.len()..out.len() + size_of::<u32>();
+    out.resize(header.end, 0);
+    append_changes(changes.clone(), out);
+    let length = u32::try_from(out.len() - header.end).expect("a row is under 4 GiB");
+    out.get_mut(header).expect("the header was appended").copy_from_slice(&length.to_be_bytes());
     out.push(FORMAT_VERSION);
     encode_onto(out, changes.len() as u64);
     for change in changes {

@@ -22,7 +22,7 @@ fn recomputed(changes: &[Change]) -> ([u8; 32], u64) {
     changes.iter().filter(|change| change.kind.about() != About::Nothing).fold(
         ([0; 32], 0),
         |(head, count), change| {
-            let digest: [u8; 32] = Sha256::digest((ChangeBytes::default().0)(change)).into();
+            let digest: [u8; 32] = Sha256::digest(ChangeBytes::default().of(change)).into();
             (fold(&head, &digest), count + 1)
         },
     )
@@ -79,11 +79,12 @@ fn the_chain_of_an_event_is_the_same_everywhere_and_follows_from_the_feed() {
 }
 
 #[test]
-fn a_change_is_encoded_once_for_all_who_follow() {
+fn change_is_encoded_once_for_all_watchers_and_the_audit_chain() {
     static ENCODED: AtomicU64 = AtomicU64::new(0);
-    let encode = |change: &Change| {
+    let encode = |change: &Change, out: &mut Vec<u8>| {
         ENCODED.fetch_add(1, Ordering::Relaxed);
-        change.revision.to_string().into_bytes()
+        out.extend_from_slice(&change.revision.to_be_bytes());
+        4
     };
     run(async {
         let tuning = Tuning { change_bytes: ChangeBytes(encode), ..manual_flush() };
@@ -92,14 +93,22 @@ fn a_change_is_encoded_once_for_all_who_follow() {
         let mut places = [0; 10];
         for index in 0..STORY {
             live(&mut replica, index).await;
+            // The flush comes before the watchers for some entries, and after them for the others.
+            if index % 3 == 1 {
+                replica.state.flush().unwrap();
+            }
             // Each watcher reads at its own pace.
             for (watcher, place) in places.iter_mut().enumerate() {
                 if index % (watcher as u64 + 1) != 0 && index + 1 < STORY {
                     continue;
                 }
-                for change in replica.state.encoded_feed_after(*place, 4_096).unwrap() {
-                    *place += 1;
-                    assert_eq!(change, place.to_string());
+                for slice in replica.state.encoded_feed_after(*place, 4_096).unwrap() {
+                    let revisions = (*place + 1..).take(slice.changes);
+                    assert_eq!(
+                        slice.bytes,
+                        revisions.flat_map(u64::to_be_bytes).collect::<Vec<_>>()
+                    );
+                    *place += slice.changes as u64;
                 }
             }
         }
@@ -108,9 +117,8 @@ fn a_change_is_encoded_once_for_all_who_follow() {
     });
 }
 
-/// Of the encoded changes, 8,192 are kept. Here a watcher asks for those that its own call pushes out.
 #[test]
-fn a_watcher_that_is_far_behind_gets_the_oldest_changes() {
+fn large_entry_is_read_in_bounded_slices_from_any_revision() {
     /// An entry that makes `count` changes: one with each command.
     fn changing(index: u64, count: usize) -> Entry {
         let name = || "archive".to_owned();
@@ -126,12 +134,19 @@ fn a_watcher_that_is_far_behind_gets_the_oldest_changes() {
     run(async {
         let mut replica = Replica::open(Arc::new(MemEngine::new())).unwrap();
         let state = replica.state.clone();
-        let after = |revision| state.encoded_feed_after(revision, 4_096).unwrap();
-        replica.apply(vec![changing(0, 8_192)]).await.unwrap();
-        let oldest = after(0);
-        assert_eq!((oldest.len(), after(4_096).len()), (4_096, 4_096));
-        replica.apply(vec![changing(1, 1)]).await.unwrap();
-        assert!(after(0) == oldest);
-        assert_eq!(after(8_192).len(), 1);
+        replica.apply(vec![changing(0, 5_000), changing(1, 2)]).await.unwrap();
+        let cases: [(u64, usize, &[usize]); 4] = [
+            (0, 9_999, &[1_024; 4]),
+            (7, 1_030, &[1_024, 6]),
+            (4_990, 11, &[10, 1]),
+            (5_002, 9, &[]),
+        ];
+        for (revision, max, lengths) in cases {
+            let slices = state.encoded_feed_after(revision, max).unwrap();
+            assert_eq!(slices.iter().map(|slice| slice.changes).collect::<Vec<_>>(), lengths);
+            let changes = state.feed_after(revision, max).unwrap();
+            let expected = changes.iter().flat_map(|change| ChangeBytes::default().of(change));
+            assert!(slices.into_iter().flat_map(|slice| slice.bytes).eq(expected), "{revision}");
+        }
     });
 }

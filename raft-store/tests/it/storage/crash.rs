@@ -131,8 +131,8 @@ fn check_feed(replica: &Replica, context: &str) {
         let changes = replica.state.feed_after(revision, 7).unwrap();
         assert!(!changes.is_empty(), "{context}: nothing after {revision}, last is {last}");
         let encoded = replica.state.encoded_feed_after(revision, 7).unwrap();
-        let encoded = encoded.iter().map(|it| it.to_vec());
-        assert!(encoded.eq(changes.iter().map(ChangeBytes::default().0)), "{context}");
+        let expected = changes.iter().flat_map(|change| ChangeBytes::default().of(change));
+        assert!(encoded.into_iter().flat_map(|slice| slice.bytes).eq(expected), "{context}");
         for change in changes {
             assert_eq!(change.revision, revision + 1, "{context}");
             revision += 1;
