@@ -24,6 +24,9 @@ const PACE: Duration = Duration::from_millis(50);
 /// Each message has a high fixed cost, so the interval grows with the number of watchers, unless a message is full.
 const PACE_PER_WATCHER: Duration = Duration::from_millis(20);
 const PACE_MAX: Duration = Duration::from_millis(200);
+/// Minimum interval before a message without changes. Entries that change nothing, as when all holds are refused, only
+/// advance the clock.
+const EMPTY_PACE: Duration = Duration::from_millis(200);
 /// Heartbeat interval of an idle feed. Clients abandon a feed after 5 s of silence.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a watcher waits at a stalled replica before its feed ends. A replica is stalled if it has halted, has left
@@ -50,6 +53,8 @@ pub(crate) struct Feed {
     progress: watch::Receiver<Progress>,
     /// When all changes were last read. `None`: the next message may be sent at once.
     caught_up: Option<Instant>,
+    /// Time of the last read, with or without changes.
+    read_at: Option<Instant>,
     shutdown: CancellationToken,
 }
 
@@ -73,7 +78,7 @@ impl Feed {
         progress.mark_changed();
         group.watchers.fetch_add(1, Ordering::Relaxed);
         let (group, ready) = (Arc::clone(group), VecDeque::new());
-        Self { group, after, ready, progress, caught_up: None, shutdown }
+        Self { group, after, ready, progress, caught_up: None, read_at: None, shutdown }
     }
 
     /// Returns the next changes, or a heartbeat if there are none for a while. `None`: this replica has nothing more
@@ -84,6 +89,7 @@ impl Feed {
             if !self.wait().await {
                 return Ok(None);
             }
+            self.skip_empty_entries().await;
             self.read().await?;
         }
         let progress = *self.progress.borrow();
@@ -126,6 +132,14 @@ impl Feed {
         }
     }
 
+    /// Waits until there is a change, or until a message without any is due.
+    async fn skip_empty_entries(&mut self) {
+        let (Some(read_at), after) = (self.read_at, self.after) else { return };
+        let changed = self.progress.wait_for(|progress| progress.revision > after);
+        // A message is due in either case.
+        drop(tokio::time::timeout_at(read_at + EMPTY_PACE, changed).await);
+    }
+
     fn is_stalled(&self) -> bool {
         let Progress { applied, halted, .. } = *self.progress.borrow();
         let serves = self.group.condition().serves_clients();
@@ -149,9 +163,10 @@ impl Feed {
         } else {
             state.encoded_feed_after(after, feed::READ_CHANGES_MAX)?
         };
+        self.read_at = Some(Instant::now());
         if !changes.is_empty() {
             self.after += changes.iter().map(|slice| slice.changes as u64).sum::<u64>();
-            self.caught_up = Some(Instant::now());
+            self.caught_up = self.read_at;
             if self.after < newest {
                 // There are more changes already: continue without a pause.
                 self.caught_up = None;

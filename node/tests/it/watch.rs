@@ -1,10 +1,12 @@
 //! The change feed.
 
+use std::time::Instant;
+
 use rowlock_proto::v1;
 use rowlock_proto::v1::change::Kind;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 
-use crate::cluster::{Cluster, channel};
+use crate::cluster::{Cluster, channel, hold};
 use crate::failure::replicas_agree;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -36,4 +38,30 @@ async fn feed_is_ordered_and_resumes_from_a_revision() {
     let batch = feed.message().await.unwrap().unwrap();
     assert_eq!(batch.changes[0].revision, last);
     assert_eq!(batch.revision, last);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entries_without_changes_share_feed_messages() {
+    let cluster = Cluster::start(1);
+    let mut client = cluster.client();
+    let event = client.event_on_sale(30, 600_000).await;
+    let shard = u32::from(event.slot().number()) % crate::cluster::SHARDS;
+    client.hold(event, &[1]).await;
+    let began = Instant::now();
+    let mut node = InventoryClient::new(channel(cluster.addr(1)));
+    let mut feed = node.watch(v1::WatchRequest { shard, after: 0 }).await.unwrap().into_inner();
+    let mut seen = feed.message().await.unwrap().unwrap();
+    let last = seen.revision + 1;
+    for _ in 0..30 {
+        let key = client.key();
+        client.command(event.slot(), key, hold(event, &[1])).await;
+    }
+    client.hold(event, &[2]).await;
+    let mut empty = 0;
+    while seen.revision < last {
+        seen = feed.message().await.unwrap().unwrap();
+        empty += u128::from(seen.changes.is_empty());
+    }
+    // A slow machine only raises the limit.
+    assert!(empty <= began.elapsed().as_millis() / 200, "{empty} messages without changes");
 }

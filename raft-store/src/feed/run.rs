@@ -128,12 +128,12 @@ impl Run {
         bytes_of: ChangeBytes,
         scratch: &'a mut Encoded,
     ) -> impl Iterator<Item = (&'a Change, &'a [u8])> {
-        let (bytes, spans): (&[u8], _) = if self.is_watched || self.shared.get().is_some() {
+        let (bytes, spans) = if self.is_watched || self.shared.get().is_some() {
             let shared = self.shared(bytes_of);
-            (&shared.bytes, &shared.spans)
+            (&shared.bytes[..], &shared.spans)
         } else {
             scratch.fill(self, bytes_of);
-            (&scratch.bytes, &scratch.spans)
+            (&scratch.bytes[..], &scratch.spans)
         };
         self.iter().zip(spans.iter().map(move |span| &bytes[span.clone()]))
     }
