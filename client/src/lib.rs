@@ -90,6 +90,7 @@ pub mod consumers;
 pub mod doors;
 mod error;
 pub mod exchange;
+mod feed_message;
 mod freshness;
 mod guests;
 pub mod imports;
@@ -133,6 +134,7 @@ mod wire;
 
 pub use client::{Client, Config};
 pub use error::{Error, Refusal};
+pub use feed_message::SharedBatch;
 pub use principal::{CLUSTER, Principal};
 #[doc(inline)]
 pub use rowlock_plan as plan;

@@ -1,34 +1,43 @@
 //! One feed of a shard for all watchers of a client, so that a node sends each change once to each process.
 //!
-//! A watcher that wants the next message reads it from the node and keeps it for the others: there is no task that
-//! could lag, and a watcher that is slow holds up nobody. One that falls behind what is kept, or was further ahead,
-//! follows a feed of its own, and joins the others' as soon as that has what it needs next.
+//! A watcher that wants the next message reads it from the node, converts it and keeps it for the others: there is no
+//! task that could lag, and a watcher that is slow holds up nobody. One that falls behind what is kept, or was further
+//! ahead, follows a feed of its own, and joins the others' as soon as that has what it needs next.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use rowlock_proto::{NodeId, v1};
+use rowlock_proto::NodeId;
 use tonic::Status;
 
+use crate::feed_message::FeedMessage;
 use crate::transport::{Feed, Link};
 
-/// Largest number of changes kept for watchers that have not read them yet.
+/// Largest number of changes kept for watchers that have not read them yet. A heartbeat counts as one.
 const KEPT_CHANGES_MAX: usize = 4096;
 
-/// The feeds that watchers share, by shard.
+/// Watchers with equal keys can share a feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FeedKey {
+    pub(crate) shard: u32,
+    /// True if changes keep their encoded bytes, which costs too much to do for every watcher.
+    pub(crate) keeps_encoded: bool,
+}
+
+/// The feeds that watchers share.
 #[derive(Debug, Default)]
-pub(crate) struct SharedFeeds(Mutex<BTreeMap<u32, Weak<SharedFeed>>>);
+pub(crate) struct SharedFeeds(Mutex<BTreeMap<FeedKey, Weak<SharedFeed>>>);
 
 impl SharedFeeds {
     /// Joins the shared feed, if it has or will have all changes after `after`. Returns `None` also if `current` is
     /// already on that feed.
     pub(crate) fn join(
         &self,
-        shard: u32,
+        key: FeedKey,
         after: u64,
         current: Option<&Follower>,
     ) -> Option<Follower> {
-        let feed = lock(&self.0).get(&shard)?.upgrade()?;
+        let feed = lock(&self.0).get(&key)?.upgrade()?;
         if current.is_some_and(|current| Arc::ptr_eq(&current.feed, &feed)) {
             return None;
         }
@@ -40,7 +49,7 @@ impl SharedFeeds {
     /// of the previous one.
     pub(crate) fn open(
         &self,
-        shard: u32,
+        key: FeedKey,
         after: u64,
         node: NodeId,
         link: Arc<Link>,
@@ -48,11 +57,11 @@ impl SharedFeeds {
     ) -> Follower {
         let kept = Mutex::new(Kept { after, newest: after, ..Kept::default() });
         let reading = tokio::sync::Mutex::new(feed);
-        let feed = Arc::new(SharedFeed { node, _link: link, reading, kept });
+        let feed = Arc::new(SharedFeed { key, node, _link: link, reading, kept });
         let mut feeds = lock(&self.0);
-        let known = feeds.get(&shard).and_then(Weak::upgrade);
+        let known = feeds.get(&key).and_then(Weak::upgrade);
         if known.is_none_or(|known| lock(&known.kept).is_behind(after)) {
-            feeds.insert(shard, Arc::downgrade(&feed));
+            feeds.insert(key, Arc::downgrade(&feed));
         }
         Follower { feed, next: 0 }
     }
@@ -60,6 +69,7 @@ impl SharedFeeds {
 
 #[derive(Debug)]
 struct SharedFeed {
+    key: FeedKey,
     node: NodeId,
     // Keeps the connection open: the feed ends with it.
     _link: Arc<Link>,
@@ -71,7 +81,7 @@ struct SharedFeed {
 /// The last messages.
 #[derive(Debug, Default)]
 struct Kept {
-    messages: VecDeque<Arc<v1::WatchBatch>>,
+    messages: VecDeque<Arc<FeedMessage>>,
     /// Number of the oldest kept message, counted from the beginning of the feed.
     first: u64,
     changes: usize,
@@ -87,9 +97,7 @@ impl Kept {
         if self.ended.is_some() || after < self.after || after > self.newest {
             return None;
         }
-        let known = |batch: &&Arc<v1::WatchBatch>| {
-            batch.changes.last().is_none_or(|change| change.revision <= after)
-        };
+        let known = |message: &&Arc<FeedMessage>| message.last.is_none_or(|last| last <= after);
         Some(self.first + self.messages.iter().take_while(known).count() as u64)
     }
 
@@ -97,10 +105,10 @@ impl Kept {
         self.ended.is_some() || self.newest < after
     }
 
-    fn push(&mut self, batch: Arc<v1::WatchBatch>) {
-        self.newest = batch.changes.last().map_or(self.newest, |change| change.revision);
-        self.changes += batch.changes.len();
-        self.messages.push_back(batch);
+    fn push(&mut self, message: FeedMessage) {
+        self.newest = message.last.unwrap_or(self.newest);
+        self.changes += message.changes.len().max(1);
+        self.messages.push_back(Arc::new(message));
         // The newest stays, whatever its size: somebody is about to take it.
         while self.changes > KEPT_CHANGES_MAX && self.messages.len() > 1 {
             self.forget_oldest();
@@ -110,8 +118,8 @@ impl Kept {
     fn forget_oldest(&mut self) {
         if let Some(oldest) = self.messages.pop_front() {
             self.first += 1;
-            self.changes -= oldest.changes.len();
-            self.after = oldest.changes.last().map_or(self.after, |change| change.revision);
+            self.changes -= oldest.changes.len().max(1);
+            self.after = oldest.last.unwrap_or(self.after);
         }
     }
 }
@@ -126,7 +134,7 @@ pub(crate) struct Follower {
 /// The next message of a feed, or the reason why there is none.
 #[derive(Debug)]
 pub(crate) enum Next {
-    Batch(Arc<v1::WatchBatch>),
+    Message(Arc<FeedMessage>),
     /// The message has come, but is no longer kept.
     Missed,
     /// The node ended the feed, for this reason if it gave one.
@@ -155,11 +163,12 @@ impl Follower {
         if let Some(kept) = take_kept(feed, next) {
             return kept;
         }
-        let read = reading.next().await;
+        let convert = |wire| FeedMessage::new(wire, feed.key.keeps_encoded);
+        let read = reading.next().await.map(|wire| wire.map(convert));
         {
             let mut kept = lock(&feed.kept);
             match read {
-                Ok(Some(batch)) => kept.push(Arc::new(batch)),
+                Ok(Some(message)) => kept.push(message),
                 Ok(None) => kept.ended = Some(Ok(())),
                 Err(status) => kept.ended = Some(Err(status)),
             }
@@ -176,7 +185,7 @@ fn take_kept(feed: &Arc<SharedFeed>, next: &mut u64) -> Option<Next> {
         return Some(Next::Missed);
     }
     let at = usize::try_from(*next - kept.first).ok()?;
-    let Some(batch) = kept.messages.get(at).cloned() else {
+    let Some(message) = kept.messages.get(at).cloned() else {
         return kept.ended.clone().map(Next::Ended);
     };
     *next += 1;
@@ -184,7 +193,7 @@ fn take_kept(feed: &Arc<SharedFeed>, next: &mut u64) -> Option<Next> {
     while Arc::strong_count(feed) == 1 && kept.first < *next {
         kept.forget_oldest();
     }
-    Some(Next::Batch(batch))
+    Some(Next::Message(message))
 }
 
 /// Nothing that can panic runs under these locks.

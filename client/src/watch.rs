@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prost::Message as _;
-use rowlock_proto::v1::change::Kind;
 use rowlock_proto::{NodeId, v1};
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use crate::client::Client;
-use crate::shared_feed::{Follower, Next};
-use crate::types::{Change, ChangeKind, RequestKey, ShardId, UserId, WatchBatch};
-use crate::wire::{Unreadable, decode};
+use crate::feed_message::{FeedMessage, SharedBatch, read};
+use crate::shared_feed::{FeedKey, Follower, Next};
+use crate::types::{Change, ShardId, WatchBatch};
+use crate::wire::Unreadable;
 
 /// Silence after which a feed is opened at another node. Nodes send a heartbeat every 2 s.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -77,7 +77,10 @@ impl Watch {
     /// Keeps the encoded bytes of each change, as archives and audit chains need them.
     #[must_use]
     pub fn with_encoded(mut self) -> Self {
-        self.encoded = true;
+        if !self.encoded {
+            // A feed that is open already has no bytes.
+            (self.encoded, self.feed) = (true, None);
+        }
         self
     }
 
@@ -89,6 +92,11 @@ impl Watch {
     /// Returns the next changes. Waits for them, also through outages of the cluster. A batch without changes is a
     /// heartbeat. Safe to cancel.
     pub async fn next(&mut self) -> Result<WatchBatch, WatchError> {
+        self.next_shared().await.map(SharedBatch::into_owned)
+    }
+
+    /// Does the same as [`Self::next`], without copying the changes if the client has several watchers of the shard.
+    pub async fn next_shared(&mut self) -> Result<SharedBatch, WatchError> {
         loop {
             self.join();
             if self.feed.is_none() {
@@ -97,9 +105,9 @@ impl Watch {
             let until = self.patience();
             let Some(feed) = &mut self.feed else { continue };
             match tokio::time::timeout_at(until, feed.next()).await {
-                Ok(Next::Batch(batch)) => {
+                Ok(Next::Message(message)) => {
                     self.silent_until = None;
-                    if let Some(batch) = self.take(Arc::unwrap_or_clone(batch))? {
+                    if let Some(batch) = self.take(message)? {
                         return Ok(batch);
                     }
                     self.elsewhere().await;
@@ -116,27 +124,36 @@ impl Watch {
         }
     }
 
-    /// Drops changes that were seen before. Returns `None` if the feed has a gap here and has to be reopened.
-    fn take(&mut self, wire: v1::WatchBatch) -> Result<Option<WatchBatch>, WatchError> {
-        let mut changes = Vec::with_capacity(wire.changes.len());
-        for change in wire.changes {
-            if change.revision <= self.after {
-                continue;
-            }
+    /// Skips changes that were seen before. Returns `None` if the feed has a gap here and has to be reopened.
+    fn take(&mut self, message: Arc<FeedMessage>) -> Result<Option<SharedBatch>, WatchError> {
+        let start = message.changes.iter().take_while(|it| it.revision <= self.after).count();
+        let mut range = start..start;
+        for change in &message.changes[start..] {
             if change.revision != self.after + 1 {
-                self.leave();
-                // Not the sender's revision: the changes after the gap have not been seen.
-                let (revision, log_time_ms) = (self.after, wire.log_time_ms);
-                let some = !changes.is_empty();
-                return Ok(some.then_some(WatchBatch { changes, revision, log_time_ms }));
+                break;
             }
-            let encoded = self.encoded.then(|| change.encode_to_vec());
-            let read = read(change, encoded)?;
-            self.after = read.revision;
-            self.has_more();
-            changes.push(read);
+            self.after = change.revision;
+            range.end += 1;
         }
-        Ok(Some(WatchBatch { changes, revision: wire.revision, log_time_ms: wire.log_time_ms }))
+        if !range.is_empty() {
+            self.has_more();
+        }
+        if range.end == message.changes.len() && message.last.is_none_or(|it| it <= self.after) {
+            return Ok(Some(SharedBatch { revision: message.revision, message, range }));
+        }
+        self.leave();
+        if !range.is_empty() {
+            // Not the sender's revision: the changes after the gap have not been seen.
+            return Ok(Some(SharedBatch { revision: self.after, message, range }));
+        }
+        match message.unreadable.iter().find(|(revision, _)| *revision == self.after + 1) {
+            Some((_, error)) => Err(error.clone().into()),
+            None => Ok(None),
+        }
+    }
+
+    const fn key(&self) -> FeedKey {
+        FeedKey { shard: self.shard.0, keeps_encoded: self.encoded }
     }
 
     fn patience(&mut self) -> Instant {
@@ -146,7 +163,7 @@ impl Watch {
     /// Joins the feed that other watchers of this client share, if it has the next change.
     fn join(&mut self) {
         let feeds = self.client.shared_feeds();
-        let other = feeds.join(self.shard.0, self.after, self.feed.as_ref());
+        let other = feeds.join(self.key(), self.after, self.feed.as_ref());
         self.feed = other.or_else(|| self.feed.take());
     }
 
@@ -161,7 +178,7 @@ impl Watch {
             Ok(Ok(feed)) => {
                 self.silent_until = None;
                 let feeds = self.client.shared_feeds();
-                self.feed = Some(feeds.open(self.shard.0, self.after, node.id, connection, feed));
+                self.feed = Some(feeds.open(self.key(), self.after, node.id, connection, feed));
                 return Ok(());
             }
             Ok(Err(status)) => {
@@ -234,35 +251,5 @@ impl Change {
         let change = v1::Change::decode(encoded)
             .map_err(|error| WatchError::Unreadable(error.to_string()))?;
         Ok(read(change, Some(encoded.to_vec()))?)
-    }
-}
-
-/// Written by hand, because old changes have no principal or key, and `encoded` is not a field of the message.
-fn read(change: v1::Change, encoded: Option<Vec<u8>>) -> Result<Change, Unreadable> {
-    let v1::Change { revision, index, time_ms, principal, command, key, kind } = change;
-    let (principal, key) = (UserId::from_slice(&principal), RequestKey::from_slice(&key));
-    Ok(Change {
-        revision,
-        index,
-        time_ms,
-        principal,
-        command,
-        key,
-        encoded,
-        kind: read_kind(kind)?,
-    })
-}
-
-/// A kind that this client is too old to know arrives as an empty oneof, at either level.
-fn read_kind(kind: Option<Kind>) -> Result<ChangeKind, Unreadable> {
-    match kind {
-        None => Ok(ChangeKind::Other),
-        Some(
-            Kind::QueueChanged(v1::QueueChanged { event: id, kind: None })
-            | Kind::TermsChanged(v1::TermsChanged { event: id, kind: None })
-            | Kind::WaitlistChanged(v1::WaitlistChanged { event: id, kind: None, .. })
-            | Kind::MoneyChanged(v1::MoneyChanged { booking: id, kind: None }),
-        ) => decode(id).map(|_: u128| ChangeKind::Other),
-        Some(kind) => decode(kind),
     }
 }

@@ -128,10 +128,10 @@ async fn work<H: Handle>(
         let feed = holder.client.watch(shard, after);
         (lease, if H::ENCODED { feed.with_encoded() } else { feed })
     });
-    let outcome = match tokio::time::timeout_at(until, feed.next()).await {
+    let outcome = match tokio::time::timeout_at(until, feed.next_shared()).await {
         // Nothing came, which is no failure.
         Err(_) => return,
-        Ok(Ok(batch)) => handle(holder, handler, &batch.changes).await,
+        Ok(Ok(batch)) => handle(holder, handler, batch.changes()).await,
         Ok(Err(WatchError::Compacted { oldest })) => {
             let consumer = &holder.consumer.name;
             tracing::warn!(shard = shard.0, consumer, "changes are gone; the state is read anew");

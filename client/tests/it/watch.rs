@@ -208,3 +208,34 @@ async fn a_shared_feed_that_falls_silent_is_left_by_all() {
     let (seen, also, ()) = tokio::join!(revisions(&mut first), revisions(&mut second), say);
     assert_eq!((seen, also), (vec![1], vec![1]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn watchers_read_the_same_converted_changes() {
+    let told = Arc::new(Told::default());
+    let client = client_over(Arc::clone(&told) as Arc<dyn Transport>).await;
+    let [mut first, mut second] = [client.watch(ShardId(0), 0), client.watch(ShardId(0), 0)];
+    let say = async { told.say(0, &[1, 2]) };
+    let (seen, also, ()) = tokio::join!(first.next_shared(), second.next_shared(), say);
+    let (seen, also) = (seen.unwrap(), also.unwrap());
+    assert_eq!(seen.changes().len(), 2);
+    assert!(std::ptr::eq(seen.changes(), also.changes()));
+    // The shared changes have no bytes, so a watcher that needs them has another feed.
+    let mut archive = client.watch(ShardId(0), 0).with_encoded();
+    let (kept, ()) = tokio::join!(archive.next(), async { told.say(1, &[1]) });
+    assert_eq!(kept.unwrap().changes[0].encoded, Some(vec![0x08, 1]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreadable_change_is_an_error_after_the_changes_before_it() {
+    let mut message = batch(&[1, 2, 3]);
+    message.changes[1].kind = Some(v1::change::Kind::SeatsHeld(v1::SeatsHeld::default()));
+    let told = Arc::new(Told::default());
+    let client = client_over(Arc::clone(&told) as Arc<dyn Transport>).await;
+    let say = async |feed: usize| told.feeds.lock().unwrap()[feed].1.send(message.clone()).unwrap();
+    let mut watch = client.watch(ShardId(0), 0);
+    assert_eq!(tokio::join!(biased; revisions(&mut watch), say(0)).0, [1]);
+    let (next, ()) = tokio::join!(biased; watch.next(), say(1));
+    assert!(matches!(next, Err(WatchError::Unreadable(_))), "{next:?}");
+    let mut later = client.watch(ShardId(0), 2);
+    assert_eq!(tokio::join!(biased; revisions(&mut later), say(2)).0, [3]);
+}

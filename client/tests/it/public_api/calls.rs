@@ -33,6 +33,7 @@ enums! {
 
 implements! {
     Client: [Clone, Debug, Send, Sync, Unpin];
+    SharedBatch: [Clone, Debug, Send, Sync, Unpin];
     Watch: [Debug, Send, Sync, Unpin];
 }
 
@@ -483,8 +484,15 @@ functions! { Principal:
     const seller(by: UserId) -> Principal;
 }
 
+functions! { SharedBatch:
+    fn changes(it: &SharedBatch) -> &[Change];
+    const revision(it: &SharedBatch) -> u64;
+    fn log_time_ms(it: &SharedBatch) -> u64;
+}
+
 functions! { Watch:
     fn with_encoded(it: Watch) -> Watch;
     fn after(it: &Watch) -> u64;
     async next(it: &mut Watch) -> Result<WatchBatch, WatchError>;
+    async next_shared(it: &mut Watch) -> Result<SharedBatch, WatchError>;
 }

@@ -58,10 +58,10 @@ use rowlock_client::types::{
     Venue, VenueEntry, VenueId, VoidedTicket, WatchBatch,
 };
 use rowlock_client::{
-    Answered, CLUSTER, Client, Config, Error, Position, Principal, Refusal, Watch, WatchError,
-    accounts, audit, blocked, consume, consumers, doors, exchange, key, life, load_test, messages,
-    money, organisations, plan, queue, restores, returns, risk, seat_map, shifts, subject, terms,
-    tls, trace, transport, types, user_lists, waitlist, webhooks,
+    Answered, CLUSTER, Client, Config, Error, Position, Principal, Refusal, SharedBatch, Watch,
+    WatchError, accounts, audit, blocked, consume, consumers, doors, exchange, key, life,
+    load_test, messages, money, organisations, plan, queue, restores, returns, risk, seat_map,
+    shifts, subject, terms, tls, trace, transport, types, user_lists, waitlist, webhooks,
 };
 use rowlock_proto::ids::ParseIdError;
 use rowlock_proto::{seat_map as map, v1};
