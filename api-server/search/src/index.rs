@@ -81,6 +81,8 @@ pub struct Index {
     ready: Mutex<(BTreeSet<u32>, u32)>,
     /// Notified when something waits to be committed.
     pub commit_needed: Notify,
+    /// Notified when something waits to be committed that no search would show.
+    pub commit_wanted: Notify,
     /// Notified when a commit is urgent.
     pub commit_urgent: Notify,
     /// Notified when there is room in the queue.
@@ -127,6 +129,7 @@ impl Index {
             lag: Lag::default(),
             ready: Mutex::new((BTreeSet::new(), shards)),
             commit_needed: Notify::new(),
+            commit_wanted: Notify::new(),
             commit_urgent: Notify::new(),
             has_failed: AtomicBool::new(false),
             room: Notify::new(),
@@ -150,23 +153,32 @@ impl Index {
 
     /// Queues the event as it was at `revision` of its shard for the next commit, unless a newer version is known.
     pub fn put(&self, event: Event, revision: u64) {
+        if self.enqueue(event, revision) {
+            self.commit_needed.notify_one();
+        }
+    }
+
+    /// Returns false if a newer version of the event is known.
+    fn enqueue(&self, event: Event, revision: u64) -> bool {
         let mut queue = lock(&self.queue);
         let listed = (is_listed(&event) && is_public(event.state))
             .then_some((event.spec.city.as_str(), event.spec.category.as_str()));
         // `live` is updated under the queue's lock, so that both have the same latest version.
-        if !self.live_mut().put(event.id, revision, count_places(&event), listed) {
-            return;
+        let is_newest = self.live_mut().put(event.id, revision, count_places(&event), listed);
+        if is_newest {
+            queue.events.insert(event.id, (event, revision));
         }
-        queue.events.insert(event.id, (event, revision));
-        drop(queue);
-        self.commit_needed.notify_one();
+        is_newest
     }
 
-    /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. No document is written,
-    /// unless the event is unknown.
+    /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. Searches show the counts
+    /// at once. A persistent index also rewrites the document, or its stored feed position could not advance, but that
+    /// commit can wait.
     pub fn update_counts(&self, event: Event, revision: u64) {
         if !self.live_mut().update_counts(event.id, revision, count_places(&event)) {
             self.put(event, revision);
+        } else if self.is_persistent && self.enqueue(event, revision) {
+            self.commit_wanted.notify_one();
         }
     }
 

@@ -11,12 +11,15 @@ use crate::app::App;
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
 /// The commit interval while shards are read for the first time. It is longer, to get fewer and larger segments.
 const COMMIT_INTERVAL_WHILE_LOADING: Duration = Duration::from_secs(3);
+/// Delay of a commit that only stores counts. A sale changes them all the time, and each commit writes and syncs a
+/// segment. After a crash, the feed is replayed from that much earlier.
+const COUNTS_COMMIT_DELAY: Duration = Duration::from_secs(10);
 
 /// Commits until `stop`, and then one last time.
 pub(crate) async fn run(app: App, stop: CancellationToken) {
     let mut is_merged = false;
     loop {
-        let woken = stop.run_until_cancelled(app.index.commit_needed.notified()).await;
+        let woken = stop.run_until_cancelled(commit_due(&app)).await;
         let began = Instant::now();
         if !commit(&app).await || woken.is_none() {
             app.index.close();
@@ -38,6 +41,18 @@ pub(crate) async fn run(app: App, stop: CancellationToken) {
             }
         };
         stop.run_until_cancelled(rest).await;
+    }
+}
+
+async fn commit_due(app: &App) {
+    let counts = async {
+        app.index.commit_wanted.notified().await;
+        tokio::time::sleep(COUNTS_COMMIT_DELAY).await;
+    };
+    tokio::select! {
+        biased;
+        () = app.index.commit_needed.notified() => {}
+        () = counts => {}
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_base::place_counts::count_places;
+use futures_util::future::join_all;
 use rowlock_client::WatchError;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{BookingState, Change, ChangeKind, EventId, SeatsReturned, ShardId};
@@ -101,7 +102,7 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
     let reading = async {
         let mut read = after;
         while read < revision {
-            let batch = match feed.next().await {
+            let batch = match feed.next_shared().await {
                 Ok(batch) => batch,
                 // The feed begins later after a restore, and on a replica that began with a snapshot.
                 Err(WatchError::Compacted { oldest: Some(oldest) }) if oldest > read => {
@@ -110,10 +111,10 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
                 }
                 Err(_) => break,
             };
-            let before = batch.changes.iter().take_while(|change| change.revision <= revision);
+            let before = batch.changes().iter().take_while(|change| change.revision <= revision);
             before.for_each(|change| app.idempotency_cache.observe(change));
             // An empty batch does not advance the position, because the replica that sent it may lag behind.
-            read = batch.changes.last().map_or(read, |change| change.revision);
+            read = batch.changes().last().map_or(read, |change| change.revision);
         }
     };
     if tokio::time::timeout(READ_BACK_TIME_MAX, reading).await.is_err() {
@@ -131,31 +132,31 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
     let mut seen = revision;
     let mut next_refresh = Instant::now() + REFRESH_EVERY;
     loop {
-        match tokio::time::timeout_at(next_refresh, feed.next()).await {
+        match tokio::time::timeout_at(next_refresh, feed.next_shared()).await {
             Ok(Ok(batch)) => {
                 app.index.record_heartbeat(shard);
                 let mut changed = BTreeSet::new();
-                for change in &batch.changes {
+                for change in batch.changes() {
                     apply_change(app, change, &mut changed, &mut pending);
                     app.broadcasters.observe(&change.kind);
                     reconciler.observe(change);
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
-                    app.risk.tracker.observe(change);
                     app.buyer_rules.observe(&change.kind);
                     seen = seen.max(change.revision);
                 }
+                app.risk.tracker.observe(batch.changes());
                 app.idempotency_cache.advance_to(shard, seen);
                 for event in changed {
                     // Seats may have been held or sold in this batch before the index contained the event. In that
                     // case the event is marked as recently active after it is loaded.
                     let is_sold = pending.is_stale(event);
-                    reload_event(app, event, &mut pending, ReloadReason::Changed).await;
+                    reload_events(app, &[event], &mut pending).await;
                     if is_sold {
                         app.index.adjust(event, 0, |_| {});
                     }
                 }
-                let changes = batch.changes.iter();
+                let changes = batch.changes().iter();
                 let events =
                     changes.filter(|it| matches!(it.kind, ChangeKind::EventChanged { .. }));
                 events.for_each(|change| app.index.record_change_time(change.time_ms));
@@ -172,9 +173,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
             Err(_) => {}
         }
         if Instant::now() >= next_refresh {
-            for event in pending.next_batch(REFRESH_MAX) {
-                reload_event(app, event, &mut pending, ReloadReason::Counts).await;
-            }
+            reload_events(app, &pending.next_batch(REFRESH_MAX), &mut pending).await;
             app.index.advance_to(shard, pending.indexed_revision(seen));
             next_refresh = Instant::now() + REFRESH_EVERY;
         }
@@ -203,6 +202,7 @@ fn apply_change(
     match &change.kind {
         ChangeKind::EventChanged { event, .. } => {
             pending.mark_changed(*event, revision);
+            pending.mark_edited(*event);
             changed.insert(*event);
         }
         ChangeKind::SeatsHeld { event, seats: held, .. } => {
@@ -289,34 +289,24 @@ fn seat_count(seats: &[u32]) -> u32 {
     u32::try_from(seats.len()).unwrap_or(u32::MAX)
 }
 
-/// Why an event is read again.
-#[derive(Clone, Copy)]
-enum ReloadReason {
-    /// The event's own data has changed.
-    Changed,
-    /// Only the event's seat counts have changed.
-    Counts,
-}
-
-async fn reload_event(app: &App, event: EventId, pending: &mut Pending, reason: ReloadReason) {
-    match app.replicas.event(event).await {
-        Ok(found) => {
-            app.events.refresh(&found.value);
-            match reason {
-                // A persistent index also rewrites the document with the new counts, or its stored feed position could
-                // not advance.
-                ReloadReason::Counts if !app.index.is_persistent() => {
-                    app.index.update_counts(found.value, found.at.revision)
+/// Reads the events at once, so that the reads share messages, and the feed waits for only one round trip.
+async fn reload_events(app: &App, events: &[EventId], pending: &mut Pending) {
+    let reads: Vec<_> = events.iter().map(|&event| app.replicas.event(event)).collect();
+    for (&event, read) in events.iter().zip(join_all(reads).await) {
+        match read {
+            Ok(found) => {
+                app.events.refresh(&found.value);
+                if pending.is_edited(event) {
+                    app.index.put(found.value, found.at.revision);
+                } else {
+                    app.index.update_counts(found.value, found.at.revision);
                 }
-                ReloadReason::Changed | ReloadReason::Counts => {
-                    app.index.put(found.value, found.at.revision)
-                }
+                pending.mark_written(event);
             }
-            pending.mark_written(event);
-        }
-        Err(error) => {
-            tracing::debug!(%event, %error, "reloading a changed event failed");
-            pending.mark_stale(event);
+            Err(error) => {
+                tracing::debug!(%event, %error, "reloading a changed event failed");
+                pending.mark_stale(event);
+            }
         }
     }
 }

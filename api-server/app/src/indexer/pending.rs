@@ -13,6 +13,8 @@ use rowlock_client::types::EventId;
 pub(crate) struct Pending {
     /// Events whose counts can't be derived from the feed alone.
     stale: BTreeSet<EventId>,
+    /// Events whose own data has changed, and was not read since.
+    edited: BTreeSet<EventId>,
     /// For each event, the revision of the first change that its document lacks; not used by an index in memory.
     unwritten: BTreeMap<EventId, u64>,
     is_persistent: bool,
@@ -35,6 +37,15 @@ impl Pending {
         self.stale.insert(event);
     }
 
+    /// Records that the event's own data has changed, so that searches need a new document.
+    pub(crate) fn mark_edited(&mut self, event: EventId) {
+        self.edited.insert(event);
+    }
+
+    pub(crate) fn is_edited(&self, event: EventId) -> bool {
+        self.edited.contains(&event)
+    }
+
     pub(crate) fn is_stale(&self, event: EventId) -> bool {
         self.stale.contains(&event)
     }
@@ -53,6 +64,7 @@ impl Pending {
     /// Records that the event was read after every change so far, and that its document will be written.
     pub(crate) fn mark_written(&mut self, event: EventId) {
         self.stale.remove(&event);
+        self.edited.remove(&event);
         self.unwritten.remove(&event);
     }
 
@@ -85,6 +97,17 @@ mod tests {
         assert_eq!(pending.indexed_revision(12), 10);
         pending.mark_written(ONE);
         assert_eq!((pending.indexed_revision(13), pending.next_batch(5)), (13, vec![]));
+    }
+
+    #[test]
+    fn event_stays_edited_until_a_read_succeeds() {
+        let mut pending = Pending::new(false);
+        pending.mark_edited(ONE);
+        // The read failed.
+        pending.mark_stale(ONE);
+        assert_eq!((pending.next_batch(5), pending.is_edited(ONE)), (vec![ONE], true));
+        pending.mark_written(ONE);
+        assert!(!pending.is_edited(ONE));
     }
 
     #[test]

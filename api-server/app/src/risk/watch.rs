@@ -51,11 +51,21 @@ impl Hour {
     }
 }
 
+/// Current holds, with their users and events.
+type Holds = HashMap<BookingId, (UserId, EventId)>;
+
+fn record_hold(holds: &mut Holds, booking: BookingId, user: UserId, event: EventId) {
+    if holds.len() >= ENTRIES_MAX {
+        holds.clear();
+    }
+    holds.insert(booking, (user, event));
+}
+
 #[derive(Debug)]
 pub(crate) struct Tracker {
     hour: Mutex<Hour>,
-    /// Current holds, with their users and events.
-    holds: Mutex<HashMap<BookingId, (UserId, EventId)>>,
+    /// Locked before `hour`.
+    holds: Mutex<Holds>,
 }
 
 impl Default for Tracker {
@@ -89,50 +99,46 @@ impl Tracker {
         u32::try_from(users.len()).unwrap_or(u32::MAX)
     }
 
-    /// Handles a change from the feed of a shard.
-    pub(crate) fn observe(&self, change: &Change) {
-        match &change.kind {
-            ChangeKind::SeatsHeld { event, booking, user, .. } => {
-                self.record_hold(*booking, *user, *event);
-            }
-            ChangeKind::PlacesChanged { event, booking, state: BookingState::Held, .. } => {
-                if let Some(user) = change.principal {
-                    self.record_hold(*booking, user, *event);
+    /// Handles changes from the feed of a shard. Each hold misses the processor's caches, and under one lock those
+    /// misses overlap.
+    pub(crate) fn observe(&self, changes: &[Change]) {
+        let holds = &mut *self.holds.lock().unwrap_or_else(PoisonError::into_inner);
+        for change in changes {
+            match &change.kind {
+                ChangeKind::SeatsHeld { event, booking, user, .. } => {
+                    record_hold(holds, *booking, *user, *event);
                 }
+                ChangeKind::PlacesChanged { event, booking, state: BookingState::Held, .. } => {
+                    if let Some(user) = change.principal {
+                        record_hold(holds, *booking, user, *event);
+                    }
+                }
+                ChangeKind::SeatsSold { booking, .. } => {
+                    self.record_hold_end(holds, *booking, BookingState::Confirmed);
+                }
+                ChangeKind::PlacesChanged { booking, state, .. } => {
+                    self.record_hold_end(holds, *booking, *state);
+                }
+                ChangeKind::SeatsReturned(back) => {
+                    self.record_hold_end(holds, back.booking, back.state);
+                }
+                ChangeKind::HoldsExpired(expired) => {
+                    for hold in expired {
+                        self.record_hold_end(holds, hold.booking, hold.state);
+                    }
+                }
+                _ => {}
             }
-            ChangeKind::SeatsSold { booking, .. } => {
-                self.record_hold_end(*booking, BookingState::Confirmed)
-            }
-            ChangeKind::PlacesChanged { booking, state, .. } => {
-                self.record_hold_end(*booking, *state)
-            }
-            ChangeKind::SeatsReturned(back) => self.record_hold_end(back.booking, back.state),
-            ChangeKind::HoldsExpired(holds) => {
-                holds.iter().for_each(|hold| self.record_hold_end(hold.booking, hold.state));
-            }
-            _ => {}
         }
     }
 
-    fn lock_holds(&self) -> MutexGuard<'_, HashMap<BookingId, (UserId, EventId)>> {
-        self.holds.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn record_hold(&self, booking: BookingId, user: UserId, event: EventId) {
-        let mut holds = self.lock_holds();
-        if holds.len() >= ENTRIES_MAX {
-            holds.clear();
-        }
-        holds.insert(booking, (user, event));
-    }
-
-    fn record_hold_end(&self, booking: BookingId, state: BookingState) {
+    fn record_hold_end(&self, holds: &mut Holds, booking: BookingId, state: BookingState) {
         let paid = match state {
             BookingState::Held | BookingState::Paying | BookingState::Capturing => return,
             BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => true,
             BookingState::Released | BookingState::Expired => false,
         };
-        let Some((user, event)) = self.lock_holds().remove(&booking) else { return };
+        let Some((user, event)) = holds.remove(&booking) else { return };
         let mut hour = self.current_hour();
         if let Some(at) = hour.address_by_user.get(&user).copied() {
             let (unpaid_there, paid_there) = hour.holds_by_address.entry(at).or_default();
@@ -184,9 +190,8 @@ mod tests {
             seats: seats.clone(),
             expires_ms: 1,
         };
-        tracker.observe(&change(held));
         let back = SeatsReturned { event: EVENT, booking, seats, state: ends };
-        tracker.observe(&change(ChangeKind::SeatsReturned(back)));
+        tracker.observe(&[change(held), change(ChangeKind::SeatsReturned(back))]);
     }
 
     #[tokio::test(start_paused = true)]

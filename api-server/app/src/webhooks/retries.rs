@@ -188,7 +188,7 @@ async fn send_missed_messages(app: &App, entry: &Lagging, until: Instant) -> Res
     let mut reader = Reader::new(app.clone());
     let mut feed = app.inventory.watch(*shard, to);
     while to < lag.until {
-        let batch = match tokio::time::timeout_at(until, feed.next()).await {
+        let batch = match tokio::time::timeout_at(until, feed.next_shared()).await {
             Err(_) => break,
             Ok(Ok(batch)) => batch,
             Ok(Err(WatchError::Compacted { oldest: Some(oldest) })) if oldest > to => {
@@ -201,8 +201,8 @@ async fn send_missed_messages(app: &App, entry: &Lagging, until: Instant) -> Res
             Ok(Err(error)) => return Err(Error::Unavailable { reason: error.to_string() }),
         };
         // Later changes are sent by the dispatcher, which follows the feed.
-        let missed = batch.changes.partition_point(|change| change.revision <= lag.until);
-        let changes = batch.changes.get(..missed).unwrap_or_default();
+        let missed = batch.changes().partition_point(|change| change.revision <= lag.until);
+        let changes = batch.changes().get(..missed).unwrap_or_default();
         let messages = reader.read(*shard, changes).await?.into_iter();
         let subscribed: Vec<Arc<Message>> = messages
             .filter(|(owner, it)| {
