@@ -224,7 +224,7 @@ impl Client {
         kind: Kind,
         read: fn(Reply) -> Result<T, Unreadable>,
     ) -> impl Future<Output = Result<Answered<T>, Error>> {
-        let call = self.call(slot, Box::new(wire::command(principal.into(), key, kind)));
+        let call = self.call(slot, &wire::command(principal.into(), key, kind));
         async move {
             let (answer, at) = call.await?;
             let reply = match answer.body {

@@ -6,13 +6,14 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{NodeId, Slot, v1};
 use rowlock_tls::{Expiry, Files, Tls};
 use tokio::time::Instant;
 
-use crate::connection::{Connection, endpoint};
+use crate::connection::{Attempt, Connection, endpoint};
 use crate::error::Error;
 use crate::freshness::Freshness;
 use crate::route::{Outcome, Route, Step};
@@ -33,6 +34,25 @@ const CONNECT_PAUSE: Duration = Duration::from_millis(50);
 
 /// An answer that is a reply to a command, or the result of a query.
 type Decided = Box<v1::Answer>;
+
+/// A call, encoded once for all its attempts.
+struct Request {
+    slot: Slot,
+    body: Bytes,
+    is_command: bool,
+    /// True for a query that any replica may answer.
+    read_by_any: bool,
+}
+
+impl Request {
+    fn new(slot: Slot, body: &v1::call::Body) -> Self {
+        let mut encoded = Vec::with_capacity(body.encoded_len());
+        body.encode(&mut encoded);
+        let is_command = matches!(body, v1::call::Body::Command(_));
+        let read_by_any = matches!(body, v1::call::Body::Query(query) if query.stale);
+        Self { slot, body: encoded.into(), is_command, read_by_any }
+    }
+}
 
 /// Settings for connecting to a cluster.
 #[derive(Clone, Debug)]
@@ -241,16 +261,17 @@ impl Client {
     pub(crate) fn call(
         &self,
         slot: Slot,
-        body: Box<v1::call::Body>,
+        body: &v1::call::Body,
     ) -> BoxFuture<'_, Result<(Decided, Position), Error>> {
+        let request = Request::new(slot, body);
+        // Boxed, because it is larger than the rest of the future, and few calls have it.
+        let mut traced = followed().map(|followed| Box::new((followed.begin(body), followed)));
         Box::pin(async move {
-            let followed = followed();
-            let mut called = followed.as_ref().map(|it| it.begin(&body));
-            let answer = self.repeat(slot, &body, called.as_mut()).await;
-            if matches!(*body, v1::call::Body::Command(_)) {
+            let answer = self.repeat(&request, traced.as_mut().map(|it| &mut it.0)).await;
+            if request.is_command {
                 self.inner.freshness.record_write(slot);
             }
-            if let (Some(followed), Some(called)) = (followed, called) {
+            if let Some((called, followed)) = traced.map(|it| *it) {
                 followed.end(called, answer.as_ref().err());
             }
             answer
@@ -259,18 +280,14 @@ impl Client {
 
     async fn repeat(
         &self,
-        slot: Slot,
-        body: &v1::call::Body,
+        request: &Request,
         mut called: Option<&mut Called>,
     ) -> Result<(Decided, Position), Error> {
-        let mut route = match body {
-            v1::call::Body::Command(_) => Route::of_command(),
-            v1::call::Body::Query(_) => Route::of_query(),
-        };
-        let deadline = Instant::now() + self.call_timeout;
-        let mut read_by_any = matches!(body, v1::call::Body::Query(query) if query.stale);
+        let &Request { slot, ref body, is_command, mut read_by_any } = request;
+        let mut route = if is_command { Route::of_command() } else { Route::of_query() };
+        let mut now = Instant::now();
+        let deadline = now + self.call_timeout;
         loop {
-            let now = Instant::now();
             if now >= deadline {
                 return Err(route.end(false));
             }
@@ -281,18 +298,17 @@ impl Client {
                 true => map.follower(shard, slot),
                 false => None,
             };
-            let attempt = if follower.is_some() { FOLLOWER_TIMEOUT } else { ATTEMPT_TIMEOUT };
-            let until = deadline.min(now + attempt);
+            let timeout = if follower.is_some() { FOLLOWER_TIMEOUT } else { ATTEMPT_TIMEOUT };
+            let until = deadline.min(now + timeout);
             let timeout_ms = u32::try_from((until - now).as_millis()).unwrap_or(u32::MAX).max(1);
             let node = follower.unwrap_or_else(|| map.guess(shard));
-            let call = Box::new(v1::Call {
-                id: 0,
+            let attempt = Attempt {
                 slot: u32::from(slot.number()),
                 timeout_ms,
                 trace: called.as_deref_mut().map(Called::attempt),
-                body: Some(body.clone()),
-            });
-            let answer = node.connection.call(call, until).await;
+                body: body.clone(),
+            };
+            let answer = node.connection.call(attempt, until).await;
             if let (Some(called), Ok(answer)) = (called.as_deref_mut(), &answer) {
                 called.hear(answer);
             }
@@ -339,6 +355,7 @@ impl Client {
             if !pause.is_zero() {
                 tokio::time::sleep(pause).await;
             }
+            now = Instant::now();
         }
     }
 
@@ -349,7 +366,8 @@ impl Client {
     }
 
     async fn refetch_by(&self, stale: &Arc<ShardMap>, deadline: Instant) {
-        if tokio::time::timeout_at(deadline, self.refetch(stale)).await.is_err() {
+        // Boxed, or the future of every call would have room for a whole handshake.
+        if Box::pin(tokio::time::timeout_at(deadline, self.refetch(stale))).await.is_err() {
             tracing::debug!("no time left to fetch the map");
         }
     }

@@ -275,8 +275,7 @@ impl Client {
             self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
         let stale = stale || age_max_ms.is_some();
         let mut query = v1::Query { stale, age_max_ms, kind: Some(kind) };
-        let ask =
-            |query: &v1::Query| self.call(slot, Box::new(v1::call::Body::Query(query.clone())));
+        let ask = |query: &v1::Query| self.call(slot, &v1::call::Body::Query(query.clone()));
         let (mut answer, mut at) = ask(&query).await?;
         if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
             if self.freshness().is_behind(slot, at.revision) {

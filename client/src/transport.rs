@@ -9,12 +9,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::{Stream, TryStreamExt as _};
+use prost::Message as _;
 use rowlock_proto::v1;
 use tokio::time::Instant;
 pub use tonic::Status;
 
 pub use crate::connection::Broken;
-use crate::connection::Connection;
+use crate::connection::{Attempt, Connection};
 
 /// Future that a [`Transport`] returns.
 pub type Carried<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -57,6 +58,12 @@ pub trait Transport: Debug + Send + Sync {
     fn watch(&self, addr: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>>;
 }
 
+fn decoded(attempt: Attempt) -> v1::Call {
+    let (mut call, body) = attempt.into_parts(0);
+    call.merge(body).expect("this client has encoded the body");
+    call
+}
+
 /// The connection to one node.
 #[derive(Debug)]
 pub(crate) enum Link {
@@ -68,13 +75,14 @@ impl Link {
     /// One attempt of a call.
     pub(crate) async fn call(
         &self,
-        call: Box<v1::Call>,
+        attempt: Attempt,
         deadline: Instant,
     ) -> Result<Box<v1::Answer>, Broken> {
         match self {
-            Self::Stream(connection) => connection.call(call, deadline).await,
+            Self::Stream(connection) => connection.call(attempt, deadline).await,
             Self::Carried(transport, addr) => {
-                transport.call(addr, *call, deadline).await.map(Box::new)
+                let answer = transport.call(addr, decoded(attempt), deadline);
+                answer.await.map(Box::new)
             }
         }
     }

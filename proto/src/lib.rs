@@ -1,10 +1,10 @@
 //! The wire contract of Rowlock: what every other crate, and every other program, agrees on.
 //!
-//! Owns: the protobuf messages and services (`v1`) and conversions from and to them (`wire`), both with the feature
-//! `grpc`; the ids and how they are written ([`ids`]), slots ([`shard`]), the error codes ([`error_code`]), the states
-//! of a booking ([`BookingState`]), in which steps money is charged ([`currency`]), the bytes of a seat map
-//! ([`seat_map`]) and of a backup's files ([`backup`]), the names by which programs are told what to log ([`log`]), and
-//! the versions of clusters ([`version`]) and programs ([`build`]).
+//! Owns: the protobuf messages and services (`v1`), conversions from and to them (`wire`) and encoded batches of calls
+//! (`batch`), all with the feature `grpc`; the ids and how they are written ([`ids`]), slots ([`shard`]), the error
+//! codes ([`error_code`]), the states of a booking ([`BookingState`]), in which steps money is charged ([`currency`]),
+//! the bytes of a seat map ([`seat_map`]) and of a backup's files ([`backup`]), the names by which programs are told
+//! what to log ([`log`]), and the versions of clusters ([`version`]) and programs ([`build`]).
 //! Must not: depend on anything of ours but the derive macros, or open files and connections.
 //!
 //! Invariants:
@@ -13,6 +13,8 @@
 //!   them in place.
 
 pub mod backup;
+#[cfg(feature = "grpc")]
+pub mod batch;
 mod booking_state;
 pub mod build;
 pub mod currency;

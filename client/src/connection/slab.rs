@@ -28,31 +28,38 @@ impl<T> Slab<T> {
         let place = &mut self.places[index as usize];
         place.uses = place.uses.wrapping_add(1);
         place.item = Some(item);
-        u64::from(place.uses) << 32 | u64::from(index)
+        id_of(index, place.uses)
     }
 
-    #[expect(clippy::cast_possible_truncation, reason = "the id is cut into its halves")]
+    pub(super) fn get_mut(&mut self, id: u64) -> Option<&mut T> {
+        self.place(id)?.item.as_mut()
+    }
+
     pub(super) fn remove(&mut self, id: u64) -> Option<T> {
-        let index = id as u32;
-        let place = self.places.get_mut(index as usize)?;
-        if u64::from(place.uses) != id >> 32 {
-            return None;
-        }
-        let item = place.item.take()?;
-        self.free.push(index);
+        let item = self.place(id)?.item.take()?;
+        self.free.push(index_of(id));
         Some(item)
     }
 
-    pub(super) fn drain(&mut self) -> Vec<T> {
-        let mut items = Vec::new();
-        for (index, place) in (0_u32..).zip(&mut self.places) {
-            if let Some(item) = place.item.take() {
-                self.free.push(index);
-                items.push(item);
-            }
-        }
-        items
+    /// Returns all items with their ids.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
+        let places = (0..).zip(&self.places);
+        places.filter_map(|(index, place)| Some((id_of(index, place.uses), place.item.as_ref()?)))
     }
+
+    fn place(&mut self, id: u64) -> Option<&mut Place<T>> {
+        let index = index_of(id);
+        self.places.get_mut(index as usize).filter(|place| id_of(index, place.uses) == id)
+    }
+}
+
+fn id_of(index: u32, uses: u32) -> u64 {
+    u64::from(uses) << 32 | u64::from(index)
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "the index is the lower half")]
+fn index_of(id: u64) -> u32 {
+    id as u32
 }
 
 #[cfg(test)]
@@ -67,7 +74,9 @@ mod tests {
         let second = slab.insert("second");
         assert_ne!(first, second);
         assert_eq!(slab.remove(first), None);
-        assert_eq!(slab.drain(), ["second"]);
+        assert_eq!(slab.get_mut(first), None);
+        assert!(slab.iter().eq([(second, &"second")]));
+        assert_eq!(slab.remove(second), Some("second"));
         assert_eq!(slab.remove(second), None);
     }
 }
