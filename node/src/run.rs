@@ -454,6 +454,7 @@ impl Core {
                 .tcp_nodelay(true)
                 .initial_stream_window_size(net::WINDOW_BYTES)
                 .initial_connection_window_size(net::WINDOW_BYTES)
+                .max_frame_size(rowlock_proto::batch::FRAME_BYTES_MAX)
                 .layer(authorize)
                 .add_service(inventory)
                 .add_service(cluster)

@@ -1,9 +1,8 @@
 //! Audit log of the commands that an operator sends on the `Exchange` stream. They are counted by kind, since an import
 //! sends thousands.
 
-use std::collections::HashMap;
 use std::mem::{Discriminant, discriminant};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rowlock_proto::v1;
@@ -23,11 +22,12 @@ pub(crate) struct CommandAudit {
     counts: Mutex<Counts>,
 }
 
+/// The commands since the last log line.
 #[derive(Debug)]
-struct Counts {
+pub(crate) struct Counts {
     since: Instant,
-    /// Number of commands by kind, with the kind's name.
-    commands: HashMap<Discriminant<v1::command::Kind>, (String, u64)>,
+    /// Number of commands by kind, with the kind's name. A stream has few kinds.
+    commands: Vec<(Discriminant<v1::command::Kind>, String, u64)>,
     queries: u64,
     done: u64,
     refused: u64,
@@ -35,8 +35,29 @@ struct Counts {
 
 impl Counts {
     fn new() -> Self {
-        let (commands, since) = (HashMap::new(), Instant::now());
-        Self { since, commands, queries: 0, done: 0, refused: 0 }
+        Self { since: Instant::now(), commands: Vec::new(), queries: 0, done: 0, refused: 0 }
+    }
+
+    pub(crate) fn record_call(&mut self, call: &v1::Call) {
+        match &call.body {
+            Some(v1::call::Body::Command(v1::Command { kind: Some(kind), .. })) => {
+                let key = discriminant(kind);
+                match self.commands.iter_mut().find(|(known, ..)| *known == key) {
+                    Some((.., count)) => *count += 1,
+                    None => self.commands.push((key, name(kind), 1)),
+                }
+            }
+            Some(v1::call::Body::Query(_)) => self.queries += 1,
+            Some(v1::call::Body::Command(_)) | None => {}
+        }
+    }
+
+    pub(crate) fn record_answer(&mut self, answer: &v1::Answer) {
+        match &answer.body {
+            Some(v1::answer::Body::Reply(_)) => self.done += 1,
+            Some(v1::answer::Body::Refusal(_)) => self.refused += 1,
+            Some(v1::answer::Body::Result(_) | v1::answer::Body::Retry(_)) | None => {}
+        }
     }
 }
 
@@ -49,37 +70,24 @@ impl CommandAudit {
         is_operator.then(|| Arc::new(Self { caller: caller.clone(), counts }))
     }
 
-    pub(crate) fn record_call(&self, call: &v1::Call) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Locks the counts for a batch of calls. They are logged and reset first if that is due.
+    pub(crate) fn for_calls(&self) -> MutexGuard<'_, Counts> {
+        let mut counts = self.for_answers();
         if counts.since.elapsed() >= INTERVAL {
-            let counts = std::mem::replace(&mut *counts, Counts::new());
-            self.log(&counts);
+            self.log(&std::mem::replace(&mut *counts, Counts::new()));
         }
-        match &call.body {
-            Some(v1::call::Body::Command(v1::Command { kind: Some(kind), .. })) => {
-                let count = counts.commands.entry(discriminant(kind));
-                count.or_insert_with(|| (name(kind), 0)).1 += 1;
-            }
-            Some(v1::call::Body::Query(_)) => counts.queries += 1,
-            Some(v1::call::Body::Command(_)) | None => {}
-        }
+        counts
     }
 
-    pub(crate) fn record_answers(&self, answers: &[v1::Answer]) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        for answer in answers {
-            match &answer.body {
-                Some(v1::answer::Body::Reply(_)) => counts.done += 1,
-                Some(v1::answer::Body::Refusal(_)) => counts.refused += 1,
-                Some(v1::answer::Body::Result(_) | v1::answer::Body::Retry(_)) | None => {}
-            }
-        }
+    /// Locks the counts for a batch of answers.
+    pub(crate) fn for_answers(&self) -> MutexGuard<'_, Counts> {
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn log(&self, counts: &Counts) {
         let Counts { since: _, commands, queries, done, refused } = counts;
         let mut asked: Vec<_> =
-            commands.values().map(|(name, count)| format!("{name} {count}")).collect();
+            commands.iter().map(|(_, name, count)| format!("{name} {count}")).collect();
         asked.sort_unstable();
         let asked = asked.join(", ");
         tracing::info!(

@@ -72,7 +72,8 @@ pub(crate) struct Position {
 #[derive(Debug)]
 pub(crate) enum Body {
     Reply(Reply),
-    Found(Found),
+    /// Boxed, so that the answers to commands stay small.
+    Found(Box<Found>),
     Refusal(Refusal),
     Retry(Retry),
 }
@@ -118,7 +119,11 @@ impl AnswerTo {
 
 /// Sender of answers to a client's stream, shared by all its calls.
 #[derive(Clone, Debug)]
-pub(crate) struct Connection {
+pub(crate) struct Connection(Arc<AnswerSender>);
+
+/// Each call has a clone of the connection, which this keeps at one pointer and one counter.
+#[derive(Debug)]
+struct AnswerSender {
     sender: mpsc::UnboundedSender<Answer>,
     waiting: Arc<AtomicUsize>,
 }
@@ -134,19 +139,20 @@ pub(crate) struct Answers {
 pub(crate) fn connection() -> (Connection, Answers) {
     let (sender, receiver) = mpsc::unbounded_channel();
     let waiting = Arc::new(AtomicUsize::new(0));
-    (Connection { sender, waiting: Arc::clone(&waiting) }, Answers { receiver, waiting })
+    let sender = AnswerSender { sender, waiting: Arc::clone(&waiting) };
+    (Connection(Arc::new(sender)), Answers { receiver, waiting })
 }
 
 impl Connection {
     pub(crate) fn send(&self, answer: Answer) {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
+        self.0.waiting.fetch_add(1, Ordering::Relaxed);
         // The stream may have ended: then the answer is dropped.
-        drop(self.sender.send(answer));
+        drop(self.0.sender.send(answer));
     }
 
     /// Returns the number of answers that the client has not received yet.
     pub(crate) fn waiting(&self) -> usize {
-        self.waiting.load(Ordering::Relaxed)
+        self.0.waiting.load(Ordering::Relaxed)
     }
 }
 

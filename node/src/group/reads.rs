@@ -214,7 +214,7 @@ pub(super) fn answer(
         age_ms: age,
     };
     let body = match found {
-        Ok(found) => Body::Found(found),
+        Ok(found) => Body::Found(Box::new(found)),
         Err(code) => Body::Refusal(Refusal::of(code)),
     };
     answer_to.send(Answer { id, at: Some(at), body });

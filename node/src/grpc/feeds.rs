@@ -10,6 +10,7 @@ use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes};
 use prost::Message as _;
+use rowlock_proto::batch::EXCHANGE;
 use rowlock_proto::v1;
 use rowlock_proto::v1::inventory_server::InventoryServer;
 use tonic::body::Body;
@@ -19,6 +20,7 @@ use tonic::server::{Grpc, NamedService, ServerStreamingService};
 use tonic::{Request, Response, Status};
 use tonic_prost::ProstDecoder;
 
+use super::exchange;
 use super::inventory::{BoxStream, Service};
 use crate::group::FeedBatch;
 use crate::net::MESSAGE_BYTES_MAX;
@@ -79,7 +81,7 @@ impl Encoder for FeedCodec {
     }
 }
 
-/// Implements all of `Inventory`: the feeds itself, and all other calls by the generated server.
+/// Implements all of `Inventory`: the feeds itself, `Exchange` by [`exchange`], and all other calls by the generated server.
 #[derive(Clone, Debug)]
 pub(crate) struct Feeds {
     service: Service,
@@ -109,6 +111,10 @@ impl tower::Service<http::Request<Body>> for Feeds {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        if request.uri().path() == EXCHANGE {
+            let service = self.service.clone();
+            return Box::pin(async move { Ok(exchange::serve(service, request).await) });
+        }
         if request.uri().path() != WATCH {
             return self.others.call(request);
         }

@@ -1,6 +1,6 @@
 //! The `Inventory` service: the path of all traffic.
 
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,20 +18,10 @@ use super::command::malformed;
 use super::feeds::FeedMessage;
 use super::{command, query, reply};
 use crate::access::CommandAudit;
-use crate::group::{
-    Answer, AnswerTo, Answers, Body, Call, Connection, Consistency, Feed, Group, Groups, Retry,
-    Trace, connection,
-};
-use crate::meta::{CurrentMap, Replica, Shard};
+use crate::group::{Answer, AnswerTo, Body, Call, Consistency, Feed, Group, Groups, Retry, Trace};
+use crate::meta::{CurrentMap, Map, Replica, Shard};
 use rowlock_types::Refusal;
 
-/// Answers of one message.
-const ANSWERS_PER_BATCH_MAX: usize = 1024;
-/// A message of at least this size takes no further answer: a client reads messages of 32 MiB at most, and one that it
-/// can't read ends all calls of its stream.
-const BATCH_BYTES_MAX: usize = 4 << 20;
-/// Answers that a client may leave unread before its stream is ended.
-const ANSWERS_WAITING_MAX: usize = 65_536;
 /// Default timeout of a call, and the longest that one may ask for.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
 const TIMEOUT_MAX: Duration = Duration::from_secs(60);
@@ -58,70 +48,14 @@ impl Service {
         self.groups.get(shard).filter(|group| !group.has_left())
     }
 
-    /// Passes one call to its group. Never waits; the answer goes to `answer_to`.
-    fn take(&self, call: v1::Call, now: Instant, answer_to: AnswerTo) {
-        let (id, bytes) = (call.id, call.encoded_len());
-        let timeout = match call.timeout_ms {
-            0 => TIMEOUT_DEFAULT,
-            ms => Duration::from_millis(ms.into()).min(TIMEOUT_MAX),
-        };
-        let deadline = now + timeout;
-        let slot = u16::try_from(call.slot).ok().and_then(Slot::new);
-        let Some(slot) = slot else {
-            return refuse(id, answer_to, malformed("there is no such slot"));
-        };
+    /// Returns the group that takes calls for a shard, or the answer to them.
+    fn group_for_calls(&self, shard: ShardId) -> Result<Arc<Group>, Retry> {
+        let unavailable = Retry::Unavailable { after_ms: STOPPING_RETRY_MS };
         if self.stopping.load(Ordering::Relaxed) {
-            let retry = Retry::Unavailable { after_ms: STOPPING_RETRY_MS };
-            return answer_to.send(Answer { id, at: None, body: Body::Retry(retry) });
+            return Err(unavailable);
         }
-        let shard = self.map.borrow().shard_of(slot);
-        let Some(group) = self.group(shard) else {
-            let body = Body::Retry(Retry::WrongNode);
-            return answer_to.send(Answer { id, at: None, body });
-        };
-        if !group.condition().serves_clients() {
-            let retry = Retry::Unavailable { after_ms: STOPPING_RETRY_MS };
-            return answer_to.send(Answer { id, at: None, body: Body::Retry(retry) });
-        }
-        let trace = call.trace.and_then(|wire| trace(*wire));
-        match call.body {
-            Some(v1::call::Body::Command(command)) => match command::decode(command) {
-                Ok(body) => group.propose(Call {
-                    id,
-                    bytes,
-                    body,
-                    since: now,
-                    deadline,
-                    event_loaded: false,
-                    answer_to,
-                    trace,
-                }),
-                Err(refusal) => {
-                    group.count_unreadable();
-                    refuse(id, answer_to, refusal)
-                }
-            },
-            Some(v1::call::Body::Query(query)) => {
-                let fresh = Consistency::of(&query);
-                match query::decode(query) {
-                    Ok(body) => {
-                        let call = Call {
-                            id,
-                            bytes,
-                            body,
-                            since: now,
-                            deadline,
-                            event_loaded: false,
-                            answer_to,
-                            trace,
-                        };
-                        group.query(call, fresh)
-                    }
-                    Err(refusal) => refuse(id, answer_to, refusal),
-                }
-            }
-            None => refuse(id, answer_to, malformed("a call is a command or a query")),
-        }
+        let group = self.group(shard).ok_or(Retry::WrongNode)?;
+        if group.condition().serves_clients() { Ok(group) } else { Err(unavailable) }
     }
 
     fn map_reply(&self) -> v1::ClusterMap {
@@ -178,6 +112,87 @@ impl Service {
     }
 }
 
+/// Passes the calls of one message to their groups. It must not be kept across an `await`, since it remembers the map
+/// and a group.
+pub(super) struct Intake<'a> {
+    service: &'a Service,
+    map: Arc<Map>,
+    now: Instant,
+    /// The shard of the last call, which the next one usually has too.
+    last: Option<(ShardId, Result<Arc<Group>, Retry>)>,
+}
+
+impl<'a> Intake<'a> {
+    pub(super) fn new(service: &'a Service, now: Instant) -> Self {
+        Self { service, map: Arc::clone(&service.map.borrow()), now, last: None }
+    }
+
+    /// Passes on one call, which came in so many `bytes`. Never waits; the answer goes to `answer_to`.
+    pub(super) fn take(&mut self, call: v1::Call, bytes: usize, answer_to: AnswerTo) {
+        let id = call.id;
+        let timeout = match call.timeout_ms {
+            0 => TIMEOUT_DEFAULT,
+            ms => Duration::from_millis(ms.into()).min(TIMEOUT_MAX),
+        };
+        let (since, deadline) = (self.now, self.now + timeout);
+        let slot = u16::try_from(call.slot).ok().and_then(Slot::new);
+        let Some(slot) = slot else {
+            return refuse(id, answer_to, malformed("there is no such slot"));
+        };
+        let group = match self.group_of(slot) {
+            Ok(group) => group,
+            Err(retry) => {
+                return answer_to.send(Answer { id, at: None, body: Body::Retry(*retry) });
+            }
+        };
+        let (trace, event_loaded) = (call.trace.and_then(|wire| trace(*wire)), false);
+        match call.body {
+            Some(v1::call::Body::Command(command)) => match command::decode(command) {
+                Ok(body) => group.propose(Call {
+                    id,
+                    bytes,
+                    body,
+                    since,
+                    deadline,
+                    event_loaded,
+                    answer_to,
+                    trace,
+                }),
+                Err(refusal) => {
+                    group.count_unreadable();
+                    refuse(id, answer_to, refusal)
+                }
+            },
+            Some(v1::call::Body::Query(query)) => {
+                let fresh = Consistency::of(&query);
+                match query::decode(query) {
+                    Ok(body) => {
+                        let call = Call {
+                            id,
+                            bytes,
+                            body,
+                            since,
+                            deadline,
+                            event_loaded,
+                            answer_to,
+                            trace,
+                        };
+                        group.query(call, fresh)
+                    }
+                    Err(refusal) => refuse(id, answer_to, refusal),
+                }
+            }
+            None => refuse(id, answer_to, malformed("a call is a command or a query")),
+        }
+    }
+
+    fn group_of(&mut self, slot: Slot) -> &Result<Arc<Group>, Retry> {
+        let shard = self.map.shard_of(slot);
+        self.last.take_if(|(last, _)| *last != shard);
+        &self.last.get_or_insert_with(|| (shard, self.service.group_for_calls(shard))).1
+    }
+}
+
 fn refuse(id: u64, answer_to: AnswerTo, refusal: Refusal) {
     answer_to.send(Answer { id, at: None, body: Body::Refusal(refusal) });
 }
@@ -195,38 +210,27 @@ impl Inventory for Service {
     type ExchangeStream = BoxStream<v1::AnswerBatch>;
     type WatchStream = BoxStream<v1::WatchBatch>;
 
+    /// Clients are served by [`super::exchange`].
     async fn exchange(
         &self,
-        request: Request<Streaming<v1::CallBatch>>,
+        _request: Request<Streaming<v1::CallBatch>>,
     ) -> Result<Response<Self::ExchangeStream>, Status> {
-        let (connection, answers) = connection();
-        let audit = CommandAudit::of(&request);
-        tokio::spawn(calls(self.clone(), request.into_inner(), connection, audit.clone()));
-        let map = self.map.clone();
-        let buffer = Vec::with_capacity(ANSWERS_PER_BATCH_MAX);
-        let start = (answers, map, buffer, audit);
-        let batches = stream::unfold(start, |(mut answers, map, mut buffer, audit)| async move {
-            let batch = next_answers(&mut answers, &map, &mut buffer).await?;
-            if let Some(audit) = &audit {
-                audit.record_answers(&batch.answers);
-            }
-            Some((Ok(batch), (answers, map, buffer, audit)))
-        });
-        Ok(Response::new(Box::pin(batches)))
+        Err(Status::unimplemented("streams of calls are not served by the generated server"))
     }
 
     async fn execute(&self, request: Request<v1::Call>) -> Result<Response<v1::Answer>, Status> {
         let (sender, answer) = oneshot::channel();
         let (audit, call) = (CommandAudit::of(&request), request.into_inner());
         if let Some(audit) = &audit {
-            audit.record_call(&call);
+            audit.for_calls().record_call(&call);
         }
-        self.take(call, Instant::now(), AnswerTo::One(sender));
+        let bytes = call.encoded_len();
+        Intake::new(self, Instant::now()).take(call, bytes, AnswerTo::One(sender));
         // A call is dropped without an answer only after a failure, and its outcome is unknown.
         let answer = answer.await.map_err(|_| Status::internal("the call was dropped"))?;
         let answer = reply::answer(answer, &self.map.borrow());
         if let Some(audit) = &audit {
-            audit.record_answers(std::slice::from_ref(&answer));
+            audit.for_answers().record_answer(&answer);
         }
         Ok(Response::new(answer))
     }
@@ -245,88 +249,5 @@ impl Inventory for Service {
         _request: Request<v1::GetMapRequest>,
     ) -> Result<Response<v1::ClusterMap>, Status> {
         Ok(Response::new(self.map_reply()))
-    }
-}
-
-/// Reads a client's calls until its stream ends.
-async fn calls(
-    service: Service,
-    mut batches: Streaming<v1::CallBatch>,
-    connection: Connection,
-    audit: Option<Arc<CommandAudit>>,
-) {
-    let mut shutdown = pin!(service.shutdown.clone().cancelled_owned());
-    loop {
-        let next = tokio::select! {
-            next = batches.message() => next,
-            () = &mut shutdown => return,
-        };
-        let Ok(Some(batch)) = next else { return };
-        if connection.waiting() > ANSWERS_WAITING_MAX {
-            tracing::warn!("a client does not read its answers; stream ended");
-            return;
-        }
-        let now = Instant::now();
-        for call in batch.calls {
-            if let Some(audit) = &audit {
-                audit.record_call(&call);
-            }
-            service.take(call, now, AnswerTo::Connection(connection.clone()));
-        }
-    }
-}
-
-/// Returns the answers that are ready, in one message of a bounded size. Those that are left in `buffer` come in the
-/// next.
-async fn next_answers(
-    answers: &mut Answers,
-    map: &CurrentMap,
-    buffer: &mut Vec<Answer>,
-) -> Option<v1::AnswerBatch> {
-    if buffer.is_empty() && answers.take(buffer, ANSWERS_PER_BATCH_MAX).await == 0 {
-        return None;
-    }
-    let map = map.borrow();
-    let answers = take_fitting(buffer, |answer| reply::answer(answer, &map));
-    Some(v1::AnswerBatch { answers })
-}
-
-/// Takes the first answers, as many as fit one message together.
-fn take_fitting(ready: &mut Vec<Answer>, write: impl Fn(Answer) -> v1::Answer) -> Vec<v1::Answer> {
-    let mut bytes = 0;
-    let mut fitting = Vec::with_capacity(ready.len());
-    let mut rest = ready.drain(..);
-    while bytes < BATCH_BYTES_MAX
-        && let Some(answer) = rest.next()
-    {
-        let answer = write(answer);
-        bytes += answer.encoded_len();
-        fitting.push(answer);
-    }
-    let rest: Vec<_> = rest.collect();
-    ready.extend(rest);
-    fitting
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Many ask for the seats of a stadium at once, and are answered at once.
-    #[test]
-    fn large_answers_come_in_messages_that_a_client_reads() {
-        let answer = |id| Answer { id, at: None, body: Body::Retry(Retry::WrongNode) };
-        let mut ready: Vec<Answer> = (0..100).map(answer).collect();
-        let large = |Answer { id, .. }| {
-            let refusal = v1::Refusal { detail: "x".repeat(1 << 20), ..v1::Refusal::default() };
-            v1::Answer { id, at: None, body: Some(v1::answer::Body::Refusal(refusal)) }
-        };
-        let mut seen = Vec::new();
-        while !ready.is_empty() {
-            let answers = take_fitting(&mut ready, large);
-            seen.extend(answers.iter().map(|answer| answer.id));
-            assert!(v1::AnswerBatch { answers }.encoded_len() < 2 * BATCH_BYTES_MAX);
-        }
-        assert!(seen.into_iter().eq(0..100));
     }
 }

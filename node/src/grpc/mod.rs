@@ -8,6 +8,7 @@ mod change_bytes;
 mod cluster;
 mod command;
 mod diagnosis;
+mod exchange;
 mod feeds;
 mod inventory;
 mod log_archive;

@@ -21,7 +21,7 @@ pub(super) fn answer(answer: Answer, map: &Map) -> v1::Answer {
     use v1::answer::Body as Wire;
     let body = match answer.body {
         Body::Reply(done) => Wire::Reply(v1::Reply { kind: done.into_wire() }),
-        Body::Found(found) => Wire::Result(found_reply(found)),
+        Body::Found(found) => Wire::Result(found_reply(*found)),
         Body::Refusal(refused) => Wire::Refusal(refused.into_wire()),
         Body::Retry(again) => Wire::Retry(retry(again, map)),
     };

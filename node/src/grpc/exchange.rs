@@ -1,0 +1,173 @@
+//! `Inventory.Exchange`: a client's stream of calls, and the stream of their answers.
+//!
+//! The generated server would hold whole batches of decoded calls and answers. Here each call is decoded just before
+//! it is queued, and each answer is encoded as soon as it is converted: see [`rowlock_proto::batch`].
+//!
+//! A call that is not valid protobuf ends the stream. The calls before it are still answered.
+
+use std::future::{Ready, ready};
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures_util::stream;
+use prost::{DecodeError, Message as _};
+use rowlock_proto::{batch, v1};
+use tokio::time::Instant;
+use tonic::body::Body;
+use tonic::codegen::http;
+use tonic::server::{Grpc, StreamingService};
+use tonic::{Request, Response, Status, Streaming};
+
+use super::inventory::{BoxStream, Intake, Service};
+use super::reply;
+use crate::access::CommandAudit;
+use crate::group::{Answer, AnswerTo, Answers, Connection, connection};
+use crate::meta::CurrentMap;
+use crate::net::MESSAGE_BYTES_MAX;
+
+/// Answers of one message.
+const ANSWERS_PER_BATCH_MAX: usize = 1024;
+/// Answers that a client may leave unread before its stream is ended.
+const ANSWERS_WAITING_MAX: usize = 65_536;
+
+/// Serves one stream.
+pub(super) async fn serve(service: Service, request: http::Request<Body>) -> http::Response<Body> {
+    let mut grpc = Grpc::new(batch::Codec)
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX);
+    grpc.streaming(Exchange(service), request).await
+}
+
+struct Exchange(Service);
+
+impl StreamingService<batch::Incoming> for Exchange {
+    type Response = batch::Outgoing;
+    type ResponseStream = BoxStream<batch::Outgoing>;
+    type Future = Ready<Result<Response<Self::ResponseStream>, Status>>;
+
+    fn call(&mut self, request: Request<Streaming<batch::Incoming>>) -> Self::Future {
+        let (connection, answers) = connection();
+        let audit = CommandAudit::of(&request);
+        tokio::spawn(read_calls(self.0.clone(), request.into_inner(), connection, audit.clone()));
+        let writer = AnswerWriter { answers, ready: Vec::new(), map: self.0.map.clone(), audit };
+        let batches = stream::unfold(writer, |mut writer| async move {
+            let batch = writer.next_batch().await?;
+            Some((Ok(batch), writer))
+        });
+        ready(Ok(Response::new(Box::pin(batches))))
+    }
+}
+
+/// Reads a client's calls until its stream ends.
+async fn read_calls(
+    service: Service,
+    mut batches: Streaming<batch::Incoming>,
+    connection: Connection,
+    audit: Option<Arc<CommandAudit>>,
+) {
+    let mut shutdown = pin!(service.shutdown.clone().cancelled_owned());
+    loop {
+        let next = tokio::select! {
+            next = batches.message() => next,
+            () = &mut shutdown => return,
+        };
+        let Ok(Some(batch)) = next else { return };
+        if connection.waiting() > ANSWERS_WAITING_MAX {
+            tracing::warn!("a client does not read its answers; stream ended");
+            return;
+        }
+        if take_calls(&service, batch, &connection, audit.as_deref()).is_err() {
+            return;
+        }
+    }
+}
+
+fn take_calls(
+    service: &Service,
+    batch: batch::Incoming,
+    connection: &Connection,
+    audit: Option<&CommandAudit>,
+) -> Result<(), DecodeError> {
+    let mut intake = Intake::new(service, Instant::now());
+    let mut counts = audit.map(CommandAudit::for_calls);
+    for message in batch.messages {
+        let bytes = message.len();
+        let mut call = v1::Call::default();
+        call.merge(message)?;
+        if let Some(counts) = &mut counts {
+            counts.record_call(&call);
+        }
+        intake.take(call, bytes, AnswerTo::Connection(connection.clone()));
+    }
+    Ok(())
+}
+
+/// Turns the answers for one stream into messages.
+struct AnswerWriter {
+    answers: Answers,
+    /// Answers that did not fit the last message.
+    ready: Vec<Answer>,
+    map: CurrentMap,
+    audit: Option<Arc<CommandAudit>>,
+}
+
+impl AnswerWriter {
+    /// Returns the answers that are ready, in one message of a bounded size. The proposer runs on this thread, so all
+    /// answers of an entry are ready at once.
+    async fn next_batch(&mut self) -> Option<batch::Outgoing> {
+        let Self { answers, ready, map, audit } = self;
+        if ready.is_empty() && answers.take(ready, ANSWERS_PER_BATCH_MAX).await == 0 {
+            return None;
+        }
+        let map = map.borrow();
+        let mut counts = audit.as_deref().map(CommandAudit::for_answers);
+        Some(take_fitting(ready, |answer, batch| {
+            let answer = reply::answer(answer, &map);
+            if let Some(counts) = &mut counts {
+                counts.record_answer(&answer);
+            }
+            batch.push(&answer, &[]);
+        }))
+    }
+}
+
+/// Writes the first answers, as many as fit one message together.
+fn take_fitting(
+    ready: &mut Vec<Answer>,
+    mut write: impl FnMut(Answer, &mut batch::Outgoing),
+) -> batch::Outgoing {
+    let mut batch = batch::Outgoing::with_capacity(ready.len());
+    let mut rest = ready.drain(..);
+    while !batch.is_full()
+        && let Some(answer) = rest.next()
+    {
+        write(answer, &mut batch);
+    }
+    let rest: Vec<_> = rest.collect();
+    ready.extend(rest);
+    batch
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::group::{self, Retry};
+
+    /// Many ask for the seats of a stadium at once, and are answered at once.
+    #[test]
+    fn large_answers_come_in_messages_that_a_client_reads() {
+        let answer = |id| Answer { id, at: None, body: group::Body::Retry(Retry::WrongNode) };
+        let mut ready: Vec<Answer> = (0..10).map(answer).collect();
+        let large = |Answer { id, .. }, batch: &mut batch::Outgoing| {
+            let refusal = v1::Refusal { detail: "x".repeat(1 << 20), ..v1::Refusal::default() };
+            let body = Some(v1::answer::Body::Refusal(refusal));
+            batch.push(&v1::Answer { id, at: None, body }, &[]);
+        };
+        let mut seen = Vec::new();
+        while !ready.is_empty() {
+            let batch = v1::AnswerBatch::decode(take_fitting(&mut ready, large).as_bytes());
+            seen.push(Vec::from_iter(batch.unwrap().answers.iter().map(|answer| answer.id)));
+        }
+        assert_eq!(seen, [vec![0, 1, 2, 3], vec![4, 5, 6, 7], vec![8, 9]]);
+    }
+}
