@@ -6,6 +6,7 @@
 //! ```text
 //!   propose ──> queue ──> proposer.rs ──> one entry ──> Raft ──> answers, fanned out
 //!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: staleness.rs
+//!   gather.rs: how many commands an entry waits for
 //!   cold_queue.rs: calls about an event on disk wait there until it is loaded
 //!   sweeper.rs: proposes what is due on leaders       feed.rs: changes after a revision
 //! ```
@@ -23,6 +24,7 @@ mod condition;
 mod consumers;
 mod feed;
 mod followers;
+mod gather;
 mod leadership;
 mod members;
 mod proposer;

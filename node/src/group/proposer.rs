@@ -2,11 +2,11 @@
 //!
 //! One entry is in flight at a time: while it is replicated and synced, the next batch forms. The cost of consensus is
 //! paid per entry, so load makes bigger batches instead of queues. With two entries in flight, each would get half of
-//! the commands, and they would share a sync: nothing is gained.
+//! the commands, and they would share a sync: nothing is gained. `gather.rs` decides how long a batch waits for more.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
+use std::vec::Drain;
 
 use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
@@ -15,14 +15,15 @@ use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::{BatchAnswers, EntryPayload, Raft};
-use rowlock_types::{Batch, Command, Subject};
+use rowlock_types::{Command, Subject};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::cold_queue::ColdQueue;
+use super::gather::{Gather, Round, Wait};
 use super::leadership::Leadership;
 use super::queue::Receiver;
-use super::{Answer, AnswerTo, Body, Call, NO_LEADER_RETRY_MS, Position, Retry, Trace, members};
+use super::{Answer, Body, Call, NO_LEADER_RETRY_MS, Position, Retry, Trace, members};
 use crate::clock::Clock;
 use crate::metrics::GroupMetrics;
 
@@ -33,13 +34,6 @@ const BATCH_COMMANDS_MAX: usize = 2048;
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Times that the proposer yields before a batch closes, so that clients that are ready can add to it.
 const YIELDS: u32 = 2;
-/// An entry costs as much as some thirty commands. So the next batch waits this long for the callers that were just
-/// answered to send again.
-const GATHER_MAX: Duration = Duration::from_millis(1);
-/// A batch of this many commands does not wait for more.
-const GATHERED_ENOUGH: usize = 32;
-/// A batch does not wait if the last one had fewer callers than this.
-const GATHERED_MIN: usize = 4;
 /// A leader that was just elected, or lost touch with its followers for a moment, refuses writes. The proposer tries
 /// again for this long, since no other node leads.
 const LEASE_WAIT_MAX: Duration = Duration::from_millis(400);
@@ -63,21 +57,14 @@ pub(super) struct Proposer {
     pub(super) metrics: GroupMetrics,
 }
 
-type Calls = VecDeque<Call<Command>>;
+/// Calls stay in one vector from the queue until they are answered, since they are too large to move often.
+type Calls = Vec<Call<Command>>;
 
-/// Waits briefly until most of the last batch's `callers` have sent another command.
-async fn gather(queue: &mut Receiver<Command>, fresh: &mut Vec<Call<Command>>, callers: usize) {
-    let enough = (callers - callers / 10).min(GATHERED_ENOUGH);
-    if enough < GATHERED_MIN {
-        return;
-    }
-    let until = Instant::now() + GATHER_MAX;
-    while fresh.len() < enough {
-        let more = queue.take(fresh, BATCH_COMMANDS_MAX);
-        // The time is over, or the queue is closed.
-        if !matches!(tokio::time::timeout_at(until, more).await, Ok(1..)) {
-            return;
-        }
+/// Waits for more commands in `queue`, if `gather` expects them soon.
+async fn wait_for_more(gather: &mut Gather, queue: &mut Receiver<Command>) {
+    if let Some(Wait { commands, until }) = gather.wait(queue.len(), Instant::now()) {
+        tokio::time::timeout_at(until, queue.wait_for(commands)).await.ok();
+        gather.record_wait(queue.len(), Instant::now());
     }
 }
 
@@ -94,42 +81,44 @@ impl Proposer {
     }
 
     async fn run_loop(&self, queue: &mut Receiver<Command>, shutdown: &CancellationToken) {
-        let mut fresh = Vec::with_capacity(BATCH_COMMANDS_MAX);
-        let mut waiting = Calls::new();
-        let mut callers = 0;
+        let (mut waiting, mut gather) = (Calls::new(), Gather::default());
         loop {
             if waiting.is_empty() {
-                let count = tokio::select! {
+                tokio::select! {
                     biased;
-                    count = queue.take(&mut fresh, BATCH_COMMANDS_MAX) => count,
-                    () = shutdown.cancelled(), if !queue.is_closed() => {
+                    () = queue.wait_for(1) => {}
+                    () = shutdown.cancelled() => {
                         // Queued calls are still proposed; later ones are not taken.
                         queue.close();
-                        continue;
                     }
-                };
-                if count == 0 {
+                }
+                if queue.len() == 0 {
                     return;
                 }
                 for _ in 0..YIELDS {
                     tokio::task::yield_now().await;
                 }
-                gather(queue, &mut fresh, callers).await;
+                wait_for_more(&mut gather, queue).await;
             }
-            let room = BATCH_COMMANDS_MAX.saturating_sub(fresh.len() + waiting.len());
-            queue.take_ready(&mut fresh, room);
-            self.cold_queue.divert(&mut fresh);
-            self.refuse_too_new(&mut fresh).await;
-            waiting.extend(fresh.drain(..));
-            let asked = waiting.len();
-            self.round(&mut waiting).await;
-            callers = asked + queue.len();
+            let room = BATCH_COMMANDS_MAX - waiting.len();
+            queue.take_ready(&mut waiting, room);
+            self.cold_queue.divert(&mut waiting);
+            self.refuse_too_new(&mut waiting).await;
+            let (asked, began) = (waiting.len(), Instant::now());
+            self.round(&mut waiting, began).await;
+            let answered = asked - waiting.len();
+            gather.record_round(Round {
+                began,
+                ended: Instant::now(),
+                answered,
+                queued: queue.len(),
+            });
         }
     }
 
     /// Answers the calls that need a later cluster version than the one in force: a replica with an earlier program
     /// would halt at them. The version never goes back, so the calls that remain are safe to propose at any time.
-    async fn refuse_too_new(&self, calls: &mut Vec<Call<Command>>) {
+    async fn refuse_too_new(&self, calls: &mut Calls) {
         let version = self.state.version();
         if calls.iter().all(|call| call.body.kind.since() <= version)
             || is_injected(Bug::GateForgotten)
@@ -162,61 +151,64 @@ impl Proposer {
     }
 
     /// Proposes the first calls that fit one entry, and answers them.
-    async fn round(&self, waiting: &mut Calls) {
-        let mut entry = Entry::take(waiting);
+    async fn round(&self, waiting: &mut Calls, began: Instant) {
         let nodes = members::nodes(&self.raft);
-        let began = Instant::now();
         loop {
             let now = Instant::now();
-            self.drop_expired(&mut entry, now);
-            if entry.callers.is_empty() {
+            self.drop_expired(waiting, now);
+            let count = count_fitting(waiting);
+            if count == 0 {
                 return;
             }
             if let Some(retry) = self.leadership.retry_unless_leader() {
-                return self.retry_all(entry, retry);
+                return self.retry_all(waiting.drain(..count), retry);
             }
             let Some(stamp_ms) = self.clock.stamp_ms(self.clock.now(), &nodes) else {
                 let has_jumped = self.clock.reading(self.clock.now()).jump_us > 0;
                 let unavailable = Retry::Unavailable { after_ms: CLOCK_RETRY_MS };
                 let retry = if has_jumped { Retry::Down } else { unavailable };
-                return self.retry_all(entry, retry);
+                return self.retry_all(waiting.drain(..count), retry);
             };
-            entry.batch.stamp_ms = stamp_ms;
-            match self.propose(&entry.batch).await {
+            let retry = match self.propose(stamp_ms, &waiting[..count]).await {
                 Proposed::Answers(answers) => {
-                    self.metrics.entry_seconds.observe(now.elapsed().as_secs_f64());
-                    if let Some(first) = entry.callers.iter().map(|caller| caller.since).min() {
-                        let waited = now.duration_since(first);
-                        self.metrics.queue_wait_seconds.observe(waited.as_secs_f64());
-                        self.metrics.waited_seconds.inc_by(waited.as_secs_f64());
-                    }
-                    self.metrics.entries.inc();
-                    tracing::debug!(
-                        shard = %self.shard,
-                        index = answers.index,
-                        commands = entry.callers.len(),
-                        took_ms = now.elapsed().as_secs_f64() * 1e3,
-                        "an entry was replicated and applied"
-                    );
-                    self.metrics.busiest.record(entry.batch.commands.iter().map(subject_of), now);
-                    return self.fan_out(entry.callers, answers, now);
+                    self.record_entry(&waiting[..count], answers.index, now);
+                    return self.fan_out(waiting.drain(..count), answers, now);
                 }
-                Proposed::Nothing(retry) => return self.retry_all(entry, retry),
+                Proposed::Nothing(retry) => retry,
                 Proposed::NotYet if began.elapsed() < LEASE_WAIT_MAX => {
                     tokio::time::sleep(LEASE_RETRY_PAUSE).await;
+                    continue;
                 }
-                Proposed::NotYet => {
-                    let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
-                    return self.retry_all(entry, retry);
-                }
-                Proposed::Unknown => return self.retry_all(entry, Retry::UnknownOutcome),
-            }
+                Proposed::NotYet => Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS },
+                Proposed::Unknown => Retry::UnknownOutcome,
+            };
+            return self.retry_all(waiting.drain(..count), retry);
         }
     }
 
-    async fn propose(&self, batch: &Batch) -> Proposed {
-        let bytes = codec::encode_batch(batch.stamp_ms, batch.commands.iter());
-        let count = u32::try_from(batch.commands.len()).expect("a batch is bounded");
+    /// Counts an entry that was applied.
+    fn record_entry(&self, calls: &[Call<Command>], index: u64, proposed: Instant) {
+        let took = proposed.elapsed().as_secs_f64();
+        self.metrics.entry_seconds.observe(took);
+        if let Some(first) = calls.iter().map(|call| call.since).min() {
+            let waited = proposed.duration_since(first).as_secs_f64();
+            self.metrics.queue_wait_seconds.observe(waited);
+            self.metrics.waited_seconds.inc_by(waited);
+        }
+        self.metrics.entries.inc();
+        tracing::debug!(
+            shard = %self.shard,
+            index,
+            commands = calls.len(),
+            took_ms = took * 1e3,
+            "an entry was replicated and applied"
+        );
+        self.metrics.busiest.record(calls.iter().map(|call| subject_of(&call.body)), proposed);
+    }
+
+    async fn propose(&self, stamp_ms: u64, calls: &[Call<Command>]) -> Proposed {
+        let bytes = codec::encode_batch(stamp_ms, calls.iter().map(|call| &call.body));
+        let count = u32::try_from(calls.len()).expect("a batch is bounded");
         self.metrics.batch_commands.observe(f64::from(count));
         let write = self.raft.client_write(EntryPayload::new(count, bytes));
         match tokio::time::timeout(ENTRY_WAIT_MAX, write).await {
@@ -252,36 +244,29 @@ impl Proposer {
     }
 
     /// Removes calls that are past their deadline, and answers that they were not proposed.
-    fn drop_expired(&self, entry: &mut Entry, now: Instant) {
-        if entry.callers.iter().all(|caller| caller.deadline > now) {
-            return;
-        }
-        let expired: Vec<bool> =
-            entry.callers.iter().map(|caller| caller.deadline <= now).collect();
-        let mut flags = expired.iter();
-        entry.batch.commands.retain(|_| flags.next() == Some(&false));
+    fn drop_expired(&self, calls: &mut Calls, now: Instant) {
         let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
-        for caller in entry.callers.extract_if(.., |caller| caller.deadline <= now) {
+        for call in calls.extract_if(.., |call| call.deadline <= now) {
             self.metrics.retries.count(retry, 1);
-            caller.answer(None, Body::Retry(retry));
+            answer(call, None, Body::Retry(retry));
         }
     }
 
-    fn retry_all(&self, entry: Entry, retry: Retry) {
-        self.metrics.retries.count(retry, entry.callers.len() as u64);
-        for caller in entry.callers {
-            caller.answer(None, Body::Retry(retry));
+    fn retry_all(&self, calls: Drain<'_, Call<Command>>, retry: Retry) {
+        self.metrics.retries.count(retry, calls.len() as u64);
+        for call in calls {
+            answer(call, None, Body::Retry(retry));
         }
     }
 
-    fn fan_out(&self, callers: Vec<Caller>, answers: BatchAnswers, proposed: Instant) {
+    fn fan_out(&self, calls: Drain<'_, Call<Command>>, answers: BatchAnswers, proposed: Instant) {
         // Only a bug in the state machine could give fewer or more answers than commands.
-        assert_eq!(callers.len(), answers.answers.len(), "one answer a command");
+        assert_eq!(calls.len(), answers.answers.len(), "one answer a command");
         let BatchAnswers { term, index, log_time_ms, .. } = answers;
         let mut refused = 0;
-        let total = callers.len() as u64;
-        for ((caller, applied), offset) in callers.into_iter().zip(answers.answers).zip(0_u32..) {
-            let (queued_us, applied_us) = caller.timings_us(proposed);
+        let total = calls.len() as u64;
+        for ((call, applied), offset) in calls.zip(answers.answers).zip(0_u32..) {
+            let (queued_us, applied_us) = timings_us(&call, proposed);
             let at = Position {
                 shard: self.shard,
                 term,
@@ -301,64 +286,39 @@ impl Proposer {
                     Body::Refusal(refusal)
                 }
             };
-            caller.answer(Some(at), body);
+            answer(call, Some(at), body);
         }
         self.metrics.refused.inc_by(refused);
         self.metrics.done.inc_by(total - refused);
     }
 }
 
-/// Commands that go into the log together, and the callers that wait for them: one for each, in order.
-struct Entry {
-    batch: Batch,
-    callers: Vec<Caller>,
-}
-
-struct Caller {
-    id: u64,
-    since: Instant,
-    deadline: Instant,
-    answer_to: AnswerTo,
-    trace: Option<Box<Trace>>,
-}
-
-impl Caller {
-    /// Returns the microseconds until the command was proposed, and from then until now. Both are 0 without a trace.
-    fn timings_us(&self, proposed: Instant) -> (u64, u64) {
-        let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        match &self.trace {
-            None => (0, 0),
-            Some(_) => (us(proposed.duration_since(self.since)), us(proposed.elapsed())),
-        }
-    }
-
-    fn answer(self, at: Option<Position>, body: Body) {
-        if let Some(trace) = &self.trace {
-            let Trace { parent, request } = &**trace;
-            let retry = if let Body::Retry(retry) = &body { Some(retry) } else { None };
-            tracing::debug!(trace = parent, request, ?at, ?retry, "answers a command");
-        }
-        self.answer_to.send(Answer { id: self.id, at, body });
+/// Returns the microseconds until the command was proposed, and from then until now. Both are 0 without a trace.
+fn timings_us(call: &Call<Command>, proposed: Instant) -> (u64, u64) {
+    let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+    match &call.trace {
+        None => (0, 0),
+        Some(_) => (us(proposed.duration_since(call.since)), us(proposed.elapsed())),
     }
 }
 
-impl Entry {
-    /// Takes the first calls that fit one entry together.
-    fn take(waiting: &mut Calls) -> Self {
-        let mut bytes = 0;
-        let fits = |call: &&Call<Command>| {
-            bytes += call.bytes;
-            bytes <= BATCH_BYTES_MAX
-        };
-        let count = waiting.iter().take(BATCH_COMMANDS_MAX).take_while(fits).count().max(1);
-        let (commands, callers) = waiting
-            .drain(..count.min(waiting.len()))
-            .map(|Call { id, body, since, deadline, answer_to, trace, .. }| {
-                (body, Caller { id, since, deadline, answer_to, trace })
-            })
-            .unzip();
-        Self { batch: Batch { stamp_ms: 0, commands }, callers }
+fn answer(call: Call<Command>, at: Option<Position>, body: Body) {
+    if let Some(trace) = &call.trace {
+        let Trace { parent, request } = &**trace;
+        let retry = if let Body::Retry(retry) = &body { Some(retry) } else { None };
+        tracing::debug!(trace = parent, request, ?at, ?retry, "answers a command");
     }
+    call.answer_to.send(Answer { id: call.id, at, body });
+}
+
+/// Returns how many of the first calls fit one entry together. The first always fits.
+fn count_fitting(calls: &[Call<Command>]) -> usize {
+    let mut bytes = 0;
+    let fits = |call: &&Call<Command>| {
+        bytes += call.bytes;
+        bytes <= BATCH_BYTES_MAX
+    };
+    calls.iter().take_while(fits).count().max(1).min(calls.len())
 }
 
 enum Proposed {
@@ -376,6 +336,7 @@ mod tests {
     use rowlock_types::{CommandKind, SYSTEM};
 
     use super::*;
+    use crate::group::AnswerTo;
     use crate::group::queue::{Sender, queue};
 
     fn call(bytes: usize) -> Call<Command> {
@@ -388,29 +349,24 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn batch_waits_briefly_for_the_previous_callers() {
-        // Each case: callers of the last entry, calls already queued, calls that arrive at once, expected batch size.
-        for (callers, waiting, soon, gathered) in
-            [(20, 5, 13, 18), (20, 5, 0, 5), (200, 31, 169, 200), (3, 1, 2, 1)]
-        {
+        // Each case: callers of the last entry, calls that arrive at once, expected calls, expected wait.
+        for (answered, soon, gathered, ms) in [(20, 14, 15, 0), (20, 4, 5, 1), (3, 2, 1, 0)] {
             let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
             let ask = |to: &Sender<Command>, count: usize| {
                 (0..count).for_each(|_| to.put(call(0)).expect("there is room"));
             };
-            ask(&sender, waiting);
-            let mut fresh = Vec::new();
-            receiver.take(&mut fresh, BATCH_COMMANDS_MAX).await;
-            let again = sender.clone();
-            tokio::spawn(async move { ask(&again, soon) });
-            let began = Instant::now();
-            gather(&mut receiver, &mut fresh, callers).await;
-            assert_eq!(fresh.len(), gathered, "of {callers}");
-            assert!(began.elapsed() <= 2 * GATHER_MAX, "timers have steps of a millisecond");
+            let (mut gather, now) = (Gather::default(), Instant::now());
+            gather.record_round(Round { began: now, ended: now, answered, queued: 0 });
+            ask(&sender, 1);
+            tokio::spawn(async move { ask(&sender, soon) });
+            wait_for_more(&mut gather, &mut receiver).await;
+            assert_eq!(
+                (receiver.len(), now.elapsed().as_millis()),
+                (gathered, ms),
+                "of {answered}"
+            );
+            tokio::task::yield_now().await;
         }
-        let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
-        drop(sender);
-        let mut fresh = vec![call(0)];
-        gather(&mut receiver, &mut fresh, 20).await;
-        assert_eq!(fresh.len(), 1, "a node that stops proposes what there is");
     }
 
     #[test]
@@ -419,7 +375,8 @@ mod tests {
             let mut waiting: Calls = bytes.iter().map(|&bytes| call(bytes)).collect();
             let mut sizes = Vec::new();
             while !waiting.is_empty() {
-                sizes.push(Entry::take(&mut waiting).callers.len());
+                let count = count_fitting(&waiting);
+                sizes.push(waiting.drain(..count).count());
             }
             sizes
         };

@@ -8,17 +8,22 @@
 //!
 //! Holds name their event, but payments name only their booking, and only the state can map that to an event id. So the
 //! two are counted separately, and payments continue during a rush for seats.
+//!
+//! No event can exceed its share of a queue that is less than half full, so calls are counted only from then on.
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::collections::{HashMap, VecDeque};
+use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
 
 use rowlock_proto::EventId;
 use rowlock_types::Subject;
-use tokio::sync::mpsc;
-use tokio::sync::mpsc::error::TrySendError;
 
 use super::{Call, NO_LEADER_RETRY_MS, OVERLOADED_RETRY_MS, Retry};
+
+/// An empty queue keeps the memory for this many calls.
+const KEPT_CAPACITY: usize = 2048;
 
 /// Key that waiting calls are counted by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -45,143 +50,175 @@ impl From<Option<Subject>> for Share {
 /// Function that returns the subject of a call.
 pub(super) type SubjectOf<T> = fn(&T) -> Option<Subject>;
 
-/// Number of queued calls by share. Entries of 0 are removed.
-#[derive(Debug, Default)]
-struct Shares(Mutex<HashMap<Share, usize>>);
+#[derive(Debug)]
+struct State<T> {
+    calls: VecDeque<Call<T>>,
+    capacity: usize,
+    subject_of: SubjectOf<T>,
+    /// Number of calls by share, of the first `counted` calls. Entries of 0 are removed.
+    shares: HashMap<Share, usize>,
+    counted: usize,
+    /// The receiver while it waits, and the number of calls that it waits for.
+    receiver: Option<(Waker, usize)>,
+    is_closed: bool,
+}
 
-impl Shares {
-    fn lock(&self) -> MutexGuard<'_, HashMap<Share, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+impl<T> State<T> {
+    /// Returns the answer to a call that may not be queued.
+    fn refusal(&mut self, call: &Call<T>) -> Option<Retry> {
+        if self.is_closed {
+            return Some(Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS });
+        }
+        let len = self.calls.len();
+        // The capacity that is free with this call in the queue.
+        let free = self.capacity.checked_sub(len + 1);
+        let is_admitted = free.is_some_and(|free| len <= free || self.count_share(call) <= free);
+        (!is_admitted).then_some(Retry::Overloaded { after_ms: OVERLOADED_RETRY_MS })
     }
 
-    /// Counts a call. Returns false if its share already has more calls than the remaining capacity.
-    fn try_admit(&self, share: Share, capacity: usize) -> bool {
-        let mut waiting = self.lock();
-        let count = waiting.entry(share).or_default();
-        // A share without calls is never refused, so that no 0 stays behind.
-        let admitted = *count <= capacity;
-        *count += usize::from(admitted);
-        admitted
+    /// Returns the number of queued calls that have the share of `call`.
+    fn count_share(&mut self, call: &Call<T>) -> usize {
+        let share_of = |call: &Call<T>| Share::from((self.subject_of)(&call.body));
+        for queued in self.calls.range(self.counted..) {
+            *self.shares.entry(share_of(queued)).or_default() += 1;
+        }
+        self.counted = self.calls.len();
+        self.shares.get(&share_of(call)).copied().unwrap_or(0)
     }
 
-    fn release(&self, shares: impl Iterator<Item = Share>) {
-        let mut waiting = self.lock();
-        for share in shares {
-            if let Entry::Occupied(mut count) = waiting.entry(share) {
-                *count.get_mut() -= 1;
-                if *count.get() == 0 {
-                    count.remove();
+    fn take(&mut self, into: &mut Vec<Call<T>>, max: usize) -> usize {
+        let count = self.calls.len().min(max);
+        let counted = self.counted.min(count);
+        for call in self.calls.range(..counted) {
+            let share = (self.subject_of)(&call.body).into();
+            if let Entry::Occupied(mut queued) = self.shares.entry(share) {
+                *queued.get_mut() -= 1;
+                if *queued.get() == 0 {
+                    queued.remove();
                 }
             }
         }
+        self.counted -= counted;
+        into.extend(self.calls.drain(..count));
+        if self.calls.is_empty() {
+            self.calls.shrink_to(KEPT_CAPACITY);
+        }
+        count
     }
+}
+
+fn lock<T>(state: &Mutex<State<T>>) -> MutexGuard<'_, State<T>> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sending end of a queue.
 #[derive(Debug)]
-pub(super) struct Sender<T> {
-    calls: mpsc::Sender<Call<T>>,
-    shares: Arc<Shares>,
-    subject_of: SubjectOf<T>,
-}
+pub(super) struct Sender<T>(Arc<Mutex<State<T>>>);
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
-        Self {
-            calls: self.calls.clone(),
-            shares: Arc::clone(&self.shares),
-            subject_of: self.subject_of,
-        }
+        Self(Arc::clone(&self.0))
     }
 }
 
-/// Receiving end of a queue.
+/// Receiving end of a queue. Dropping it closes the queue, and drops the queued calls.
 #[derive(Debug)]
-pub(super) struct Receiver<T> {
-    calls: mpsc::Receiver<Call<T>>,
-    shares: Arc<Shares>,
-    subject_of: SubjectOf<T>,
-}
+pub(super) struct Receiver<T>(Arc<Mutex<State<T>>>);
 
 /// Creates a queue for `capacity` calls.
 pub(super) fn queue<T>(capacity: usize, subject_of: SubjectOf<T>) -> (Sender<T>, Receiver<T>) {
-    let (sender, receiver) = mpsc::channel(capacity);
-    let shares = Arc::new(Shares::default());
-    (
-        Sender { calls: sender, shares: Arc::clone(&shares), subject_of },
-        Receiver { calls: receiver, shares, subject_of },
-    )
+    let state = Arc::new(Mutex::new(State {
+        calls: VecDeque::new(),
+        capacity,
+        subject_of,
+        shares: HashMap::new(),
+        counted: 0,
+        receiver: None,
+        is_closed: false,
+    }));
+    (Sender(Arc::clone(&state)), Receiver(state))
 }
 
 impl<T> Sender<T> {
     /// Queues a call without waiting. If it is not admitted, answers it with a retry, and returns that retry too.
     pub(super) fn put(&self, call: Call<T>) -> Result<(), Retry> {
-        let share = (self.subject_of)(&call.body).into();
-        let retry = match self.calls.try_reserve() {
-            // `capacity()` already excludes the reserved permit.
-            Ok(permit) if self.shares.try_admit(share, self.calls.capacity()) => {
-                permit.send(call);
-                return Ok(());
-            }
-            Ok(_) | Err(TrySendError::Full(())) => {
-                Retry::Overloaded { after_ms: OVERLOADED_RETRY_MS }
-            }
-            Err(TrySendError::Closed(())) => Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS },
-        };
-        call.retry(retry);
-        Err(retry)
+        let mut state = lock(&self.0);
+        if let Some(retry) = state.refusal(&call) {
+            drop(state);
+            call.retry(retry);
+            return Err(retry);
+        }
+        state.calls.push_back(call);
+        let len = state.calls.len();
+        let receiver = state.receiver.take_if(|(_, wanted)| *wanted <= len);
+        drop(state);
+        if let Some((receiver, _)) = receiver {
+            receiver.wake();
+        }
+        Ok(())
     }
 
     /// Returns the number of queued calls.
     pub(super) fn len(&self) -> usize {
-        self.calls.max_capacity() - self.calls.capacity()
+        lock(&self.0).calls.len()
     }
 }
 
 impl<T> Receiver<T> {
+    /// Waits until `count` calls are queued, or the queue is closed. Cancel-safe.
+    pub(super) async fn wait_for(&mut self, count: usize) {
+        poll_fn(|context| {
+            let mut state = lock(&self.0);
+            if state.calls.len() >= count || state.is_closed {
+                return Poll::Ready(());
+            }
+            state.receiver = Some((context.waker().clone(), count));
+            Poll::Pending
+        })
+        .await;
+    }
+
     /// Waits for the first call, and takes up to `max` that are ready. Returns 0 if the queue is closed and empty.
     /// Cancel-safe.
     pub(super) async fn take(&mut self, into: &mut Vec<Call<T>>, max: usize) -> usize {
-        let before = into.len();
-        let count = self.calls.recv_many(into, max).await;
-        self.release_shares(&into[before..]);
-        count
+        self.wait_for(1).await;
+        lock(&self.0).take(into, max)
     }
 
     /// Takes up to `max` calls that are ready.
     pub(super) fn take_ready(&mut self, into: &mut Vec<Call<T>>, max: usize) {
-        let before = into.len();
-        while into.len() - before < max
-            && let Ok(call) = self.calls.try_recv()
-        {
-            into.push(call);
-        }
-        self.release_shares(&into[before..]);
-    }
-
-    fn release_shares(&self, taken: &[Call<T>]) {
-        if !taken.is_empty() {
-            self.shares.release(taken.iter().map(|call| (self.subject_of)(&call.body).into()));
-        }
+        let mut state = lock(&self.0);
+        // A wait that was given up must not wake the receiver later.
+        state.receiver = None;
+        state.take(into, max);
     }
 
     /// Returns the number of queued calls.
     pub(super) fn len(&self) -> usize {
-        self.calls.len()
+        lock(&self.0).calls.len()
     }
 
     /// Closes the queue for new calls.
     pub(super) fn close(&mut self) {
-        self.calls.close();
+        lock(&self.0).is_closed = true;
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        self.calls.is_closed()
+        lock(&self.0).is_closed
+    }
+}
+
+impl<T> Drop for Receiver<T> {
+    fn drop(&mut self) {
+        self.close();
+        self.take_ready(&mut Vec::new(), usize::MAX);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+    use tokio::sync::oneshot;
     use tokio::time::Instant;
 
     use super::*;
@@ -232,7 +269,43 @@ mod tests {
         assert_eq!(fill(&sender, Some(BUSY)), 3);
         receiver.take_ready(&mut taken, CAPACITY);
         assert_eq!((taken.len(), sender.len()), (14, 0));
-        assert!(sender.shares.lock().is_empty(), "empty shares are removed");
+        assert!(lock(&sender.0).shares.is_empty(), "empty shares are removed");
+    }
+
+    #[test]
+    fn full_queue_refuses_an_event_without_queued_calls() {
+        let (sender, _receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
+        let put = |event| sender.put(call(Some(Subject::Event(EventId(event))))).is_ok();
+        assert_eq!((0..100).filter(|&event| put(event)).count(), CAPACITY);
+    }
+
+    #[tokio::test]
+    async fn receiver_is_woken_by_the_last_call_that_it_waits_for() {
+        let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
+        let waiting = tokio::spawn(async move {
+            receiver.wait_for(3).await;
+            receiver
+        });
+        for _ in 0..3 {
+            tokio::task::yield_now().await;
+            assert!(lock(&sender.0).receiver.is_some());
+            sender.put(call(None)).expect("there is room");
+        }
+        let mut receiver = waiting.await.unwrap();
+        assert_eq!(receiver.wait_for(4).now_or_never(), None);
+        receiver.close();
+        assert_eq!(receiver.wait_for(4).now_or_never(), Some(()));
+    }
+
+    #[test]
+    fn dropped_receiver_leaves_no_caller_waiting() {
+        let (sender, receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
+        let (answer_to, mut answer) = oneshot::channel();
+        let waiting = Call { answer_to: AnswerTo::One(answer_to), ..call(None) };
+        sender.put(waiting).expect("there is room");
+        drop(receiver);
+        assert!(matches!(answer.try_recv(), Err(oneshot::error::TryRecvError::Closed)));
+        assert!(matches!(sender.put(call(None)), Err(Retry::Unavailable { .. })));
     }
 
     #[test]
