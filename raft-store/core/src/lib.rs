@@ -68,3 +68,4 @@ pub use self::state::State;
 pub use self::state::eviction::ColdEventReader;
 pub use self::state::invariants::AUDIT_EVERY;
 pub use self::state::query::seat_state;
+pub use self::state::stored::captured::Captured;

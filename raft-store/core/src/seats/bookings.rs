@@ -1,8 +1,14 @@
 //! The bookings of an event, indexed by number. They are grouped in the same blocks as on disk, so that adding a
 //! booking never moves the others in memory.
 //!
+//! A flush shares the blocks that it writes, and releases each as soon as it is encoded. Only a block that changes in
+//! between is copied, once.
+//!
 //! Invariants: every block except the last is full. `newest` and `before` form a linked list for each user, which
 //! contains all of that user's bookings that were not garbage-collected.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
 
 use rowlock_proto::ids::UserId;
 
@@ -12,9 +18,14 @@ use crate::table::Table;
 
 const PER_BLOCK: usize = BOOKINGS_PER_BLOCK as usize;
 
+/// The bookings of one state record.
+pub(crate) type Block = Arc<Vec<Booking>>;
+
 #[derive(Clone, Debug, Default)]
 pub struct Bookings {
-    blocks: Vec<Vec<Booking>>,
+    full: Vec<Block>,
+    /// The block of the newest booking. It is not in the list, which saves every hold a cache miss.
+    last: Block,
     /// Derived: the number of each user's newest booking.
     newest: Table<UserId, u32>,
     /// Derived: for each booking, the number of the same user's previous booking; 0 if there is none.
@@ -22,22 +33,31 @@ pub struct Bookings {
 }
 
 impl Bookings {
-    pub fn len(&self) -> usize {
-        self.blocks.last().map_or(0, |last| (self.blocks.len() - 1) * PER_BLOCK + last.len())
+    pub const fn len(&self) -> usize {
+        self.before.len()
     }
     pub const fn is_empty(&self) -> bool {
-        self.blocks.is_empty()
+        self.before.is_empty()
     }
 
-    /// Returns the bookings of one state record; none past the end.
-    pub fn block(&self, block: u32) -> &[Booking] {
-        self.blocks.get(block as usize).map_or(&[], Vec::as_slice)
+    /// Returns the bookings of one state record; `None` past the end.
+    pub(crate) fn block(&self, block: u32) -> Option<&Block> {
+        self.block_at(block as usize).filter(|block| !block.is_empty())
+    }
+    fn block_at(&self, at: usize) -> Option<&Block> {
+        self.full.get(at).or_else(|| (at == self.full.len()).then_some(&self.last))
     }
     pub fn get(&self, index: usize) -> Option<&Booking> {
-        self.blocks.get(index / PER_BLOCK)?.get(index % PER_BLOCK)
+        self.block_at(index / PER_BLOCK)?.get(index % PER_BLOCK)
     }
     pub fn get_mut(&mut self, index: usize) -> Option<&mut Booking> {
-        self.blocks.get_mut(index / PER_BLOCK)?.get_mut(index % PER_BLOCK)
+        let at = index / PER_BLOCK;
+        let block = match at.cmp(&self.full.len()) {
+            Ordering::Less => self.full.get_mut(at)?,
+            Ordering::Equal => &mut self.last,
+            Ordering::Greater => return None,
+        };
+        Arc::make_mut(block).get_mut(index % PER_BLOCK)
     }
 
     /// Bookings of `user`, the newest first.
@@ -53,26 +73,28 @@ impl Bookings {
         let number = u32::try_from(self.len() + 1).unwrap_or(u32::MAX);
         self.before.push(self.newest.get(booking.user).unwrap_or(0));
         self.newest.insert(booking.user, number);
-        match self.blocks.last_mut() {
-            Some(last) if last.len() < PER_BLOCK => last.push(booking),
-            // The first block starts small, since most events have either few bookings or very many.
-            first => {
-                let size = if first.is_none() { 1 } else { PER_BLOCK };
-                let mut block = Vec::with_capacity(size);
-                block.push(booking);
-                self.blocks.push(block);
-            }
+        if self.last.len() == PER_BLOCK {
+            let next = Arc::new(Vec::with_capacity(PER_BLOCK));
+            self.full.push(std::mem::replace(&mut self.last, next));
         }
+        let last = Arc::make_mut(&mut self.last);
+        if last.len() == last.capacity() {
+            // The first block starts small, since most events have either few bookings or very many. A copied block
+            // has no spare room either, and must not grow past a block's size.
+            let capacity = if last.is_empty() { 1 } else { (4 * last.len()).min(PER_BLOCK) };
+            last.reserve_exact(capacity - last.len());
+        }
+        last.push(booking);
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Booking> + Clone {
-        self.blocks.iter().flatten()
+        self.iter_from(0)
     }
 
     /// Returns the bookings from `index` on, without visiting earlier ones.
-    pub fn iter_from(&self, index: usize) -> impl Iterator<Item = &Booking> {
-        let blocks = self.blocks.get(index / PER_BLOCK..).unwrap_or_default();
-        blocks.iter().flatten().skip(index % PER_BLOCK)
+    pub fn iter_from(&self, index: usize) -> impl Iterator<Item = &Booking> + Clone {
+        let blocks = (index / PER_BLOCK..).map_while(|at| self.block_at(at));
+        blocks.flat_map(|block| block.iter()).skip(index % PER_BLOCK)
     }
 }
 

@@ -65,6 +65,15 @@ impl Owners {
         (first..).zip(owners).all(|(seat, &owner)| self.set(seat, owner))
     }
 
+    /// Returns a copy of the entries of a range of seats, as far as they are allocated.
+    pub(crate) fn copy_of(&self, seats: Range<usize>) -> Self {
+        fn part<T: Copy>(all: &[T], seats: &Range<usize>) -> Vec<T> {
+            all.get(seats.start..seats.end.min(all.len())).unwrap_or_default().to_vec()
+        }
+        let Self { low, high, top } = self;
+        Self { low: part(low, &seats), high: part(high, &seats), top: part(top, &seats) }
+    }
+
     /// Returns the owners of a range of seats, skipping seats that have no entry allocated.
     pub(crate) fn range(&self, seats: Range<usize>) -> impl Iterator<Item = u32> {
         let end = seats.end.min(self.len());
@@ -86,6 +95,8 @@ mod tests {
         assert_eq!(owners.bytes(), 12);
         assert!(owners.set(3, u32::MAX));
         assert_eq!(owners.range(0..9).collect::<Vec<_>>(), [0, SMALL_MAX, 0x1_0203, u32::MAX]);
+        assert_eq!(owners.copy_of(2..9).range(0..9).collect::<Vec<_>>(), [0x1_0203, u32::MAX]);
+        assert!(owners.copy_of(5..9).is_empty());
         assert!(owners.set(3, 7));
         assert_eq!((owners.get(3), owners.get(4)), (Some(7), None));
     }

@@ -19,6 +19,7 @@ use crate::directory::organisations::Organisation;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::Row;
 use crate::events::door_log::{Note, Noted};
+use crate::events::event::Event;
 use crate::events::lifecycle::{Ending, Lifecycle};
 use crate::events::terms::Terms;
 use crate::seats::blocked::Blocked;
@@ -65,9 +66,9 @@ pub struct EventRecord {
 }
 
 impl EventRecord {
-    pub fn encode(&self) -> Vec<u8> {
-        let Self { event, spec, state, created_ms, revision, refusals_from } = self;
-        let value = (event, V1(spec), state, created_ms, revision, refusals_from);
+    pub fn encode(event: &Event) -> Vec<u8> {
+        let Event { id, spec, state, created_ms, revision, refusals_from, .. } = event;
+        let value = (id, V1(spec), state, created_ms, revision, refusals_from);
         encode_owned(value, spec.organisation, &spec.time_zone)
     }
 
@@ -121,7 +122,7 @@ pub struct BlockOfBookings;
 
 impl BlockOfBookings {
     pub fn encode(bookings: &[Booking]) -> Vec<u8> {
-        encode(bookings.iter().map(V1).collect::<Vec<_>>(), bookings.len() * 96 + 8)
+        encode(bookings.iter().map(V1).collect::<Vec<_>>(), bookings.len() * 112 + 8)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<Booking>, Error> {

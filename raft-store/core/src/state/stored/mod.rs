@@ -3,6 +3,7 @@
 //! Encoding does not change the state, so records can be written between any two commands. The records encoded at one
 //! log index are the state at that index.
 
+pub(crate) mod captured;
 pub(crate) mod money;
 pub(crate) mod waiting_room;
 pub(crate) mod waitlist;
@@ -10,11 +11,12 @@ pub(crate) mod waitlist;
 use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
+use rowlock_types::BuyerRules;
 use rowlock_types::risk::RiskLimits;
 use rowlock_types::waiting_room::Phase;
-use rowlock_types::{BookingTerms, BuyerRules};
 use sha2::{Digest as _, Sha256};
 
+use self::captured::{Captured, Part};
 use self::waitlist::waitlist_keys;
 use super::State;
 use crate::codec::{
@@ -53,7 +55,16 @@ impl State {
 
     /// Encodes the record with this key. Returns `None` if there is nothing to store, and the row should be deleted.
     pub fn encode_record(&self, key: RecordKey) -> Option<Vec<u8>> {
-        Some(match key {
+        self.capture_record(key)?.encode()
+    }
+
+    /// Returns the record with this key as it is now, to be encoded after the state has moved on. Blocks of seats and
+    /// of bookings, which are most of what a sale writes, cost next to nothing here.
+    pub fn capture_record(&self, key: RecordKey) -> Option<Captured> {
+        let bookings = |no, block, part| {
+            Some(Captured::bookings(self.whole_event_at(no)?.bookings().block(block)?, part))
+        };
+        Some(Captured::encoded(match key {
             RecordKey::Shard => ShardRecord {
                 clock_ms: self.outbox.clock.now_ms,
                 revision: self.outbox.revision,
@@ -117,35 +128,17 @@ impl State {
             RecordKey::UserList(user, Some(booking)) => {
                 UserRowRecord::encode(self.directory.user_lists.get(&user)?.rows.get(&booking)?)
             }
-            RecordKey::Event(no) => {
-                let event = self.event_at(no)?;
-                EventRecord {
-                    event: event.id,
-                    spec: event.spec.clone(),
-                    state: event.state,
-                    created_ms: event.created_ms,
-                    revision: event.revision,
-                    refusals_from: event.refusals_from,
-                }
-                .encode()
-            }
+            RecordKey::Event(no) => EventRecord::encode(self.event_at(no)?),
             RecordKey::Seats(no, block) => {
                 let start = (block as usize).saturating_mul(SEATS_PER_BLOCK as usize);
                 let end = start.saturating_add(SEATS_PER_BLOCK as usize);
-                let owners: Vec<u32> =
-                    self.event_at(no)?.seats().stored_owners().range(start..end).collect();
-                if owners.iter().all(|&owner| owner == 0) {
-                    return None;
-                }
-                BlockOfSeats::encode(&owners)
+                let owners = self.event_at(no)?.seats().stored_owners();
+                return Some(Captured::owners(owners.copy_of(start..end)));
             }
-            RecordKey::Bookings(no, block) => {
-                let bookings = self.whole_event_at(no)?.bookings().block(block);
-                if bookings.is_empty() {
-                    return None;
-                }
-                BlockOfBookings::encode(bookings)
-            }
+            RecordKey::Bookings(no, block) => return bookings(no, block, Part::Bookings),
+            RecordKey::BookingTerms(no, block) => return bookings(no, block, Part::Terms),
+            RecordKey::Extras(no, block) => return bookings(no, block, Part::Extras),
+            RecordKey::Money(no, block) => return bookings(no, block, Part::Money),
             RecordKey::Blocked(no) => {
                 let blocked = self.whole_event_at(no)?.blocked();
                 if *blocked == Blocked::default() {
@@ -160,22 +153,6 @@ impl State {
             RecordKey::Retention(no) => RetentionRecord::encode(&self.event_at(no)?.retention)?,
             RecordKey::Requests(no) => RequestsRecord::encode(&self.whole_event_at(no)?.requests)?,
             RecordKey::Terms(no) => TermsRecord::encode(self.whole_event_at(no)?.terms.as_deref()?),
-            RecordKey::BookingTerms(no, block) => {
-                let bookings = self.whole_event_at(no)?.bookings().block(block);
-                let terms = bookings.iter().map(|booking| booking.terms);
-                if terms.clone().all(|terms| terms == BookingTerms::default()) {
-                    return None;
-                }
-                BlockOfTerms::encode(terms)
-            }
-            RecordKey::Extras(no, block) => {
-                let bookings = self.whole_event_at(no)?.bookings().block(block);
-                let extras = bookings.iter().map(|booking| booking.extras.as_deref());
-                if extras.clone().all(|extras| extras.is_none()) {
-                    return None;
-                }
-                BlockOfExtras::encode(extras)
-            }
             RecordKey::Buyers(no, block) => {
                 let event = self.whole_event_at(no)?;
                 let mut buyers = event.buyers.of_block(block).peekable();
@@ -209,15 +186,11 @@ impl State {
                 imported.peek()?;
                 BlockOfBarcodes::encode(imported)
             }
-            RecordKey::Money(no, block) => {
-                let bookings = self.whole_event_at(no)?.bookings().block(block);
-                money::encode(bookings)?
-            }
             RecordKey::WaitingRoom(_)
             | RecordKey::WaitingRoomEntries(..)
             | RecordKey::WaitingRoomLeft(..)
-            | RecordKey::WaitingRoomPasses(..) => return self.encode_waiting_room(key),
-            RecordKey::Waitlist(_) | RecordKey::Waiters(..) => return self.encode_waitlist(key),
+            | RecordKey::WaitingRoomPasses(..) => self.encode_waiting_room(key)?,
+            RecordKey::Waitlist(_) | RecordKey::Waiters(..) => self.encode_waitlist(key)?,
             RecordKey::Refusals(no, block) => {
                 let event = self.whole_event_at(no)?;
                 let start = (block * REFUSALS_PER_BLOCK).max(event.refusals_from);
@@ -228,7 +201,7 @@ impl State {
                 refusals.peek()?;
                 BlockOfRefusals::encode(start, refusals)
             }
-        })
+        }))
     }
 
     /// Loads one record into a new state. Records must come in the order of their keys, each once;
