@@ -9,7 +9,7 @@ use std::thread::JoinHandle;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
     BottommostLevelCompaction, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB,
-    DBCompressionType, DBRawIterator, DBRecoveryMode, Options, ReadOptions, WriteBatch,
+    DBCompressionType, DBRawIterator, DBRecoveryMode, Env, Options, ReadOptions, WriteBatch,
 };
 
 use super::{Batch, Engine, Error, Op, Pace, Rows, View, scrub, wal};
@@ -23,6 +23,24 @@ const WRITE_BUFFER_BYTES: usize = 32 << 20;
 const URGENT_FACTOR: u64 = 4;
 /// With [`Setup::caller_flushes`], RocksDB flushes by itself only at this many times the usual limits.
 const BACKSTOP_FACTOR: u8 = 16;
+/// Table files are written at this rate. While that is the bottleneck, RocksDB raises it by 5 % every hundred periods.
+const TABLE_BYTES_PER_S_MIN: i64 = 100 << 20;
+/// Ratio of the highest rate of RocksDB's auto-tuned limiter to its lowest.
+const RATE_RANGE: i64 = 20;
+const RATE_PERIOD_US: i64 = 4_000;
+/// RocksDB's default: a compaction goes before a flush in one period of ten.
+const RATE_FAIRNESS: i32 = 10;
+/// Table files go to the disk in pieces of this size. A sync of the log would otherwise wait behind a whole file.
+const TABLE_BYTES_PER_SYNC: u64 = 256 << 10;
+/// Full memtables of a column family at which writes stop. With four or more, RocksDB would delay writes one earlier.
+const WRITE_BUFFERS_MAX: i32 = 3;
+/// Files in level 0 at which a compaction begins. Each file has rows of all groups, so a compaction rewrites most of
+/// the next level, however few files it takes. Most feed rows are deleted before they are compacted.
+const LEVEL_0_FILES: i32 = 12;
+/// Size up to which the state has one level below level 0. Each further level rewrites a row up to ten times.
+const STATE_BASE_BYTES: u64 = 1 << 30;
+/// Most bytes that a `WriteBatch` adds to a key and its value: a tag, the column family and two lengths.
+const OP_BYTES_MAX: usize = 12;
 const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
 const KEEP_LOGS: &str = "avoid_flush_during_recovery=true";
 const LOG_FILES_KEPT: usize = 4;
@@ -126,6 +144,14 @@ fn options(setup: Setup) -> Result<Options, Error> {
     options.set_paranoid_checks(true);
     options.set_keep_log_file_num(LOG_FILES_KEPT);
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(i32::MAX));
+    options.set_bytes_per_sync(TABLE_BYTES_PER_SYNC);
+    // Only the raised limits leave the memtables room to grow while a flush is slowed down.
+    if setup.caller_flushes {
+        let rate_max = TABLE_BYTES_PER_S_MIN * RATE_RANGE;
+        options.set_auto_tuned_ratelimiter(rate_max, RATE_PERIOD_US, RATE_FAIRNESS);
+        // This is the process's pool for compactions. Flushes keep their priority, since writes may wait for them.
+        Env::new()?.lower_thread_pool_cpu_priority();
+    }
     if keeps_logs {
         options = options.get_options_from_string(KEEP_LOGS)?;
     }
@@ -135,6 +161,13 @@ fn options(setup: Setup) -> Result<Options, Error> {
 fn space_options(space: Space, write_buffer_bytes: usize) -> Options {
     let mut options = Options::default();
     options.set_write_buffer_size(write_buffer_bytes);
+    options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
+    options.set_level_zero_file_num_compaction_trigger(LEVEL_0_FILES);
+    options.set_level_zero_slowdown_writes_trigger(4 * LEVEL_0_FILES);
+    options.set_level_zero_stop_writes_trigger(6 * LEVEL_0_FILES);
+    if space == Space::State {
+        options.set_max_bytes_for_level_base(STATE_BASE_BYTES);
+    }
     match space {
         // Log rows are deleted within minutes, and batches are compact already.
         Space::Log => options.set_compression_type(DBCompressionType::None),
@@ -242,7 +275,9 @@ impl RocksEngine {
 
 impl Engine for RocksEngine {
     fn write(&self, batch: &Batch) -> Result<(), Error> {
-        let mut writes = WriteBatch::with_capacity_bytes(batch.size() + 64);
+        // The header is no larger than that of an operation. With too little room, the whole batch would be moved.
+        let capacity = batch.size() + (batch.ops().count() + 1) * OP_BYTES_MAX;
+        let mut writes = WriteBatch::with_capacity_bytes(capacity);
         for op in batch.ops() {
             match op {
                 Op::Put { space, key, value } => {
