@@ -148,16 +148,17 @@ fn restore_number(revision: u64) -> u32 {
 impl Chains {
     /// Adds the changes of the next `runs`, and writes the new heads to the batch. `numbers` maps event ids to event
     /// numbers, for changes that name no booking.
-    pub(crate) fn add(
+    pub(crate) fn add<'a>(
         &mut self,
         disk: &Disk,
         group: ShardId,
         generation: Generation,
-        (runs, numbers): (&[Arc<Run>], &BTreeMap<EventId, EventNo>),
+        (runs, numbers): (impl Iterator<Item = &'a Arc<Run>>, &BTreeMap<EventId, EventNo>),
         (bytes_of, batch): (ChangeBytes, &mut Batch),
     ) -> Result<(), Fault> {
         let Self { heads, scratch } = self;
-        let Some(first) = runs.iter().find_map(|run| run.first()) else { return Ok(()) };
+        let mut runs = runs.peekable();
+        let Some(first) = runs.peek().copied().and_then(|run| run.first()) else { return Ok(()) };
         let mut events = Vec::new();
         for run in runs {
             for (change, bytes) in run.with_bytes(bytes_of, scratch) {

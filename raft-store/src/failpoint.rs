@@ -10,6 +10,8 @@ pub enum Point {
     LogWritten,
     /// The entry is applied, its answer not yet given.
     Applied,
+    /// Dirty records are captured, not yet encoded.
+    FlushCaptured,
     /// Dirty records are encoded, not yet written.
     FlushEncoded,
     /// Dirty records are written.
@@ -31,9 +33,10 @@ pub enum Point {
 }
 
 impl Point {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::LogWritten,
         Self::Applied,
+        Self::FlushCaptured,
         Self::FlushEncoded,
         Self::FlushWritten,
         Self::SnapshotPart,

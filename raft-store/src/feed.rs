@@ -128,14 +128,6 @@ impl Tail {
         let is_watched = watched.is_some_and(|read| self.revision - read <= TAIL_CHANGES_MAX);
         self.revision = last.revision;
         self.runs.push_back(Arc::new(Run::new(changes, is_watched)));
-        while let Some(first) = self.runs.front() {
-            let end = self.base + first.len() as u64;
-            if end > self.flushed || self.revision - self.base <= TAIL_CHANGES_MAX {
-                break;
-            }
-            self.base = end;
-            self.runs.pop_front();
-        }
     }
 
     /// Returns the changes that are not on disk yet, grouped by entry.
@@ -149,8 +141,16 @@ impl Tail {
         unflushed
     }
 
-    pub(crate) fn flushed(&mut self, revision: u64) {
+    /// Records that the changes up to `revision` are on disk, and removes the oldest of them. Drop the result after
+    /// releasing the lock, since that takes time.
+    pub(crate) fn flushed(&mut self, revision: u64) -> Vec<Arc<Run>> {
         self.flushed = revision;
+        let removable = revision.saturating_sub(TAIL_CHANGES_MAX);
+        let is_old = |run: &Arc<Run>| run.last().is_some_and(|last| last.revision <= removable);
+        let count = self.runs.partition_point(is_old);
+        let old: Vec<_> = self.runs.drain(..count).collect();
+        self.base = old.last().and_then(|run| run.last()).map_or(self.base, |last| last.revision);
+        old
     }
 
     /// Records that a watcher reads the tail, so that a flush keeps the bytes of the next changes for it.
@@ -226,17 +226,20 @@ impl Rows {
     /// Adds the rows of `runs` to the batch, and deletes those that retention no longer covers and no consumer needs,
     /// given the consumers' `positions`. Past a limit, rows are deleted even if a consumer needs them, which leaves it
     /// behind.
-    pub(crate) fn put(
+    pub(crate) fn put<'a>(
         &mut self,
         group: ShardId,
         generation: Generation,
-        runs: &[Arc<Run>],
+        runs: impl Iterator<Item = &'a Arc<Run>>,
         positions: &[u64],
         batch: &mut Batch,
     ) {
-        let changes: Vec<&Change> = runs.iter().flat_map(|run| run.iter()).collect();
-        for row in changes.chunks(ROW_CHANGES_MAX) {
-            let Some(last) = row.last() else { continue };
+        let mut changes = runs.flat_map(|run| run.iter());
+        let mut row: Vec<&Change> = Vec::new();
+        loop {
+            row.clear();
+            row.extend(changes.by_ref().take(ROW_CHANGES_MAX));
+            let Some(last) = row.last() else { break };
             let before = batch.size();
             let key = keys::feed(group, generation, last.revision);
             batch.put_with(Space::Feed, &key, |out| {

@@ -14,15 +14,21 @@
 //! - The disk is behind memory, never ahead.
 //! - `DiskState` is locked before `Live`, never after it.
 //! - A halted group writes nothing.
+//!
+//! A flush holds the state's lock only to capture its records, and encodes them while commands go on. It handles these
+//! cases:
+//! - A command changes a captured block of bookings: it changes a copy, and marks the record for the next flush.
+//! - An event's records are no longer dirty, but not written yet: eviction needs the lock of `DiskState`, and waits.
+//! - The group halts in between: the flush ends without a write.
+//! - The node crashes in between: the disk has the previous flush, and the log has the rest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use rowlock_core::codec::record_key::EventNo;
-use rowlock_core::events::eviction::Left;
 use rowlock_core::fault_injection::{Bug, is_injected};
-use rowlock_core::{RecordKey, State, codec};
+use rowlock_core::{Captured, RecordKey, State, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
 use rowlock_proto::version::{ClusterVersion, TooNew};
@@ -31,6 +37,7 @@ use tokio::sync::watch;
 
 use crate::applied::Applied;
 use crate::audit::{Chains, ChangeBytes};
+use crate::backlog::Backlog;
 use crate::cut::Cuts;
 use crate::engine::Batch;
 use crate::failpoint::Point;
@@ -44,14 +51,6 @@ use crate::state_machine::{Halted, Progress};
 use crate::types::{LogId, StoredMembership};
 use crate::write_behind::Waker;
 use crate::{applied, audit, failpoint, feed, keys, residency};
-
-/// Size of a group's entries since the last flush at which it is flushed early.
-const DIRTY_BYTES_MAX: usize = 8 << 20;
-/// Smaller size at which a group is flushed early if its entries changed few records, as in an on-sale. Waiting would
-/// save few writes there, and a large flush delays the commands that are applied or synced beside it.
-const DENSE_BYTES_MIN: usize = 128 << 10;
-/// Ratio of entry bytes to dirty records above which the smaller size applies: about a dozen holds per record.
-const DENSE_BYTES_PER_RECORD: usize = 1 << 10;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Corruption {
@@ -80,7 +79,7 @@ pub(crate) struct Live {
     pub(crate) tail: Tail,
     pub(crate) feed: feed::Usage,
     pub(crate) generation: Generation,
-    pub(crate) dirty_bytes: usize,
+    pub(crate) backlog: Backlog,
     pub(crate) cache: Cache,
     /// Number of commands since every invariant was last checked.
     pub(crate) unchecked: usize,
@@ -90,8 +89,7 @@ pub(crate) struct Live {
 impl Live {
     /// Returns true if the group should be flushed before its interval is over.
     pub(crate) fn wants_flush(&self) -> bool {
-        let dense_from = self.state.dirty_records().saturating_mul(DENSE_BYTES_PER_RECORD);
-        self.dirty_bytes > dense_from.clamp(DENSE_BYTES_MIN, DIRTY_BYTES_MAX)
+        self.backlog.is_full(self.state.dirty_records())
     }
 }
 
@@ -113,8 +111,8 @@ pub(crate) struct DiskState {
 struct FlushData {
     applied: Applied,
     runs: Vec<Arc<Run>>,
-    /// Event numbers for the changes that name no booking.
-    numbers: BTreeMap<EventId, EventNo>,
+    /// The dirty records, in the order of their keys. `None`: there is nothing to store.
+    records: Vec<(RecordKey, Option<Captured>)>,
     /// Position of each named consumer.
     positions: Vec<u64>,
 }
@@ -242,7 +240,7 @@ impl Group {
                 state,
                 applied: applied.log_id,
                 membership: applied.membership.clone(),
-                dirty_bytes: 0,
+                backlog: Backlog::default(),
                 cache: Cache::new(event_cache_bytes),
                 unchecked: 0,
                 halted: None,
@@ -288,27 +286,45 @@ impl Group {
         Generation(self.generation_seen.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// Writes the changes since the last flush, without a sync. Does nothing if there are none, or if the group is
-    /// halted.
+    /// Writes the changes since the last flush, without a sync, and evicts events beyond the memory limit. Does nothing
+    /// if the group is halted.
     pub(crate) fn flush(&self) -> Result<(), Fault> {
+        self.write_dirty(&mut || ())?;
+        self.evict()
+    }
+
+    /// Writes the changes since the last flush, if there are any. Calls `pause` often, and never while it holds a lock
+    /// that apply or the log needs.
+    pub(crate) fn write_dirty(&self, pause: &mut dyn FnMut()) -> Result<(), Fault> {
         let mut disk_state = self.disk_state();
         if disk_state.installing {
             return Ok(());
         }
         let DiskState { applied: on_disk, feed, chains, batch, .. } = &mut *disk_state;
+        let Some(taken) = self.take_dirty(on_disk) else { return Ok(()) };
+        let FlushData { mut applied, runs, records, positions } = taken;
+        failpoint::pass(Point::FlushCaptured);
         batch.clear();
-        let Some(taken) = self.take_dirty(on_disk, batch) else {
-            // Readers may have loaded events, so the cache may be over its limit again.
-            drop(self.evict());
+        let prefix = keys::generation(self.id, applied.generation);
+        let mut row = prefix.to_vec();
+        for (key, record) in records {
+            pause();
+            row.truncate(prefix.len());
+            row.extend_from_slice(&key.to_bytes());
+            match record.and_then(Captured::encode) {
+                Some(bytes) => batch.put(Space::State, &row, &bytes),
+                None => batch.delete(Space::State, &row),
+            }
+        }
+        let Some(numbers) = self.event_numbers(runs.iter().flat_map(|run| run.iter())) else {
             return Ok(());
         };
-        let FlushData { mut applied, runs, numbers, positions } = taken;
         failpoint::pass(Point::FlushEncoded);
-        let changes = (&runs[..], &numbers);
+        let changes = (runs.iter().inspect(|_| pause()), &numbers);
         let into = (self.change_bytes, &mut *batch);
         chains.add(&self.disk, self.id, applied.generation, changes, into)?;
         let pins_broken = feed.usage().pins_broken;
-        feed.put(self.id, applied.generation, &runs, &positions, batch);
+        feed.put(self.id, applied.generation, runs.iter().inspect(|_| pause()), &positions, batch);
         let usage = feed.usage();
         applied.feed_floor = usage.floor;
         if usage.pins_broken > pins_broken {
@@ -320,42 +336,56 @@ impl Group {
             );
         }
         applied.put(self.id, batch);
+        pause();
         self.disk.write("write state behind", batch)?;
         failpoint::pass(Point::FlushWritten);
         self.set_persisted(applied.log_id);
-        let evicted = {
+        let old_runs = {
             let mut live = self.write();
-            live.tail.flushed(applied.revision);
             live.feed = usage;
-            live.evict()
+            live.tail.flushed(applied.revision)
         };
-        drop(evicted);
         disk_state.applied = applied;
+        drop((runs, disk_state));
+        for run in old_runs {
+            pause();
+            drop(run);
+        }
         Ok(())
     }
 
-    fn evict(&self) -> Vec<Left> {
-        let mut live = self.write();
-        if live.halted.is_some() { Vec::new() } else { live.evict() }
+    /// Evicts events beyond the memory limit.
+    pub(crate) fn evict(&self) -> Result<(), Fault> {
+        let evicted = {
+            let disk_state = self.disk_state();
+            // After a failed flush, records that are not dirty may be missing on disk.
+            self.disk.check()?;
+            let mut live = self.write();
+            if disk_state.installing || live.halted.is_some() {
+                return Ok(());
+            }
+            live.evict()
+        };
+        drop(evicted);
+        Ok(())
     }
 
-    /// Encodes the dirty records into `batch`: the only part of a flush that holds up apply.
-    fn take_dirty(&self, on_disk: &Applied, batch: &mut Batch) -> Option<FlushData> {
+    /// Counts a round of the write-behind thread, and returns true if the group should be flushed in it.
+    pub(crate) fn is_flush_due(&self, ends_interval: bool) -> bool {
         let mut live = self.write();
+        let records = live.state.dirty_records();
+        live.backlog.is_due(records, ends_interval)
+    }
+
+    /// Captures the dirty records and the applied record, at one moment.
+    fn take_dirty(&self, on_disk: &Applied) -> Option<FlushData> {
+        let mut live = self.write();
+        live.backlog = Backlog::default();
         if live.halted.is_some() || live.applied == on_disk.log_id {
             return None;
         }
-        let prefix = keys::generation(self.id, on_disk.generation);
-        let mut row = prefix.to_vec();
-        for key in live.state.take_dirty() {
-            row.truncate(prefix.len());
-            row.extend_from_slice(&key.to_bytes());
-            match live.state.encode_record(key) {
-                Some(bytes) => batch.put(Space::State, &row, &bytes),
-                None => batch.delete(Space::State, &row),
-            }
-        }
-        live.dirty_bytes = 0;
+        let keys = live.state.take_dirty();
+        let records = keys.into_iter().map(|key| (key, live.state.capture_record(key))).collect();
         let applied = Applied {
             generation: on_disk.generation,
             log_id: if is_injected(Bug::AppliedBehind) { on_disk.log_id } else { live.applied },
@@ -364,16 +394,24 @@ impl Group {
             feed_floor: on_disk.feed_floor,
         };
         let (runs, positions) = (live.tail.unflushed(), live.state.consumer_positions());
-        let mut numbers = BTreeMap::new();
-        for change in runs.iter().flat_map(|run| run.iter()) {
-            if let About::Event(event) = change.kind.about()
-                && !numbers.contains_key(&event)
-                && let Some(no) = live.state.event_number(event)
-            {
-                numbers.insert(event, no);
+        Some(FlushData { applied, runs, records, positions })
+    }
+
+    /// Returns event numbers for the changes that name no booking; `None` if the group is halted. An event keeps its
+    /// number for good, so the state may be newer than the changes.
+    fn event_numbers<'a>(
+        &self,
+        changes: impl Iterator<Item = &'a rowlock_types::Change>,
+    ) -> Option<BTreeMap<EventId, EventNo>> {
+        let mut events = BTreeSet::new();
+        for change in changes {
+            if let About::Event(event) = change.kind.about() {
+                events.insert(event);
             }
         }
-        Some(FlushData { applied, runs, numbers, positions })
+        let live = self.read();
+        let numbered = |event| Some((event, live.state.event_number(event)?));
+        live.halted.is_none().then(|| events.into_iter().filter_map(numbered).collect())
     }
 
     /// Returns the current head of an event's audit chain. Flushes first.

@@ -18,6 +18,7 @@
 
 mod applied;
 pub mod audit;
+mod backlog;
 pub mod checksum;
 mod cut;
 pub mod engine;

@@ -1,7 +1,7 @@
 //! Eviction and loading of events: the disk side of the core's `state/eviction.rs`.
 //!
 //! ```text
-//! flush: records written ──> evict idle events until the cache is within its limit
+//! each interval, and a requested flush ──> evict idle events until the cache is within its limit
 //! apply, audit: the event is cold ──> load it under the lock
 //! read: the event is cold ──> read it outside the lock, then insert it
 //! periodically: its sale begins soon ──> read it ahead

@@ -32,6 +32,7 @@ use openraft::RaftSnapshotBuilder;
 pub use receive::{Received, SnapshotReceiver};
 use rowlock_core::codec;
 use rowlock_proto::shard::ShardId;
+use tokio::sync::oneshot;
 
 use crate::applied::Applied;
 use crate::engine::View;
@@ -79,9 +80,9 @@ pub enum Error {
     Diverged,
     #[error("a received snapshot can't be forwarded")]
     NotBuilt,
-    #[error("start a thread to load a snapshot")]
+    #[error("start a thread to build or load a snapshot")]
     Thread(#[source] io::Error),
-    #[error("the thread that loads a snapshot is gone")]
+    #[error("the thread that builds or loads a snapshot is gone")]
     ThreadGone,
 }
 
@@ -141,6 +142,22 @@ pub(crate) fn current(group: &Group) -> Result<Snapshot, Error> {
     Ok(Snapshot { meta, snapshot: SnapshotData::Built(built) })
 }
 
+/// Does long work on a thread of its own, since the caller's thread serves every group of the node. In manual mode
+/// there are no threads.
+async fn on_thread<T: Send + 'static>(
+    group: &Group,
+    name: &str,
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
+    if group.syncer.is_manual() {
+        return work();
+    }
+    let (done, is_done) = oneshot::channel();
+    let thread = std::thread::Builder::new().name(name.to_owned());
+    thread.spawn(move || drop(done.send(work()))).map_err(Error::Thread)?;
+    is_done.await.map_err(|_| Error::ThreadGone)?
+}
+
 /// Builds a snapshot: flushes, then takes a view.
 #[derive(Debug)]
 pub struct SnapshotBuilder {
@@ -168,7 +185,9 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        self.build().map_err(io::Error::other)
+        let builder = Self::new(Arc::clone(&self.group));
+        let built = on_thread(&self.group, "snapshot-build", move || builder.build()).await;
+        built.map_err(io::Error::other)
     }
 }
 

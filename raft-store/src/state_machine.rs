@@ -301,7 +301,7 @@ impl Live {
                     assert!(violations.is_empty(), "an invariant is broken: {violations:?}");
                 }
                 self.tail.push(self.state.take_changes());
-                self.dirty_bytes += payload.bytes().len();
+                self.backlog.add(payload.bytes().len());
             }
         }
         self.applied = Some(log_id);

@@ -62,7 +62,8 @@ pub struct Config {
 pub struct Tuning {
     /// Time that a sync waits for others to join its first waiter.
     pub sync_delay_us: u64,
-    /// Longest time until a change of the state is flushed. `None`: only the caller flushes.
+    /// Time after which a change of the state is flushed; up to five times as long while a load is spread over many
+    /// records. `None`: only the caller flushes.
     pub flush_interval_ms: Option<u64>,
     pub feed: Retention,
     /// Encoding of the changes that the audit chains hash.

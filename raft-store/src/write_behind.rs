@@ -1,20 +1,39 @@
 //! One thread per node that writes the state of all groups in the background.
 //!
-//! A flush encodes under the group's lock and writes outside it. Groups are flushed one after the other, each at most
-//! once per interval unless it asks for it (`Live::wants_flush`).
+//! Groups are flushed one after the other, when `backlog.rs` says so. Events are evicted once per interval, since
+//! looking for idle ones takes time for each event.
 
 use std::sync::{Arc, Condvar, Mutex, PoisonError, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use crate::backlog::ROUNDS_PER_INTERVAL;
 use crate::group::Group;
 
 /// Rounds between two checks for sales that begin soon.
-const READ_AHEAD_ROUNDS: u32 = 64;
+const READ_AHEAD_ROUNDS: u32 = 64 * ROUNDS_PER_INTERVAL;
+/// Time for which a flush works before it lets other threads run.
+const SLICE: Duration = Duration::from_micros(150);
+/// Total time that a round gives to other threads, so that flushes keep up on a machine that is always busy.
+const YIELDED_MAX: Duration = Duration::from_millis(50);
 
 #[expect(clippy::disallowed_methods, reason = "the time of a flush does not affect the state")]
 fn now() -> Instant {
     Instant::now()
+}
+
+/// Returns a function that yields the processor if a slice has passed. The kernel would let a thread that was woken
+/// wait behind a flush for milliseconds. A lower priority would do the same job, but also while the flush holds a lock.
+fn pauses() -> impl FnMut() {
+    let (mut resumed, mut yielded) = (now(), Duration::ZERO);
+    move || {
+        let paused = now();
+        if paused.duration_since(resumed) >= SLICE && yielded < YIELDED_MAX {
+            std::thread::yield_now();
+            resumed = now();
+            yielded += resumed.duration_since(paused);
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -110,15 +129,28 @@ impl Shared {
     }
 
     fn rounds(&self, interval: Duration) {
+        let period = interval / ROUNDS_PER_INTERVAL;
         let mut round = 0_u32;
         let mut last_round = now();
-        while self.wait(interval.saturating_sub(last_round.elapsed())) {
-            let is_due = last_round.elapsed() >= interval;
+        while self.wait(period.saturating_sub(last_round.elapsed())) {
+            let is_due = last_round.elapsed() >= period;
             round = round.wrapping_add(u32::from(is_due));
+            let ends_interval = is_due && round.is_multiple_of(ROUNDS_PER_INTERVAL);
             let reads_ahead = is_due && round.is_multiple_of(READ_AHEAD_ROUNDS);
-            for group in self.groups().iter().filter(|it| is_due || it.read().wants_flush()) {
+            let mut pause = pauses();
+            for group in &self.groups() {
                 let work = || {
-                    group.flush()?;
+                    let flushes = if is_due {
+                        group.is_flush_due(ends_interval)
+                    } else {
+                        group.read().wants_flush()
+                    };
+                    if flushes {
+                        group.write_dirty(&mut pause)?;
+                    }
+                    if ends_interval {
+                        group.evict()?;
+                    }
                     if reads_ahead { group.read_ahead() } else { Ok(()) }
                 };
                 let done = group.disk.guard("write state behind", work);

@@ -63,7 +63,7 @@ fn heads(changes: &[Change], runs: &[usize], reopen: bool) -> Vec<ChainRecord> {
         let mut batch = Batch::default();
         let into = (ChangeBytes::default(), &mut batch);
         let (run, numbers) = ([Arc::new(Run::new(run.to_vec(), reopen))], numbers());
-        chains.add(&disk, GROUP, Generation::FIRST, (&run, &numbers), into).unwrap();
+        chains.add(&disk, GROUP, Generation::FIRST, (run.iter(), &numbers), into).unwrap();
         disk.write("heads", &batch).unwrap();
         if reopen {
             chains = Chains::default();

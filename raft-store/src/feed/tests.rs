@@ -53,7 +53,9 @@ fn tail_drops_only_flushed_changes() {
     }
     assert!(tail.after(0, 1).is_some(), "nothing is flushed, so all is there");
     let last = 3 * TAIL_CHANGES_MAX;
-    tail.flushed(last);
+    assert_eq!(tail.flushed(last).len() as u64 * 64, last - TAIL_CHANGES_MAX);
+    assert!(tail.after(last - TAIL_CHANGES_MAX, 1).is_some());
+    assert!(tail.after(last - TAIL_CHANGES_MAX - 1, 1).is_none());
     assert!(tail.unflushed().is_empty());
     tail.push(changes(last + 1..=last + 1));
     assert!(tail.after(0, 1).is_none());
@@ -79,7 +81,7 @@ fn fill(disk: &Disk, rows: &mut Rows, after: std::ops::Range<u64>, positions: &[
     for first in after.step_by(10) {
         let mut batch = Batch::default();
         let run = Arc::new(Run::new(changes(first + 1..=first + 10), false));
-        rows.put(GROUP, Generation::FIRST, &[run], positions, &mut batch);
+        rows.put(GROUP, Generation::FIRST, [run].iter(), positions, &mut batch);
         disk.write("fill", &batch).unwrap();
     }
 }
@@ -133,7 +135,7 @@ fn unacknowledged_changes_are_pinned() {
     let mut opened = Rows::open(&disk, newest(30), GROUP, Generation::FIRST, 40).unwrap();
     // The acknowledgement alone frees the rows, without a new change, and also after a restart.
     for rows in [&mut rows, &mut opened] {
-        rows.put(GROUP, Generation::FIRST, &[], &[72, 72], &mut Batch::default());
+        rows.put(GROUP, Generation::FIRST, [].iter(), &[72, 72], &mut Batch::default());
         assert_eq!(rows.usage().floor, 70, "retention alone keeps as much");
         assert_eq!((rows.usage().pinned_bytes, rows.usage().pins_broken), (0, 0));
     }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use rowlock_core::State;
 use rowlock_core::fault_injection::{Bug, is_injected};
-use tokio::sync::oneshot;
 
-use super::{Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver};
+use super::{Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, on_thread};
 use crate::applied::Applied;
 use crate::audit::Chains;
+use crate::backlog::Backlog;
 use crate::engine::Batch;
 use crate::failpoint::Point;
 use crate::fault::Fault;
@@ -57,24 +57,10 @@ fn copy(group: &Arc<Group>, mut reader: SnapshotReader) -> Result<Received, Erro
     }
 }
 
-/// Loads the state on a thread of its own: a large one takes longer than a heartbeat, and the
-/// caller's thread serves every group of the node.
 async fn load(received: Received) -> Result<(State, Received), Error> {
-    type Loaded = (Result<State, Fault>, Received);
-    if received.group.syncer.is_manual() {
-        return Ok((load_blocking(&received)?, received));
-    }
-    let (done, is_done) = oneshot::channel::<Loaded>();
-    std::thread::Builder::new()
-        .name("snapshot-load".to_owned())
-        .spawn(move || {
-            let state = load_blocking(&received);
-            // If nobody waits any more, the value is dropped here, which deletes the rows.
-            done.send((state, received)).ok();
-        })
-        .map_err(Error::Thread)?;
-    let (state, received) = is_done.await.map_err(|_| Error::ThreadGone)?;
-    Ok((state?, received))
+    let group = Arc::clone(&received.group);
+    // If nobody waits any more, the result is dropped, which deletes the rows.
+    on_thread(&group, "snapshot-load", move || Ok((load_blocking(&received)?, received))).await
 }
 
 fn load_blocking(received: &Received) -> Result<State, Fault> {
@@ -136,7 +122,7 @@ fn replace_live_state(group: &Group, applied: Applied, state: State) {
         live.tail = Tail::at(applied.revision);
         live.feed = feed.usage();
         live.generation = applied.generation;
-        live.dirty_bytes = 0;
+        live.backlog = Backlog::default();
         live.halted = None;
         Progress {
             applied: applied.log_id,
