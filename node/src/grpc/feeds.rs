@@ -81,7 +81,7 @@ impl Encoder for FeedCodec {
     }
 }
 
-/// Implements all of `Inventory`: the feeds itself, `Exchange` by [`exchange`], and all other calls by the generated server.
+/// Implements all of `Inventory`: the feeds itself, `Exchange` by [`exchange`], and the rest by the generated server.
 #[derive(Clone, Debug)]
 pub(crate) struct Feeds {
     service: Service,

@@ -5,6 +5,7 @@ mod accounts;
 mod audit;
 mod cluster;
 mod consumers;
+mod exchange;
 mod failure;
 mod holds;
 mod integrity;
