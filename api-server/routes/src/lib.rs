@@ -68,6 +68,7 @@ pub mod three_d_secure;
 pub mod ticket_downloads;
 mod ticket_types;
 pub mod tickets;
+mod upload;
 mod user_bookings;
 mod user_view;
 mod users;

@@ -67,7 +67,7 @@ values! {
     QueuePlaceStatus = ["IN_DRAW", "WAITING", "ADMITTED", "OVER", "LEFT"];
     /// UPCOMING, ENTERING (users enter the draw), DRAWING, ADMITTING, or CLOSED (there is no waiting room any more).
     QueueStatus = ["UPCOMING", "ENTERING", "DRAWING", "ADMITTING", "CLOSED"];
-    /// Who pays the refund: the payment PROVIDER, or staff at the DESK.
+    /// Payer of the refund: the payment PROVIDER, or staff at the DESK.
     RefundPayer = ["PROVIDER", "DESK"];
     /// OWED until the money is paid back, then PAID.
     RefundStatus = ["OWED", "PAID"];

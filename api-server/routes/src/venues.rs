@@ -6,13 +6,13 @@ use api_app::caches::idempotency::venue_edit_key;
 use api_app::find;
 use api_app::http::body::{VENUE_BYTES_MAX, admit};
 use api_app::http::cache::CachePolicy;
-use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::http::{Caller, Json, Path, reply};
 use api_base::position::with_position;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
 use api_base::words::SearchWords;
-use axum::extract::{FromRequest, Request, State};
+use axum::extract::{FromRequest, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use rowlock_client::Error;
@@ -24,6 +24,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::seat_maps::seat_map_url;
 use crate::seating_plans::{self, PreviewView, Source};
+use crate::upload::Upload;
 use crate::{events, fields};
 
 endpoints![list, create, get, update];
@@ -168,14 +169,8 @@ fn check_text_fields(name: &str, city: &str, country: &str, address: &str) -> Re
         (status = 200, description = "With `dryRun`: the seating plan", body = PreviewView<'_>),
         (status = 403, description = "not-allowed"),
         (status = 422, description = "invalid, seat-map-invalid, idempotency-key-reused")))]
-pub(crate) async fn create(
-    State(app): State<App>,
-    caller: Caller,
-    key: IdempotencyKey,
-    query: Query,
-    request: Request,
-) -> Result<Response, Problem> {
-    let dry_run = query.flag("dryRun")?;
+pub(crate) async fn create(State(app): State<App>, upload: Upload) -> Result<Response, Problem> {
+    let Upload { caller, key, is_dry_run: dry_run, request, .. } = upload;
     // Check access before reading a body of up to 32 MiB.
     let (request, ()) = admit(request, access::require_any_management(&app, &caller).await)?;
     let body = Json::<NewVenue, VENUE_BYTES_MAX>::from_request(request, &()).await?;

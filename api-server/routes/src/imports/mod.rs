@@ -9,9 +9,8 @@ use std::collections::BTreeSet;
 use api_app::access;
 use api_app::app::App;
 use api_app::http::body::{IMPORT_BYTES_MAX, admit};
-use api_app::http::{Caller, IdempotencyKey, Json, reply};
+use api_app::http::{Json, reply};
 use api_base::problem::Problem;
-use api_base::query::Query;
 use axum::extract::{FromRequest as _, Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -24,6 +23,7 @@ use self::results::{EventImportResult, ImportedEvent};
 pub(crate) use self::table::is_csv;
 use crate::endpoint::endpoints;
 use crate::events::{NewEvent, check_draft, create_draft};
+use crate::upload::Upload;
 
 endpoints![import];
 
@@ -69,14 +69,9 @@ pub(crate) struct EventImport {
     responses((status = 200, description = "The result of each", body = EventImportResult),
         (status = 403, description = "not-allowed"), (status = 413, description = "too-large"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
-pub(crate) async fn import(
-    State(app): State<App>,
-    caller: Caller,
-    key: IdempotencyKey,
-    query: Query,
-    request: Request,
-) -> Result<Response, Problem> {
-    let job = Job { app: &app, caller: &caller, key: &key, is_dry_run: query.flag("dryRun")? };
+pub(crate) async fn import(State(app): State<App>, upload: Upload) -> Result<Response, Problem> {
+    let Upload { caller, key, query, is_dry_run, request } = upload;
+    let job = Job { app: &app, caller: &caller, key: &key, is_dry_run };
     let result = if is_csv(request.headers()) {
         table::import(job, &query, request).await?
     } else {

@@ -408,7 +408,7 @@ function send() {
         else await sendOne(scans[0]);
         for (const scan of codes.length > 0 ? codes : [scans[0]]) await db.remove("scans", scan.number);
       } catch (error) {
-        // Those scans stay on the phone, and must not hold up the scans of this event.
+        // Scans of a barred event stay on the phone, and must not hold up the scans of this event.
         if (!isBarred(error, scans[0].eventId)) throw error;
         barred.add(scans[0].eventId);
       }
