@@ -1,8 +1,8 @@
 //! The stateless HTTP server: search, booking, payment, tickets, pages.
 //!
-//! Owns: the configuration ([`config`]), the [`router`], and the start and stop of the server ([`run`]). Everything
-//! else is in the crates beside this one. Must not: keep anything that another server would need; the cluster and the
-//! payment provider are the only memory.
+//! Owns: the configuration ([`config`]), the [`router`] with its middleware, and the start and stop of the server
+//! ([`run`]). Everything else is in the crates beside this one. Must not: keep anything that another server would need;
+//! the cluster and the payment provider are the only memory.
 //!
 //! Invariants:
 //! - Every status of 400 and above carries an RFC 9457 problem document (pages: an error page).
@@ -22,6 +22,7 @@
 
 pub mod config;
 mod health;
+mod middleware;
 mod providers;
 mod router;
 pub mod run;

@@ -1,41 +1,31 @@
-//! Router of everything that this server serves: the API, the shop's pages, and the endpoints for monitoring. The
-//! middleware around them is only set up here.
+//! Router of everything that this server serves: the API, the shop's pages, and the endpoints for monitoring.
 
 use api_app::app::App;
 use api_app::http::handler::get;
 use api_app::http::path::BASE;
-use api_app::http::{body, rate_limit, reply};
-use api_app::{bearer, layers, risk_checks};
+use api_app::http::reply;
 use api_base::problem::Problem;
 use api_shop::web;
 use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use rowlock_proto::ErrorCode;
-use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::health;
+use crate::middleware::{self, Surface};
 
 /// Returns the routes of the API and the shop's pages.
 pub fn router(app: App) -> Router {
-    // Unknown paths of the API must not fall through to the pages.
-    let api = api_routes::api().fallback(no_such_path).method_not_allowed_fallback(no_such_method);
-    // A request passes the layers of a tuple from first to last. Each call of `layer` wraps every route again.
-    let api = api.layer((
-        from_fn_with_state(app.clone(), bearer::layer),
-        from_fn_with_state(app.limiter.clone(), rate_limit::layer),
-        from_fn_with_state(app.clone(), risk_checks::layer),
-        from_fn_with_state(app.clone(), bearer::session_layer),
-        from_fn(|request, next| body::layer(api_routes::openapi, request, next)),
-    ));
-    let open = Router::new()
-        .nest(BASE, api)
+    let api = api_routes::api()
+        // Unknown paths of the API must not fall through to the pages.
+        .nest(BASE, Router::new().fallback(no_such_path))
+        .method_not_allowed_fallback(no_such_method);
+    let keys = Router::new()
         .route("/.well-known/jwks.json", get(jwks))
         .route("/.well-known/ticket-keys.json", get(ticket_keys))
         .method_not_allowed_fallback(no_such_method);
-    let own = Router::new()
+    let pages = Router::new()
         .merge(api_shop::router(&app))
         .merge(web::router())
         .route("/healthz", get(health::healthz))
@@ -43,14 +33,11 @@ pub fn router(app: App) -> Router {
         .route("/metrics", get(health::local_metrics))
         .fallback(page_not_found)
         .method_not_allowed_fallback(no_such_method);
-    let around = (
-        from_fn_with_state(app.clone(), layers::outer),
-        from_fn(api_shop::problem_as_page),
-        CatchPanicLayer::custom(layers::panic_response),
-    );
-    // The CORS layer wraps all middleware that may respond in place of a route, because browsers hide responses
-    // without CORS headers from scripts.
-    open.layer((layers::cors(), around.clone())).merge(own.layer(around)).with_state(app)
+    let around = |surface| middleware::layer(app.clone(), surface);
+    api.layer(around(Surface::Api))
+        .merge(keys.layer(around(Surface::Keys)))
+        .merge(pages.layer(around(Surface::Pages)))
+        .with_state(app)
 }
 
 /// Returns the routes of the separate address for monitoring.

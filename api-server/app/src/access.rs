@@ -360,7 +360,7 @@ pub async fn require_visible(
     caller: Option<&Caller>,
     event: &Event,
 ) -> Result<(), Problem> {
-    if event.state != EventState::Draft || can_manage_event(app, caller, event).await? {
+    if event.state != EventState::Draft || Box::pin(can_manage_event(app, caller, event)).await? {
         return Ok(());
     }
     Err(Problem::event_not_found())
@@ -388,7 +388,7 @@ pub async fn cached_visible_event(
     {
         return Ok(cached);
     }
-    Ok(Arc::new(visible_event(app, id, caller).await?.value))
+    Ok(Arc::new(Box::pin(visible_event(app, id, caller)).await?.value))
 }
 
 /// Converts the cluster's error for a request about an event to a problem. Only callers that manage the event learn
@@ -397,7 +397,8 @@ pub async fn refusal_problem(app: &App, caller: &Caller, event: EventId, error: 
     let hidden = match error.code() {
         Some(ErrorCode::EventNotFound) => true,
         Some(ErrorCode::EventStateConflict) => {
-            !is_allowed_for_event(app, caller, Permission::Manage, event).await.unwrap_or(false)
+            let manages = is_allowed_for_event(app, caller, Permission::Manage, event);
+            !Box::pin(manages).await.unwrap_or(false)
         }
         Some(_) | None => false,
     };

@@ -1,10 +1,10 @@
-//! The layer that authenticates the caller, once per request: by a token of ours or of another issuer, or by an API
-//! key.
+//! Authenticates the caller, once per request: by a token of ours or of another issuer, or by an API key.
+//!
+//! The futures that ask the cluster or an issuer are boxed, so that they don't enlarge the future of every request.
 
-use axum::extract::{MatchedPath, Request, State};
+use api_base::problem::Problem;
+use axum::extract::Request;
 use axum::http::{HeaderMap, header};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
 
 use crate::api_keys;
 use crate::app::App;
@@ -12,39 +12,33 @@ use crate::auth::orders::{self, GuestAccess};
 use crate::auth::secrets::{is_api_key, is_order_token};
 use crate::auth::sessions;
 use crate::http::caller::Credentials;
-use crate::http::path::BASE;
+use crate::http::path::{BASE, route_of};
 use crate::http::scopes::{Requirement, SessionCheck, requirement, session_check};
 use crate::http::{Caller, rate_limit};
 use crate::tokens::Invalid;
 
-/// Checks the bearer token, and adds the resulting `Credentials` to the request.
-pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
+/// Checks the bearer token, and adds the resulting `Credentials` to the request. Fails only if it stays unknown whether
+/// the token is valid.
+pub async fn authenticate(app: &App, request: &mut Request) -> Result<(), Problem> {
     let credentials = match bearer_token(request.headers()) {
         None => Credentials::Missing,
         Some(token) if is_api_key(token) => {
-            if let Err(problem) = rate_limit::check_api_key(&app.limiter, &request) {
-                return problem.into_response();
-            }
-            match api_keys::authenticate(&app, token).await {
-                Ok(Some(caller)) => check_scopes(caller, &request),
-                Ok(None) => Credentials::Invalid("the key is not valid here"),
-                // The key lookup failed, so it is unknown whether the key is valid.
-                Err(problem) => return problem.into_response(),
+            rate_limit::check_api_key(&app.limiter, request)?;
+            match Box::pin(api_keys::authenticate(app, token)).await? {
+                Some(caller) => check_scopes(caller, request),
+                None => Credentials::Invalid("the key is not valid here"),
             }
         }
         Some(token) if is_order_token(token) => {
-            if let Err(problem) = rate_limit::check_api_key(&app.limiter, &request) {
-                return problem.into_response();
-            }
-            match orders::authenticate(&app, token).await {
-                Ok(Some(access)) => check_order_token(access, &request),
-                Ok(None) => Credentials::Invalid("the token is not valid, or not any more"),
-                Err(problem) => return problem.into_response(),
+            rate_limit::check_api_key(&app.limiter, request)?;
+            match Box::pin(orders::authenticate(app, token)).await? {
+                Some(access) => check_order_token(access, request),
+                None => Credentials::Invalid("the token is not valid, or not any more"),
             }
         }
         Some(token) => match (app.tokens.verify(token), &app.issuers) {
-            (Ok(claims), _) => Credentials::Valid(Caller::from_claims(claims)),
-            (Err(Invalid::Forged), Some(issuers)) => match issuers.verify(token).await {
+            (Ok(access), _) => Credentials::Valid(Caller::from_token(access)),
+            (Err(Invalid::Forged), Some(issuers)) => match Box::pin(issuers.verify(token)).await {
                 Ok(external) => Credentials::Valid(Caller::from_external(external)),
                 Err(error) => Credentials::Invalid(error.message()),
             },
@@ -52,34 +46,26 @@ pub async fn layer(State(app): State<App>, mut request: Request, next: Next) -> 
         },
     };
     request.extensions_mut().insert(credentials);
-    next.run(request).await
+    Ok(())
 }
 
 /// Withdraws the credentials of callers whose session has ended or whose account was deleted. Public routes then serve
-/// them as they serve anybody. Runs after the rate limits, since it asks the cluster.
-pub async fn session_layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
+/// them as they serve anybody.
+pub async fn check_session(app: &App, request: &mut Request) -> Result<(), Problem> {
     if let Some(Credentials::Valid(caller)) = request.extensions().get::<Credentials>()
         && sessions::can_end(caller)
     {
-        let is_active = match session_check(request.method(), route_of(&request)) {
+        let check = session_check(request.method(), route_of(request));
+        let is_active = match check {
             SessionCheck::ByRoute => true,
-            SessionCheck::Cached => sessions::was_active_lately(&app, caller).await,
-            SessionCheck::Fresh => match sessions::is_active(&app, caller).await {
-                Ok(is_active) => is_active,
-                Err(problem) => return problem.into_response(),
-            },
+            SessionCheck::Cached => sessions::was_active_lately(app, caller).await,
+            SessionCheck::Fresh => Box::pin(sessions::is_active(app, caller)).await?,
         };
         if !is_active {
             request.extensions_mut().insert(Credentials::SessionEnded);
         }
     }
-    next.run(request).await
-}
-
-/// Returns the route as the router names it, without the API's base.
-fn route_of(request: &Request) -> &str {
-    let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    path.strip_prefix(BASE).unwrap_or(path)
+    Ok(())
 }
 
 fn check_order_token(access: GuestAccess, request: &Request) -> Credentials {

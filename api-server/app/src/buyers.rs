@@ -54,7 +54,7 @@ pub async fn require_eligible(app: &App, caller: &Caller, event: EventId) -> Res
         let what = "tickets for this event need an account: sign in, or register";
         return Err(Problem::new(ErrorCode::NotSignedIn, what));
     }
-    if rules.verified_only && !is_verified(app, caller).await? {
+    if rules.verified_only && !Box::pin(is_verified(app, caller)).await? {
         let what =
             "confirm your email address first; POST /users/me/verification sends the link again";
         return Err(Problem::new(ErrorCode::NotAllowed, what));
@@ -125,7 +125,7 @@ impl GuestPlaces {
         let hold_ttl_ms = app.events.get(&app.inventory, event).await?.spec.hold_ttl_ms;
         let until = Instant::now() + longest_life(hold_ttl_ms);
         let claim = Claim { scope: (prefix, event), key, booking, places, until };
-        app.guest_holds.reserve(&app.inventory, &claim).await?;
+        Box::pin(app.guest_holds.reserve(&app.inventory, &claim)).await?;
         Ok(Self(Some(claim)))
     }
 

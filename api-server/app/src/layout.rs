@@ -38,6 +38,9 @@ impl Place<'_> {
 
     /// The seat's number and its notes, for display: `12 (restricted view)`.
     pub fn number_with_notes(self) -> String {
+        if self.seat.flags == 0 {
+            return self.seat.label.clone();
+        }
         let words = [
             (flag::WHEELCHAIR, t!("wheelchair space")),
             (flag::COMPANION, t!("wheelchair companion")),
@@ -183,8 +186,14 @@ impl Layouts {
         slot: Slot,
         map: SeatMapHash,
     ) -> Result<Arc<Layout>, Error> {
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&map).cloned();
-        let cell = known.unwrap_or_else(|| self.insert(map));
+        let cell = match self.0.read().unwrap_or_else(PoisonError::into_inner).get(&map) {
+            Some(cell) => match cell.get() {
+                Some(layout) => return Ok(Arc::clone(layout)),
+                None => Some(Arc::clone(cell)),
+            },
+            None => None,
+        };
+        let cell = cell.unwrap_or_else(|| self.insert(map));
         let read = async || {
             let bytes = inventory.seat_map(slot, map).await?;
             let decoded = SeatMap::decode(&bytes).map_err(|error| Error::Unavailable {
@@ -192,7 +201,8 @@ impl Layouts {
             })?;
             Ok(Arc::new(Layout::new(decoded)))
         };
-        cell.get_or_try_init(read).await.cloned()
+        // Boxed, so that a hit has a small future.
+        Box::pin(cell.get_or_try_init(read)).await.cloned()
     }
 
     fn insert(&self, map: SeatMapHash) -> Cell {

@@ -9,7 +9,7 @@
 //! - A module imports only from its own layer and those below, and a part of the state never takes `App`:
 //!
 //! ```text
-//!   bearer, layers, accounts, api_keys, organisations, access, auth, find …     work for a request
+//!   bearer, exchange, accounts, api_keys, organisations, access, auth, find …   work for a request
 //!   payment, indexer, notify, webhooks, live, user_lists …                      work in a loop
 //!   app                                                                         the state
 //!   caches, broadcasters, risk, payment_state, webhook_sender, metrics …        its parts
@@ -28,13 +28,13 @@ pub mod buyers;
 pub mod caches;
 pub mod email_budget;
 pub mod email_queue;
+pub mod exchange;
 mod expiry_tracker;
 pub mod find;
 mod guest_holds;
 pub mod http;
 pub mod indexer;
 pub mod language;
-pub mod layers;
 pub mod layout;
 pub mod live;
 pub mod max_age;

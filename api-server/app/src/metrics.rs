@@ -1,11 +1,15 @@
 //! Metrics of this server. Names follow the reference design, so that its dashboards and alerts work.
 
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use api_search::lag::LagSnapshot;
+use axum::extract::{MatchedPath, Request};
 use prometheus_client::encoding::text::encode;
-use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
+use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, LabelValueEncoder};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -43,9 +47,44 @@ struct BookingLabels {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct RequestLabels {
-    method: String,
-    route: String,
+    method: &'static str,
+    route: RouteLabel,
     status: u16,
+}
+
+/// The route of a request, as the router names it. It shares the router's text, so that a request is counted without
+/// an allocation.
+#[derive(Clone, Debug)]
+pub(crate) struct RouteLabel(Option<MatchedPath>);
+
+impl RouteLabel {
+    pub(crate) fn of(request: &Request) -> Self {
+        Self(request.extensions().get().cloned())
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        self.0.as_ref().map_or("unmatched", MatchedPath::as_str)
+    }
+}
+
+impl PartialEq for RouteLabel {
+    fn eq(&self, other: &Self) -> bool {
+        self.as_str() == other.as_str()
+    }
+}
+
+impl Eq for RouteLabel {}
+
+impl Hash for RouteLabel {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.as_str().hash(state);
+    }
+}
+
+impl EncodeLabelValue for RouteLabel {
+    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
+        EncodeLabelValue::encode(&self.as_str(), encoder)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -78,6 +117,8 @@ pub struct Metrics {
     registry: Registry,
     build_info: Family<BuildLabels, Gauge>,
     bookings: Family<BookingLabels, Counter>,
+    /// The counters of `bookings` by status, each from its first use on.
+    booking_counters: [OnceLock<Counter>; BookingStatus::expired as usize + 1],
     booking_seconds: Histogram,
     lock_seconds: Histogram,
     requests: Family<RequestLabels, Counter>,
@@ -179,6 +220,7 @@ impl Default for Metrics {
             registry,
             build_info,
             bookings,
+            booking_counters: Default::default(),
             booking_seconds,
             lock_seconds,
             requests,
@@ -206,15 +248,18 @@ impl Metrics {
     }
 
     pub fn count_booking(&self, status: BookingStatus) {
-        self.bookings.get_or_create(&BookingLabels { status }).inc();
+        self.booking_counter(status).inc();
+    }
+
+    fn booking_counter(&self, status: BookingStatus) -> &Counter {
+        let look_up = || self.bookings.get_or_create(&BookingLabels { status }).clone();
+        self.booking_counters[status as usize].get_or_init(look_up)
     }
 
     /// Counts holds that were made here and have expired.
     pub(crate) fn count_expired_holds(&self, holds: u64) {
         if holds > 0 {
-            self.bookings
-                .get_or_create(&BookingLabels { status: BookingStatus::expired })
-                .inc_by(holds);
+            self.booking_counter(BookingStatus::expired).inc_by(holds);
         }
     }
 
@@ -234,9 +279,14 @@ impl Metrics {
         self.payment_seconds.observe(took.as_secs_f64());
     }
 
-    pub fn record_request(&self, method: &'static str, route: &str, status: u16, took: Duration) {
-        let labels = RequestLabels { method: method.to_owned(), route: route.to_owned(), status };
-        self.requests.get_or_create(&labels).inc();
+    pub(crate) fn record_request(
+        &self,
+        method: &'static str,
+        route: RouteLabel,
+        status: u16,
+        took: Duration,
+    ) {
+        self.requests.get_or_create(&RequestLabels { method, route, status }).inc();
         self.request_seconds.observe(took.as_secs_f64());
     }
 

@@ -15,10 +15,8 @@
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::with_timeout;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::Method;
-use axum::middleware::Next;
-use axum::response::Response;
 use rowlock_client::risk::{Reason, RiskLimits};
 use rowlock_client::types::{Booking, BookingState, EventId, UserId};
 use rowlock_client::{Answered, CLUSTER, Error};
@@ -57,13 +55,22 @@ pub(crate) fn client_prefix() -> Option<u128> {
     CLIENT_PREFIX.try_with(|from| *from).ok().flatten()
 }
 
-/// Makes the client's address prefix available to the checks of this request.
-pub async fn layer(State(app): State<App>, request: Request, next: Next) -> Response {
-    let from = match *request.method() {
-        Method::POST => app.limiter.client_prefix(&request),
-        _ => None,
-    };
-    CLIENT_PREFIX.scope(from, next.run(request)).await
+/// The address prefix of a request's client. Only POST requests have one.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientPrefix(Option<u128>);
+
+impl ClientPrefix {
+    pub fn of(app: &App, request: &Request) -> Self {
+        Self(match *request.method() {
+            Method::POST => app.limiter.client_prefix(request),
+            _ => None,
+        })
+    }
+
+    /// Makes the prefix available to the checks in `work`.
+    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        CLIENT_PREFIX.scope(self.0, work)
+    }
 }
 
 /// Runs `work`, which uses a code that the caller has entered for `event`, unless too many codes were wrong.
@@ -80,7 +87,7 @@ pub async fn limit_code_guesses<T>(
 /// Refuses a hold if the user's unpaid holds give a risk score at or above the organiser's limit. Makes no call to the
 /// cluster for users with a score of zero.
 pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), Problem> {
-    if let Ok(Some(prefix)) = CLIENT_PREFIX.try_with(|from| *from) {
+    if let Some(prefix) = client_prefix() {
         app.risk.tracker.record_address(user, prefix);
     }
     let score = total_score(&reasons(&app.risk.tracker.signals(user, event)));
@@ -88,7 +95,7 @@ pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), 
         return Ok(());
     }
     // If the limits can't be read, the hold is allowed, since the order is checked again at payment.
-    let limits = app.risk.limits(&app.inventory, event).await.unwrap_or_default();
+    let limits = Box::pin(app.risk.limits(&app.inventory, event)).await.unwrap_or_default();
     if reaches_limit(score, limits.refuse_from) { Err(order_refused_problem()) } else { Ok(()) }
 }
 

@@ -43,15 +43,15 @@ pub fn decimal_places(currency: &str) -> Option<u32> {
 
 /// Formats minor units as a decimal number: 1234 as `12.34` if the currency has two decimal places.
 pub fn decimal(minor: u64, currency: &str) -> String {
-    let places = decimal_places(currency).unwrap_or(2);
-    let unit = 10_u64.pow(places);
-    match places {
-        0 => minor.to_string(),
-        places => {
-            let width = usize::try_from(places).unwrap_or(2);
-            format!("{}.{:0width$}", minor / unit, minor % unit)
-        }
+    let places = usize::try_from(decimal_places(currency).unwrap_or(2)).unwrap_or(2);
+    let digits = minor.to_string();
+    if places == 0 {
+        return digits;
     }
+    // The string gets its exact size, so that an `Amount` can keep it as it is.
+    let (whole, fraction) = digits.split_at(digits.len().saturating_sub(places));
+    let whole = if whole.is_empty() { "0" } else { whole };
+    [whole, ".", &"000"[fraction.len()..places], fraction].concat()
 }
 
 /// Like `decimal`, for amounts with a sign.

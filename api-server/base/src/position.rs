@@ -8,7 +8,12 @@ use rowlock_client::Position;
 
 use crate::time;
 
-const AGE: &str = "rowlock-age-ms";
+const SHARD: HeaderName = HeaderName::from_static("rowlock-shard");
+const TERM: HeaderName = HeaderName::from_static("rowlock-term");
+const INDEX: HeaderName = HeaderName::from_static("rowlock-index");
+const REVISION: HeaderName = HeaderName::from_static("rowlock-revision");
+const LOG_TIME: HeaderName = HeaderName::from_static("rowlock-log-time");
+const AGE: HeaderName = HeaderName::from_static("rowlock-age-ms");
 
 pub fn with_position(mut response: Response, position: Position) -> Response {
     insert_position_headers(response.headers_mut(), position);
@@ -18,41 +23,37 @@ pub fn with_position(mut response: Response, position: Position) -> Response {
 /// Adds the age of the data to a response's headers.
 pub fn with_age(mut response: Response, age: Duration) -> Response {
     let age_ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-    response.headers_mut().insert(HeaderName::from_static(AGE), HeaderValue::from(age_ms));
+    response.headers_mut().insert(AGE, HeaderValue::from(age_ms));
     response
 }
 
 /// Returns the position in its shard's history at which a reply was made, if its headers say so. The headers omit
 /// `offset` and `first_index`.
 pub fn position(headers: &HeaderMap) -> Option<Position> {
-    let text = |name: &str| headers.get(name)?.to_str().ok();
-    let number = |name: &str| text(name)?.parse::<u64>().ok();
+    let text = |name: HeaderName| headers.get(name)?.to_str().ok();
+    let number = |name: HeaderName| text(name)?.parse::<u64>().ok();
     Some(Position {
-        shard: u32::try_from(number("rowlock-shard")?).ok()?,
-        term: number("rowlock-term")?,
-        index: number("rowlock-index")?,
+        shard: u32::try_from(number(SHARD)?).ok()?,
+        term: number(TERM)?,
+        index: number(INDEX)?,
         offset: 0,
-        revision: number("rowlock-revision")?,
-        log_time_ms: time::parse(text("rowlock-log-time")?)?,
+        revision: number(REVISION)?,
+        log_time_ms: time::parse(text(LOG_TIME)?)?,
         first_index: 0,
         age_ms: number(AGE).and_then(|age| u32::try_from(age).ok()),
     })
 }
 
 fn insert_position_headers(headers: &mut HeaderMap, at: Position) {
-    let mut set = |name, value: u64| {
-        headers.insert(HeaderName::from_static(name), HeaderValue::from(value));
-    };
-    set("rowlock-shard", u64::from(at.shard));
-    set("rowlock-term", at.term);
-    set("rowlock-index", at.index);
-    set("rowlock-revision", at.revision);
+    headers.insert(SHARD, at.shard.into());
+    headers.insert(TERM, at.term.into());
+    headers.insert(INDEX, at.index.into());
+    headers.insert(REVISION, at.revision.into());
     if let Some(age_ms) = at.age_ms {
-        set(AGE, age_ms.into());
+        headers.insert(AGE, age_ms.into());
     }
-    let time = HeaderValue::from_str(&time::rfc3339(at.log_time_ms));
-    if let Ok(time) = time {
-        headers.insert(HeaderName::from_static("rowlock-log-time"), time);
+    if let Ok(time) = HeaderValue::try_from(time::rfc3339(at.log_time_ms)) {
+        headers.insert(LOG_TIME, time);
     }
 }
 

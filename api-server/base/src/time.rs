@@ -1,6 +1,7 @@
 //! Parsing and formatting of times: Unix milliseconds internally, RFC 3339 in UTC in the API, and for people the
 //! venue's local time in their language.
 
+use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use jiff::civil::Date;
@@ -38,7 +39,9 @@ pub fn now_ms() -> u64 {
 }
 
 pub fn rfc3339(ms: u64) -> String {
-    timestamp(ms).to_string()
+    let mut text = String::with_capacity("2026-11-24T18:30:00.123Z".len());
+    write!(text, "{}", timestamp(ms)).expect("writing to a string can't fail");
+    text
 }
 
 /// Returns the IANA spelling of a time zone's name; `None` if there is no such zone.

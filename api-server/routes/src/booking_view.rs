@@ -355,7 +355,7 @@ pub(crate) fn hold_response(
     let granted_ms = held.value.created_ms;
     let view = BookingView::of(app, caller, &held.value, layout, granted_ms, false);
     let view = BookingView { order_token, ..view };
-    reply::created(held.at, &view, &format!("/bookings/{}", held.value.id))
+    reply::created(held.at, &view, &["/bookings/", &view.booking_id].concat())
 }
 
 /// Builds the response to a request that changed the booking.

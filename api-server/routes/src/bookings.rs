@@ -1,5 +1,9 @@
 //! Bookings: creates, shows and releases them.
+//!
+//! A future is as large as the largest one that it awaits, and each request allocates and copies it. So the steps that
+//! a usual hold doesn't take are boxed, here and in the functions that a hold calls.
 
+use std::pin::pin;
 use std::time::Instant;
 
 use api_app::access;
@@ -71,12 +75,12 @@ pub async fn hold(
 ) -> Result<Answered<Booking>, Problem> {
     require_eligible(app, caller, event).await?;
     risk_checks::before_hold(app, caller.user, event).await?;
-    let size = cart_size(&cart);
-    let reserved = GuestPlaces::reserve(app, caller, (event, None), request.key(), size).await?;
-    let attempt = async {
-        let (inventory, user, key) = (&app.inventory, caller.user, request.key());
+    let (size, key) = (cart_size(&cart), request.key());
+    let reserved = GuestPlaces::reserve(app, caller, (event, None), key, size).await?;
+    let attempt = pin!(async {
+        let (inventory, user) = (&app.inventory, caller.user);
         let held = if let Some(code) = code {
-            inventory.hold_with_code(event, cart.clone(), code, user, key).await
+            Box::pin(inventory.hold_with_code(event, cart.clone(), code, user, key)).await
         } else if cart.best.is_none() && cart.areas.is_empty() && cart.types.is_empty() {
             inventory.hold(event, &cart.seats, user, key).await
         } else {
@@ -84,14 +88,16 @@ pub async fn hold(
         };
         let Err(refused) = held else { return held };
         let typed = code.unwrap_or_default();
-        match codes::code_for_retry(app, event, typed, request, &refused).await? {
-            Some((code, key)) => inventory.hold_with_code(event, cart, &code, user, key).await,
+        match Box::pin(codes::code_for_retry(app, event, typed, request, &refused)).await? {
+            Some((code, key)) => {
+                Box::pin(inventory.hold_with_code(event, cart, &code, user, key)).await
+            }
             None => Err(refused),
         }
-    };
-    let held = with_metrics(app, caller, event, attempt);
+    });
+    let held = pin!(with_metrics(app, caller, event, attempt));
     let held = match code {
-        Some(_) => risk_checks::limit_code_guesses(app, caller, event, held).await,
+        Some(_) => Box::pin(risk_checks::limit_code_guesses(app, caller, event, held)).await,
         None => held.await,
     };
     reserved.settle(app, held.as_ref().map(|held| &held.value));
@@ -108,9 +114,10 @@ pub(crate) async fn with_metrics(
     let started = Instant::now();
     app.metrics.count_booking(BookingStatus::attempt);
     let held = attempt.await;
-    app.metrics.record_booking_duration(started.elapsed());
+    let took = started.elapsed();
+    app.metrics.record_booking_duration(took);
     if held.is_ok() {
-        app.metrics.record_hold_duration(started.elapsed());
+        app.metrics.record_hold_duration(took);
     }
     app.metrics.count_booking(match &held {
         Ok(_) => BookingStatus::success,
@@ -195,7 +202,7 @@ pub(crate) async fn create(
     code.map_or(Ok(()), |code| check_text("accessCode", code, CODE_BYTES_MAX))?;
     // Load the layout before the hold: a failure afterwards would wrongly report that nothing was
     // done.
-    let layout = find::layout_of(&app, event).await?;
+    let layout = app.layouts.get(&app.inventory, event.slot(), cached_event.spec.map).await?;
     let email = buyer.as_ref().map(|buyer| buyer.email.clone()).filter(|_| is_guest);
     // Check the rate limit before the hold, too. If the hold were made first and then released
     // because of the limit, a retry would still get the cached success.
@@ -211,18 +218,18 @@ pub(crate) async fn create(
     let held = held?;
     if let Some(email) = &email
         && let Err(problem) =
-            orders::check_purchase_limit(&app, email, &cached_event, &held.value).await
+            Box::pin(orders::check_purchase_limit(&app, email, &cached_event, &held.value)).await
     {
         // Release the hold, unless the check failed temporarily and the guest can retry with the same idempotency key.
         // If the release fails, the hold expires by itself.
         if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
-            drop(release_hold(&app, held.value.id, caller.user).await);
+            drop(Box::pin(release_hold(&app, held.value.id, caller.user)).await);
             return Err(problem);
         }
         return Err(problem.after_side_effect());
     }
     if let Some(buyer) = buyer {
-        buyers::set_on_new_hold(&app, &held, buyer).await?;
+        Box::pin(buyers::set_on_new_hold(&app, &held, buyer)).await?;
     }
     let token = email.map(|email| orders::token(&app, held.value.id, &email));
     Ok(hold_response(&app, &caller, &held, &layout, token))

@@ -30,7 +30,7 @@ pub(crate) async fn parse_cart(
     let mut types = ticket_types_per_place("ticketTypes", ticket_types, seats)?;
     if let Some(best) = best {
         let part_types = best.ticket_type_names();
-        cart.best = Some(best.validate(app, event).await?);
+        cart.best = Some(Box::pin(best.validate(app, event)).await?);
         types.extend(part_types?);
     }
     for (area, count, part_types) in areas::parse_requests(event, areas.unwrap_or_default())? {

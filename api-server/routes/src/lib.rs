@@ -79,6 +79,7 @@ pub mod waiting_room_positions;
 pub mod waitlist;
 
 use api_app::app::App;
+use api_app::http::path::BASE;
 use axum::Router;
 use axum::routing::MethodRouter;
 
@@ -91,9 +92,10 @@ fn routes() -> impl Iterator<Item = (String, MethodRouter<App>)> {
     RESOURCES.iter().chain([&openapi::RESOURCE]).flat_map(|resource| (resource.routes)())
 }
 
-/// Returns the router of all endpoints. Their paths are relative to [`BASE`](api_app::http::path::BASE).
+/// Returns the router of all endpoints, under [`BASE`]. Their paths are written in full, because a nested router would
+/// rewrite the URI of every request.
 pub fn api() -> Router<App> {
-    routes().fold(Router::new(), |api, (path, route)| api.route(&path, route))
+    routes().fold(Router::new(), |api, (path, route)| api.route(&format!("{BASE}{path}"), route))
 }
 
 #[cfg(test)]

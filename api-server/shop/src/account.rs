@@ -100,7 +100,7 @@ pub(crate) async fn register(State(app): State<App>, form_data: SubmittedForm) -
 async fn finish_sign_in(app: &App, visitor: &Visitor, session: &Session, next: &str) -> Response {
     let next = match app.tokens.verify(&session.access) {
         Ok(token) => {
-            selection::path_after_sign_in(app, visitor, &Caller::from_claims(token), next).await
+            selection::path_after_sign_in(app, visitor, &Caller::from_token(token), next).await
         }
         Err(_) => next.to_owned(),
     };

@@ -7,7 +7,7 @@
 //!                                                                                            to get the result
 //! ```
 
-use api_app::layers::CONTENT_SECURITY_POLICY;
+use api_app::exchange::CONTENT_SECURITY_POLICY;
 use api_base::i18n::t;
 use api_base::money;
 use api_payments::provider::{Action, CardForm};

@@ -25,6 +25,7 @@ mod order_summary;
 mod payment;
 mod payment_return;
 mod personal_data;
+mod reader;
 mod receipt_address;
 mod redirects;
 mod reference;
@@ -42,23 +43,11 @@ pub mod web;
 
 use api_app::app::App;
 use api_app::http::handler::{get, post};
-use api_app::http::path::BASE;
-use api_app::http::rate_limit;
-use api_app::risk_checks;
-use api_base::i18n::{Language, refusal, t};
-use api_base::problem::MEDIA_TYPE;
 use axum::Router;
-use axum::body::Body;
-use axum::extract::Request;
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::middleware::{Next, from_fn_with_state};
-use axum::response::Response;
-use rowlock_proto::ErrorCode;
-use serde_json::Value;
+use axum::middleware::from_fn_with_state;
 
+pub use self::reader::Reader;
 pub use self::redirects::RETURN_PATH;
-
-const PROBLEM_BYTES_MAX: usize = 256 << 10;
 
 /// Returns the router of the shop's pages. Page requests count towards the same per-user and
 /// per-address rate limits as API requests.
@@ -164,51 +153,5 @@ pub fn router(app: &App) -> Router<App> {
         )
         .route("/reset-password", get(email_links::reset_form).merge(post(email_links::reset)))
         .route("/join", get(invitation::form).merge(post(invitation::accept)))
-        .layer((
-            from_fn_with_state(app.clone(), visitor::identify_caller),
-            from_fn_with_state(app.limiter.clone(), rate_limit::layer),
-            from_fn_with_state(app.clone(), risk_checks::layer),
-        ))
-}
-
-/// Middleware that selects the reader's language for pages, emails and documents; API responses
-/// don't depend on it. It also renders errors outside the API as HTML for clients that accept it.
-pub async fn problem_as_page(request: Request, next: Next) -> Response {
-    let language = Language::from_headers(request.headers());
-    let wants_page = !request.uri().path().starts_with(BASE)
-        && request
-            .headers()
-            .get(header::ACCEPT)
-            .and_then(|value| value.to_str().ok())
-            .is_some_and(|accept| accept.contains("text/html"));
-    let response = language.scope(next.run(request)).await;
-    let is_problem = response
-        .headers()
-        .get(header::CONTENT_TYPE)
-        .is_some_and(|kind| kind.as_bytes() == MEDIA_TYPE.as_bytes());
-    if !wants_page || !is_problem {
-        return response;
-    }
-    let (mut parts, body) = response.into_parts();
-    let read = axum::body::to_bytes(body, PROBLEM_BYTES_MAX).await.unwrap_or_default();
-    let problem: Value = serde_json::from_slice(&read).unwrap_or_default();
-    let member = |name: &str| problem.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
-    let code = ErrorCode::ALL.iter().find(|code| code.as_str() == member("code"));
-    let page = language.sync_scope(|| {
-        if parts.status == StatusCode::NOT_FOUND {
-            return template::error_page(
-                t!("Page not found"),
-                t!("The link may be old or incomplete."),
-            );
-        }
-        let detail =
-            code.map_or_else(|| member("detail"), |code| refusal(*code, &member("detail")));
-        let title =
-            if language == Language::English { member("title") } else { t!("Sorry").to_owned() };
-        template::error_page(&title, &detail)
-    });
-    let kind = HeaderValue::from_static("text/html; charset=utf-8");
-    parts.headers.insert(header::CONTENT_TYPE, kind);
-    parts.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(parts, Body::from(page.into_string()))
+        .layer(from_fn_with_state(app.clone(), visitor::layer))
 }

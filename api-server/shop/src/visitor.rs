@@ -5,7 +5,8 @@ use api_app::auth::orders::{self, GuestAccess};
 use api_app::auth::sessions;
 use api_app::http::body::BODY_BYTES_MAX;
 use api_app::http::caller::Credentials;
-use api_app::http::{Caller, card_in_form, read_body};
+use api_app::http::{Caller, card_in_form, rate_limit, read_body};
+use api_app::risk_checks::ClientPrefix;
 use api_app::tokens::ACCESS_SECONDS;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -16,7 +17,7 @@ use axum::extract::{Form, FromRequest, FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use rowlock_client::subject;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
 use rowlock_proto::ErrorCode;
@@ -77,7 +78,7 @@ impl Cookies {
 /// Returns the signed-in user, if the session cookie holds a valid token.
 fn signed_in_user(app: &App, headers: &HeaderMap) -> Option<Caller> {
     let session = Cookies::of(app).get(headers, SESSION_COOKIE)?;
-    app.tokens.verify(&session).ok().map(Caller::from_claims)
+    app.tokens.verify(&session).ok().map(Caller::from_token)
 }
 
 /// Returns the guest caller for a booking token, if the page is about that booking or is the
@@ -273,15 +274,19 @@ impl Visitor {
     }
 }
 
-/// Middleware that identifies the caller for the rate limiter.
-pub(crate) async fn identify_caller(
-    State(app): State<App>,
-    mut request: Request,
-    next: Next,
-) -> Response {
+/// The layer around the shop's pages: identifies the caller, applies the rate limits, and makes the client's address
+/// available to the risk checks.
+pub(crate) async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let caller = signed_in_user(&app, request.headers());
     request.extensions_mut().insert(caller.map_or(Credentials::Missing, Credentials::Valid));
-    next.run(request).await
+    let charge = rate_limit::charge(&app.limiter, &request);
+    charge.report(match charge.refusal() {
+        Some(problem) => problem.into_response(),
+        None => {
+            let prefix = ClientPrefix::of(&app, &request);
+            prefix.scope(next.run(request)).await
+        }
+    })
 }
 
 /// A submitted form that passed the CSRF check, and its visitor.

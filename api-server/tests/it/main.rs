@@ -46,6 +46,7 @@ mod manual_refunds;
 mod members;
 mod messages;
 mod metrics;
+mod middleware;
 mod money;
 mod multi_day_events;
 mod notify;

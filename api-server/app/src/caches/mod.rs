@@ -7,3 +7,4 @@ pub(crate) mod members;
 pub(crate) mod seat_maps;
 pub mod seats;
 pub(crate) mod sessions;
+mod single_flight;

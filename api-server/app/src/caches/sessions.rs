@@ -40,7 +40,9 @@ impl SessionCache {
         if is_cached {
             return true;
         }
-        if let Ok(Ok(is_active)) = timeout(WAIT_MAX, self.read(inventory, user, session)).await {
+        // Boxed, so that a hit has a small future.
+        let read = Box::pin(timeout(WAIT_MAX, self.read(inventory, user, session)));
+        if let Ok(Ok(is_active)) = read.await {
             return is_active;
         }
         // The assumption is cached too, or every request would wait for the shard.

@@ -23,7 +23,7 @@ use self::fields::{FieldPath, RequestSchema, UNKNOWN_MAX};
 use super::numbers::strip_zero_fractions;
 use super::scan::{Cards, DEPTH_MAX, Found, scan};
 
-pub use self::fields::{layer, resembles};
+pub use self::fields::{resembles, with_ignored_fields};
 
 pub const BODY_BYTES_MAX: usize = 64 << 10;
 pub const BOOKING_BYTES_MAX: usize = 512 << 10;
@@ -46,9 +46,11 @@ impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for J
     type Rejection = Problem;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Problem> {
-        let (parts, bytes) = receive_json_bytes(request, MAX).await?;
+        let (parts, body) = request.into_parts();
+        check_content_type(&parts.headers)?;
+        let bytes = read(body, MAX).await?;
         let cards = card_search(parts.uri.path(), MAX);
-        let read = || {
+        let decode = || {
             let value = parse(&bytes, cards, Some(&parts))?;
             Ok(Self { value, fingerprint: Sha256::digest(&bytes).into() })
         };
@@ -56,7 +58,7 @@ impl<T: DeserializeOwned, S: Send + Sync, const MAX: usize> FromRequest<S> for J
         // reports ignored fields to its task.
         let is_slow = bytes.len() > BOOKING_BYTES_MAX
             && Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
-        if is_slow { tokio::task::block_in_place(read) } else { read() }
+        if is_slow { tokio::task::block_in_place(decode) } else { decode() }
     }
 }
 
@@ -69,12 +71,6 @@ fn card_search(path: &str, bytes_max: usize) -> Cards {
     } else {
         Cards::Within
     }
-}
-
-async fn receive_json_bytes(request: Request, max: usize) -> Result<(Parts, Bytes), Problem> {
-    check_content_type(request.headers())?;
-    let (parts, body) = request.into_parts();
-    Ok((parts, read(body, max).await?))
 }
 
 fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
@@ -102,7 +98,7 @@ pub async fn read(body: Body, max: usize) -> Result<Bytes, Problem> {
     while let Some(chunk) = stream.next().await {
         let chunk = chunk.map_err(|_| Problem::malformed("the body is incomplete"))?;
         if bytes.len() + chunk.len() > max {
-            drain(stream, bytes.len() + chunk.len()).await;
+            Box::pin(drain(stream, bytes.len() + chunk.len())).await;
             let what = format!("the body may have {max} bytes here");
             return Err(Problem::new(ErrorCode::TooLarge, what).with("maxBytes", max.into()));
         }

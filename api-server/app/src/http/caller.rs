@@ -1,4 +1,4 @@
-//! The caller of a request. A layer has read the token (`bearer`); routes ask for a [`Caller`] or a
+//! The caller of a request. The middleware has read the token (`bearer`); routes ask for a [`Caller`] or a
 //! [`MaybeCaller`].
 
 use api_base::problem::Problem;
@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::scopes::Scope;
 use crate::tokens::oidc::{ExternalUser, Profile};
-use crate::tokens::{Claims, Role};
+use crate::tokens::{AccessToken, Role};
 
 /// An authenticated caller.
 #[derive(Clone, Debug)]
@@ -69,15 +69,13 @@ impl Caller {
         booking.user == self.user && self.order.is_none_or(|order| order == booking.id)
     }
 
-    pub fn from_claims(claims: Claims) -> Self {
-        let user = subject::user_id(&claims.sub);
-        let session = claims.session();
-        let (role, token_issued_s) = (claims.role, Some(claims.issued_s()));
+    pub fn from_token(token: AccessToken) -> Self {
+        let AccessToken { subject, user, role, session, issued_s, .. } = token;
         Self {
-            subject: claims.sub,
+            subject,
             user,
             role,
-            token_issued_s,
+            token_issued_s: Some(issued_s),
             session,
             scopes: None,
             organisation_role: None,
@@ -130,7 +128,7 @@ pub struct MaybeCaller(pub Option<Caller>);
 #[derive(Clone, Debug)]
 pub struct CallerOrGuest(pub Option<Caller>);
 
-/// Credentials that the layer found in the request.
+/// Credentials that the middleware found in the request.
 #[derive(Clone, Debug)]
 pub enum Credentials {
     Missing,

@@ -17,10 +17,9 @@ pub fn contains_card_number(text: &str) -> bool {
             continue;
         }
         let start = at;
-        let mut digits = Vec::new();
         while at < bytes.len() {
             match bytes[at] {
-                digit if digit.is_ascii_digit() => digits.push(digit - b'0'),
+                digit if digit.is_ascii_digit() => {}
                 b' ' | b'-' if bytes.get(at + 1).is_some_and(u8::is_ascii_digit) => {}
                 _ => break,
             }
@@ -30,7 +29,7 @@ pub fn contains_card_number(text: &str) -> bool {
         let joined = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80;
         let free = before.is_none_or(|byte| byte != b'+' && byte != b'.' && !joined(byte))
             && bytes.get(at).is_none_or(|&byte| !joined(byte));
-        if free && has_card_grouping(&bytes[start..at]) && is_valid_number(&digits) {
+        if free && has_card_grouping(&bytes[start..at]) && is_valid_number(&bytes[start..at]) {
             return true;
         }
     }
@@ -46,15 +45,8 @@ fn has_card_grouping(written: &[u8]) -> bool {
 
 /// True if the whole of `text` is a card number. This check has fewer false positives in texts with many ids.
 pub(super) fn is_card_number(text: &str) -> bool {
-    let mut digits = Vec::new();
-    for byte in text.trim().bytes() {
-        match byte {
-            digit if digit.is_ascii_digit() => digits.push(digit - b'0'),
-            b' ' | b'-' => {}
-            _ => return false,
-        }
-    }
-    is_valid_number(&digits)
+    let written = text.trim().as_bytes();
+    written.iter().all(|byte| matches!(byte, b'0'..=b'9' | b' ' | b'-')) && is_valid_number(written)
 }
 
 /// True if any field of a form contains a card number.
@@ -62,20 +54,20 @@ pub fn has_card_number_in_form(fields: &[(String, String)]) -> bool {
     fields.iter().any(|(_, value)| contains_card_number(value))
 }
 
-/// True if the digits have a card number's length and checksum. A leading 0 is excluded: no card number has one, but
-/// international phone numbers do.
-fn is_valid_number(digits: &[u8]) -> bool {
-    (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len())
-        && digits.first().is_some_and(|&digit| digit != 0)
-        && passes_luhn_check(digits)
+/// True if the digits in `written` have a card number's length and checksum. A leading 0 is excluded: no card number
+/// has one, but international phone numbers do.
+fn is_valid_number(written: &[u8]) -> bool {
+    let digits = || written.iter().filter(|byte| byte.is_ascii_digit()).map(|byte| byte - b'0');
+    (DIGITS_MIN..=DIGITS_MAX).contains(&digits().count())
+        && digits().next() != Some(0)
+        && passes_luhn_check(digits())
 }
 
-fn passes_luhn_check(digits: &[u8]) -> bool {
+fn passes_luhn_check(digits: impl DoubleEndedIterator<Item = u8>) -> bool {
     let sum: u32 = digits
-        .iter()
         .rev()
         .enumerate()
-        .map(|(place, &digit)| match (place % 2, u32::from(digit)) {
+        .map(|(place, digit)| match (place % 2, u32::from(digit)) {
             (0, digit) => digit,
             (_, digit) if digit > 4 => digit * 2 - 9,
             (_, digit) => digit * 2,

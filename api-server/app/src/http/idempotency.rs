@@ -5,15 +5,18 @@
 //! requests (`caches::idempotency`). This module only detects a key that is reused with another body on this server, in
 //! the cases that those mechanisms miss.
 
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
 use api_base::problem::Problem;
 use axum::extract::FromRequestParts;
+use axum::http::HeaderName;
 use axum::http::request::Parts;
 use rowlock_proto::RequestKey;
 use sha2::{Digest, Sha256};
 
+const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 const KEY_CHARS_MAX: usize = 255;
 /// Number of requests whose body hashes this server remembers.
 const REMEMBERED_MAX: usize = 65_536;
@@ -117,18 +120,17 @@ impl RecentRequests {
             return Ok(());
         }
         let mut memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match memory.bodies.get(&request.digest) {
-            Some(before) if *before != body => return Err(Problem::key_reused()),
-            Some(_) => return Ok(()),
-            None => {}
-        }
+        match memory.bodies.entry(request.digest) {
+            Entry::Occupied(before) if *before.get() != body => return Err(Problem::key_reused()),
+            Entry::Occupied(_) => return Ok(()),
+            Entry::Vacant(new) => new.insert(body),
+        };
         if memory.order.len() >= REMEMBERED_MAX
             && let Some(oldest) = memory.order.pop_front()
         {
             memory.bodies.remove(&oldest);
         }
         memory.order.push_back(request.digest);
-        memory.bodies.insert(request.digest, body);
         Ok(())
     }
 }
@@ -137,7 +139,7 @@ impl<S: Send + Sync> FromRequestParts<S> for IdempotencyKey {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Problem> {
-        let Some(value) = parts.headers.get("idempotency-key") else {
+        let Some(value) = parts.headers.get(HEADER) else {
             return Ok(Self(None));
         };
         let text = value.to_str().unwrap_or("").trim_matches(' ');

@@ -6,6 +6,7 @@ mod buckets;
 pub mod cache;
 pub mod caller;
 mod cards;
+pub mod cors;
 pub mod gzip;
 pub mod handler;
 pub mod idempotency;

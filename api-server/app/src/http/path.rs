@@ -2,12 +2,18 @@
 //! problem document, like any other error.
 
 use api_base::problem::Problem;
-use axum::extract::FromRequestParts;
+use axum::extract::{FromRequestParts, MatchedPath, Request};
 use axum::http::request::Parts;
 use serde::de::DeserializeOwned;
 
 /// Base path of the API.
 pub const BASE: &str = "/api/v1";
+
+/// Returns the route as the router names it, without the API's base; empty if there is none.
+pub(crate) fn route_of(request: &Request) -> &str {
+    let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    route.strip_prefix(BASE).unwrap_or(route)
+}
 
 #[derive(Debug)]
 pub struct Path<T>(pub T);

@@ -4,14 +4,14 @@
 //! A request takes from all buckets that apply to it, and is refused if one of them is empty. Servers count separately:
 //! with N servers a caller gets up to N times the quota.
 
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::fmt::Write as _;
+use std::sync::{Mutex, Once, PoisonError};
 use std::time::{Duration, Instant};
 
 use api_base::problem::Problem;
-use axum::extract::{MatchedPath, Request, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::extract::Request;
+use axum::http::{HeaderName, HeaderValue, Method};
+use axum::response::Response;
 use rowlock_proto::{ErrorCode, EventId, UserId};
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -19,10 +19,12 @@ use sha2::{Digest, Sha256};
 use super::address::{self, Network};
 use super::buckets::{Buckets, Quota, Taken};
 use super::caller::Credentials;
-use super::path::BASE;
+use super::path::route_of;
 
 pub(crate) const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 pub(crate) const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
+/// Size that a rate limit header with three policies fits into.
+const HEADER_BYTES_USUAL: usize = 80;
 /// Number of buckets in one generation. Two generations are kept, which take about ten megabytes.
 const BUCKETS_MAX: usize = 100_000;
 /// Route of signed webhooks. It has no rate limit, because the provider sends many webhooks from one address and is
@@ -154,12 +156,6 @@ impl Policy {
     }
 }
 
-/// Returns the route as the router names it, without the API's base; empty if there is none.
-fn route_of(request: &Request) -> &str {
-    let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    route.strip_prefix(BASE).unwrap_or(route)
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Client {
     User(UserId),
@@ -224,12 +220,12 @@ impl Limiter {
         }
     }
 
-    /// Returns the token buckets that a request counts against.
-    fn buckets_for(&self, request: &Request) -> Vec<(Policy, Client)> {
+    /// Returns the token buckets that a request counts against, in the order in which it takes from them.
+    fn buckets_for(&self, request: &Request) -> [Option<(Policy, Client)>; 3] {
         let (from, route) = (self.client_by_address(request), route_of(request));
         let by_address = |policy| from.clone().map(|from| (policy, from));
         if route == UNSIGNED_WEBHOOK_ROUTE {
-            return by_address(Policy::ProviderWebhook).into_iter().collect();
+            return [by_address(Policy::ProviderWebhook), None, None];
         }
         let mut has_account = false;
         let (user, address) = match request.extensions().get::<Credentials>() {
@@ -252,7 +248,7 @@ impl Limiter {
             Some(Policy::Guest) if has_account => None,
             special => special.and_then(by_address),
         };
-        user.into_iter().chain(by_address(address)).chain(special).collect()
+        [user, by_address(address), special]
     }
 }
 
@@ -320,47 +316,52 @@ fn rate_limited_problem(policy: Policy, wait_s: u64) -> Problem {
         .retry_after(wait_s)
 }
 
-/// Refuses requests beyond the limits of their user or address.
-pub async fn layer(State(limiter): State<Arc<Limiter>>, request: Request, next: Next) -> Response {
-    if limiter.proxies.is_none() || route_of(&request) == SIGNED_WEBHOOK_ROUTE {
-        return next.run(request).await;
+/// The buckets that a request took from, up to the first that was empty; `None` if the request is not limited.
+#[derive(Debug)]
+#[must_use]
+pub struct Charge(Option<Vec<(Policy, Taken)>>);
+
+/// Counts a request against the limits of its user and its address.
+pub fn charge(limiter: &Limiter, request: &Request) -> Charge {
+    if limiter.proxies.is_none() || route_of(request) == SIGNED_WEBHOOK_ROUTE {
+        return Charge(None);
     }
-    let (mut taken, mut refused) = (Vec::new(), None);
-    for (policy, client) in limiter.buckets_for(&request) {
+    let mut taken = Vec::new();
+    for (policy, client) in limiter.buckets_for(request).into_iter().flatten() {
         let one = limiter.take(policy, client);
         taken.push((policy, one));
-        if let Some(wait_s) = one.wait_s {
-            refused = Some(rate_limited_problem(policy, wait_s));
+        if one.wait_s.is_some() {
             break;
         }
     }
-    let mut response = match refused {
-        Some(problem) => problem.into_response(),
-        None => next.run(request).await,
-    };
-    set_headers(response.headers_mut(), &taken);
-    response
+    Charge(Some(taken))
 }
 
-/// Sets the rate limit headers, such as `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
-fn set_headers(headers: &mut HeaderMap, taken: &[(Policy, Taken)]) {
-    let policies: Vec<_> = taken
-        .iter()
-        .map(|(policy, _)| {
-            let Quota { requests, window } = policy.quota();
-            format!("\"{}\";q={requests};w={}", policy.name(), window.as_secs())
-        })
-        .collect();
-    let left: Vec<_> = taken
-        .iter()
-        .map(|(policy, taken)| {
+impl Charge {
+    /// Returns the problem for a request that is beyond a limit.
+    pub fn refusal(&self) -> Option<Problem> {
+        let (policy, last) = self.0.as_ref()?.last()?;
+        Some(rate_limited_problem(*policy, last.wait_s?))
+    }
+
+    /// Sets the rate limit headers, such as `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
+    pub fn report(&self, mut response: Response) -> Response {
+        let Some(taken) = &self.0 else { return response };
+        let text = || String::with_capacity(HEADER_BYTES_USUAL);
+        let (mut policies, mut left) = (text(), text());
+        for (policy, taken) in taken {
+            let (name, Quota { requests, window }) = (policy.name(), policy.quota());
+            let comma = if left.is_empty() { "" } else { ", " };
             let t = taken.wait_s.unwrap_or(taken.full_in_s);
-            format!("\"{}\";r={};t={t}", policy.name(), taken.left)
-        })
-        .collect();
-    for (name, values) in [(RATE_LIMIT_POLICY, policies), (RATE_LIMIT, left)] {
-        if let Ok(value) = HeaderValue::from_str(&values.join(", ")) {
-            headers.insert(name, value);
+            write!(policies, "{comma}\"{name}\";q={requests};w={}", window.as_secs())
+                .and_then(|()| write!(left, "{comma}\"{name}\";r={};t={t}", taken.left))
+                .expect("writing to a string can't fail");
         }
+        for (name, text) in [(RATE_LIMIT_POLICY, policies), (RATE_LIMIT, left)] {
+            if let Ok(value) = HeaderValue::try_from(text) {
+                response.headers_mut().insert(name, value);
+            }
+        }
+        response
     }
 }

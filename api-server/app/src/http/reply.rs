@@ -12,17 +12,24 @@ use serde::Serialize;
 use super::cache::{self, CachePolicy};
 use super::path::BASE;
 
+/// Room for a body and for its headers at first. With it, the reply to a hold never has to grow.
+const BODY_BYTES_USUAL: usize = 1 << 10;
+const HEADERS_USUAL: usize = 24;
+
 /// Returns a response with `value` as its JSON body.
 pub fn json(status: StatusCode, value: &impl Serialize) -> Response {
-    match serde_json::to_vec(value) {
-        Ok(text) => json_response(status, text),
+    let mut text = Vec::with_capacity(BODY_BYTES_USUAL);
+    match serde_json::to_writer(&mut text, value) {
+        Ok(()) => json_response(status, text),
         Err(error) => encoding_error_response(&error),
     }
 }
 
 fn json_response(status: StatusCode, text: impl Into<Body>) -> Response {
-    let mut response = (status, text.into()).into_response();
-    let json = HeaderValue::from_static("application/json");
+    let mut response = Response::new(text.into());
+    *response.status_mut() = status;
+    *response.headers_mut() = HeaderMap::with_capacity(HEADERS_USUAL);
+    let json = const { HeaderValue::from_static("application/json") };
     response.headers_mut().insert(header::CONTENT_TYPE, json);
     response
 }
@@ -56,7 +63,7 @@ pub fn raw_json_at(position: Position, text: Bytes) -> Response {
 /// Returns a 201 with the new resource as JSON, and `path` under the API's base as its `Location`.
 pub fn created(position: Position, value: &impl Serialize, path: &str) -> Response {
     let mut response = json_at(StatusCode::CREATED, position, value);
-    if let Ok(location) = HeaderValue::from_str(&format!("{BASE}{path}")) {
+    if let Ok(location) = HeaderValue::try_from([BASE, path].concat()) {
         response.headers_mut().insert(header::LOCATION, location);
     }
     response

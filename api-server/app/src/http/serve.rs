@@ -8,7 +8,6 @@
 //! - Shutdown: the listener closes, idle connections end at once, running requests finish, and the rest is cut off
 //!   after a timeout.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,12 +16,14 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::http::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt;
+use tower::Service as _;
 
 use super::slow_client::SlowClientTimeout;
 
@@ -89,7 +90,8 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
                 continue;
             }
         };
-        let (router, builder, stop) = (router.clone(), Arc::clone(&builder), stop.clone());
+        // Each wake-up of a connection locks its token, so connections don't share one.
+        let (router, builder, stop) = (router.clone(), Arc::clone(&builder), stop.child_token());
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(%error, "setting TCP_NODELAY failed");
         }
@@ -115,16 +117,11 @@ async fn serve_connection(
     builder: &http1::Builder,
     stop: &CancellationToken,
 ) {
-    let service = tower::service_fn(move |mut request: Request<hyper::body::Incoming>| {
+    let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(peer));
-        let router = router.clone();
-        async move {
-            let request = request.map(axum::body::Body::new);
-            let answered: Result<_, Infallible> = router.oneshot(request).await;
-            answered
-        }
+        // A router is always ready.
+        router.clone().call(request)
     });
-    let service = hyper_util::service::TowerToHyperService::new(service);
     let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     let mut connection = pin!(connection);
     let ended = tokio::select! {

@@ -13,6 +13,8 @@ use ed25519_dalek::SigningKey;
 use jsonwebtoken::dangerous::insecure_decode_claims;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
+use rowlock_client::subject;
+use rowlock_proto::UserId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -70,9 +72,9 @@ impl Role {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Claims {
-    pub(crate) sub: String,
-    pub role: Role,
+struct Claims {
+    sub: String,
+    role: Role,
     /// Session of the token. Tokens that were issued manually have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sid: Option<String>,
@@ -82,19 +84,17 @@ pub struct Claims {
     exp: u64,
 }
 
-impl Claims {
-    pub fn subject(&self) -> &str {
-        &self.sub
-    }
-
-    /// Returns the time at which the token was issued, in seconds since 1970.
-    pub(crate) const fn issued_s(&self) -> u64 {
-        self.iat
-    }
-
-    pub fn session(&self) -> Option<u128> {
-        u128::from_str_radix(self.sid.as_deref()?, 16).ok()
-    }
+/// The content of a valid access token.
+#[derive(Clone, Debug)]
+pub struct AccessToken {
+    pub subject: String,
+    pub(crate) user: UserId,
+    pub role: Role,
+    /// Tokens that were issued manually have no session.
+    pub session: Option<u128>,
+    /// This time and the next are in seconds since 1970.
+    pub(crate) issued_s: u64,
+    expires_s: u64,
 }
 
 /// Reason why a token is rejected.
@@ -128,12 +128,30 @@ pub struct Tokens {
     secret: [u8; 32],
     /// Secrets derived from the older keys.
     older: Vec<[u8; 32]>,
-    verified: Verified,
+    /// Verified access tokens. Nearly every request has one, so they are kept decoded.
+    accesses: Verified<AccessToken>,
+    /// The expiry of each verified token of another purpose.
+    verified: Verified<u64>,
 }
 
 #[derive(Deserialize)]
 struct Expiry {
     exp: u64,
+}
+
+/// Returns the key of a token among the verified ones. Refuses a token that is too long to be ours.
+fn cache_key(purpose: Purpose, token: &str) -> Result<[u8; 32], Invalid> {
+    if token.len() > TOKEN_CHARS_MAX {
+        return Err(Invalid::Forged);
+    }
+    Ok(verified::digest(purpose.typ, token))
+}
+
+fn check_expiry(purpose: Purpose, expires_s: u64) -> Result<(), Invalid> {
+    if purpose.checks_expiry && expires_s < time::now_ms() / 1_000 {
+        return Err(Invalid::Expired);
+    }
+    Ok(())
 }
 
 /// Returns the secret from which other secrets of `key` are derived.
@@ -178,7 +196,8 @@ impl Tokens {
             verifiers: std::iter::once(key).chain(older).map(verifier).collect(),
             secret: root_secret_of(key),
             older: older.iter().map(root_secret_of).collect(),
-            verified: Verified::default(),
+            accesses: Verified::new(),
+            verified: Verified::new(),
         }
     }
 
@@ -215,27 +234,40 @@ impl Tokens {
             .expect("a key from 32 bytes signs plain claims")
     }
 
-    /// Returns the claims of a token, if one of our keys signed it and it has not expired.
-    pub fn verify(&self, token: &str) -> Result<Claims, Invalid> {
-        let claims: Claims = self.read(ACCESS, token)?;
-        if claims.sub.is_empty() || claims.sub.len() > SUBJECT_CHARS_MAX {
+    /// Returns the content of an access token, if one of our keys signed it and it has not expired.
+    pub fn verify(&self, token: &str) -> Result<AccessToken, Invalid> {
+        let digest = cache_key(ACCESS, token)?;
+        if let Some(access) = self.accesses.get(&digest) {
+            return check_expiry(ACCESS, access.expires_s).map(|()| access);
+        }
+        let Claims { sub, role, sid, iat, exp, .. } = self.decode(ACCESS, token)?;
+        if sub.is_empty() || sub.len() > SUBJECT_CHARS_MAX {
             return Err(Invalid::Forged);
         }
-        Ok(claims)
+        let session = sid.and_then(|sid| u128::from_str_radix(&sid, 16).ok());
+        let user = subject::user_id(&sub);
+        let access =
+            AccessToken { subject: sub, user, role, session, issued_s: iat, expires_s: exp };
+        self.accesses.add(digest, access.clone());
+        Ok(access)
     }
 
     /// Returns the claims of a token that one of our keys signed for this purpose.
     pub fn read<C: DeserializeOwned>(&self, purpose: Purpose, token: &str) -> Result<C, Invalid> {
-        if token.len() > TOKEN_CHARS_MAX {
-            return Err(Invalid::Forged);
-        }
-        let digest = verified::digest(purpose.typ, token);
-        if let Some(exp) = self.verified.expiry(&digest) {
-            if purpose.checks_expiry && exp < time::now_ms() / 1_000 {
-                return Err(Invalid::Expired);
-            }
+        let digest = cache_key(purpose, token)?;
+        if let Some(exp) = self.verified.get(&digest) {
+            check_expiry(purpose, exp)?;
             return insecure_decode_claims(token).map_err(|_| Invalid::Forged);
         }
+        let claims = self.decode(purpose, token)?;
+        if let Ok(Expiry { exp }) = insecure_decode_claims(token) {
+            self.verified.add(digest, exp);
+        }
+        Ok(claims)
+    }
+
+    /// Checks a token's signature, purpose and expiry, and returns its claims.
+    fn decode<C: DeserializeOwned>(&self, purpose: Purpose, token: &str) -> Result<C, Invalid> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| Invalid::Forged)?;
         let typed = header.typ.as_deref().is_some_and(|typ| typ.eq_ignore_ascii_case(purpose.typ));
         let kid = header.kid.as_deref().unwrap_or("");
@@ -253,12 +285,7 @@ impl Tokens {
         validation.validate_exp = purpose.checks_expiry;
         validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
         match jsonwebtoken::decode(token, &verifier.decoding, &validation) {
-            Ok(data) => {
-                if let Ok(Expiry { exp }) = insecure_decode_claims(token) {
-                    self.verified.add(digest, exp);
-                }
-                Ok(data.claims)
-            }
+            Ok(data) => Ok(data.claims),
             Err(error) => Err(match error.kind() {
                 ErrorKind::ExpiredSignature => Invalid::Expired,
                 _ => Invalid::Forged,
@@ -319,10 +346,10 @@ mod tests {
     fn own_tokens_pass_and_others_do_not() {
         let ours = tokens(1);
         let claims = ours.verify(&ours.access_token("alice", Role::Organiser)).unwrap();
-        assert_eq!((claims.sub.as_str(), claims.role), ("alice", Role::Organiser));
-        assert_eq!(claims.session(), None);
+        assert_eq!((claims.subject.as_str(), claims.role), ("alice", Role::Organiser));
+        assert_eq!(claims.session, None);
         let signed_in = ours.session_access_token("alice", Role::Customer, Some(7));
-        assert_eq!(ours.verify(&signed_in).unwrap().session(), Some(7));
+        assert_eq!(ours.verify(&signed_in).unwrap().session, Some(7));
         let foreign = tokens(2).access_token("alice", Role::Admin);
         assert_eq!(ours.verify(&foreign).unwrap_err(), Invalid::Forged);
         assert_eq!(ours.verify("a.b.c").unwrap_err(), Invalid::Forged);
@@ -388,12 +415,13 @@ mod tests {
         let ours = tokens(1);
         let token = ours.access_token("alice", Role::Customer);
         for _ in 0..2 {
-            assert_eq!(ours.verify(&token).unwrap().sub, "alice");
+            assert_eq!(ours.verify(&token).unwrap().subject, "alice");
         }
         let other = Purpose { typ: "pass+jwt", audience: "rowlock-pass", checks_expiry: true };
         assert_eq!(ours.read::<Claims>(other, &token).unwrap_err(), Invalid::Forged);
         assert_eq!(tokens(2).verify(&token).unwrap_err(), Invalid::Forged);
-        ours.verified.add(verified::digest(ACCESS.typ, &token), 1);
+        let expired = AccessToken { expires_s: 1, ..ours.verify(&token).unwrap() };
+        ours.accesses.add(verified::digest(ACCESS.typ, &token), expired);
         assert_eq!(ours.verify(&token).unwrap_err(), Invalid::Expired);
     }
 

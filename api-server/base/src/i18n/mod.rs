@@ -82,8 +82,8 @@ impl Language {
     }
 
     /// Runs `work` in this language.
-    pub async fn scope<F: Future>(self, work: F) -> F::Output {
-        CURRENT.scope(self, work).await
+    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(self, work)
     }
 
     /// Does the same as [`scope`](Self::scope) for synchronous `work`.

@@ -33,6 +33,8 @@ pub(crate) const BEHIND_MS: u32 = 900;
 pub(crate) struct Faults {
     /// Number of event listings; an index without data makes one.
     pub(crate) listed: AtomicU64,
+    /// Number of reads of the rules for an event's buyers.
+    pub(crate) rules_read: AtomicU64,
     /// Number of further event listings that panic.
     pub(crate) panics: AtomicU64,
     /// While set, everything is unavailable.
@@ -60,6 +62,7 @@ impl Default for Faults {
     fn default() -> Self {
         Self {
             listed: AtomicU64::new(0),
+            rules_read: AtomicU64::new(0),
             panics: AtomicU64::new(0),
             down: AtomicBool::new(false),
             calls_left: AtomicU64::new(u64::MAX),
@@ -87,6 +90,10 @@ impl Faults {
                 Some(Query::ListEvents(_)) => {
                     self.listed.fetch_add(1, Ordering::SeqCst);
                     assert!(!take(&self.panics), "{PANIC}");
+                    false
+                }
+                Some(Query::GetBuyerRules(_)) => {
+                    self.rules_read.fetch_add(1, Ordering::SeqCst);
                     false
                 }
                 Some(Query::GetOrganisation(_)) => self.organisations_down.load(Ordering::SeqCst),

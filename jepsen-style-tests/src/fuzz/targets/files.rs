@@ -127,7 +127,7 @@ pub(super) fn token(input: &[u8]) -> Checked {
     let tokens = TOKENS.get_or_init(|| Tokens::new(&key()));
     let Ok(text) = std::str::from_utf8(input) else { return Ok(false) };
     let Ok(claims) = tokens.verify(text) else { return Ok(false) };
-    must(claims.subject() == "alice", "a token is somebody else's after it was changed")?;
+    must(claims.subject == "alice", "a token is somebody else's after it was changed")?;
     Ok(true)
 }
 

@@ -8,10 +8,9 @@ use std::cell::RefCell;
 use api_base::problem::Problem;
 use api_base::query::encode;
 use axum::body::to_bytes;
-use axum::extract::{MatchedPath, Request};
+use axum::extract::MatchedPath;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, header};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 use strsim::osa_distance;
@@ -42,16 +41,21 @@ tokio::task_local! {
     static CONTEXT: Context;
 }
 
-/// Middleware that reports the ignored fields in a response header, and also in the response body if that is a JSON
-/// object.
-pub async fn layer(document: Document, request: Request, next: Next) -> Response {
-    let context = Context { document, ignored: RefCell::default() };
-    let answering = async {
-        let response = next.run(request).await;
+/// Awaits a route's response. Reports the fields that the route ignored in a header, and also in the body if that is a
+/// JSON object.
+pub fn with_ignored_fields(
+    document: Document,
+    answering: impl Future<Output = Response>,
+) -> impl Future<Output = Response> {
+    CONTEXT.scope(Context { document, ignored: RefCell::default() }, async move {
+        let response = answering.await;
         let ignored = CONTEXT.with(|context| context.ignored.take());
-        if ignored.is_empty() { response } else { report_ignored(response, &ignored).await }
-    };
-    CONTEXT.scope(context, answering).await
+        if ignored.is_empty() {
+            response
+        } else {
+            Box::pin(report_ignored(response, &ignored)).await
+        }
+    })
 }
 
 async fn report_ignored(response: Response, ignored: &[String]) -> Response {
@@ -108,7 +112,7 @@ pub(super) fn ignore_or_refuse(
         return Err(problem);
     }
     let names = unknown.iter().map(|place| display_path(place));
-    // `CONTEXT` is set here: a `RequestSchema` only exists inside `layer`, which collects the names afterwards.
+    // `CONTEXT` is set here: a `RequestSchema` only exists inside `with_ignored_fields`, which collects the names.
     CONTEXT.with(|context| context.ignored.borrow_mut().extend(names));
     Ok(())
 }
@@ -134,7 +138,7 @@ pub(super) struct RequestSchema {
 }
 
 impl RequestSchema {
-    /// Returns the request's schema; `None` for requests that did not pass through [`layer`].
+    /// Returns the request's schema; `None` for requests that are not inside [`with_ignored_fields`].
     pub(super) fn of(request: &Parts) -> Option<Self> {
         let path = request.extensions.get::<MatchedPath>()?.as_str();
         let path = path.strip_prefix(BASE).unwrap_or(path).to_owned();

@@ -1,0 +1,87 @@
+//! Lets one request fill a cache entry while the others that miss it wait. Otherwise the whole crowd at the start of a
+//! sale would read the same event.
+//!
+//! Only the waiting is shared, never a result, so no request gets the error of a read that began before it:
+//! - The first read fails, or its request is dropped: the others wake, miss again, and read for themselves.
+//! - The first read hangs: the others wait for `WAIT_MAX`, and then read for themselves.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rowlock_client::types::EventId;
+use tokio_util::sync::CancellationToken;
+
+/// Longest wait for another request's read.
+const WAIT_MAX: Duration = Duration::from_millis(250);
+
+/// The reads in progress. A read's token is cancelled when it ends.
+#[derive(Debug, Default)]
+pub(super) struct SingleFlight(Mutex<HashMap<EventId, CancellationToken>>);
+
+/// Marks a read as in progress until it is dropped.
+#[derive(Debug)]
+pub(super) struct Flight<'a> {
+    all: &'a SingleFlight,
+    event: EventId,
+}
+
+impl SingleFlight {
+    /// Returns a `Flight` at once if no read of `event` is in progress, and otherwise waits for that read. Either way,
+    /// the caller must then look into its cache again.
+    pub(super) async fn lead_or_wait(&self, event: EventId) -> Option<Flight<'_>> {
+        let running = {
+            let mut reads = self.lock();
+            let Some(running) = reads.get(&event) else {
+                reads.insert(event, CancellationToken::new());
+                return Some(Flight { all: self, event });
+            };
+            running.clone()
+        };
+        if tokio::time::timeout(WAIT_MAX, running.cancelled()).await.is_err() {
+            tracing::debug!(%event, "waiting for another request's read timed out");
+        }
+        None
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<EventId, CancellationToken>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Flight<'_> {
+    fn drop(&mut self) {
+        let ended = self.all.lock().remove(&self.event);
+        if let Some(ended) = ended {
+            ended.cancel();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn second_reader_waits_until_the_first_ends() {
+        let flights = SingleFlight::default();
+        let first = flights.lead_or_wait(EventId(1)).await.unwrap();
+        assert!(flights.lead_or_wait(EventId(2)).await.is_some());
+        let mut second = pin!(flights.lead_or_wait(EventId(1)));
+        assert!(second.as_mut().now_or_never().is_none());
+        drop(first);
+        assert!(matches!(second.now_or_never(), Some(None)));
+        assert!(flights.lock().is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn second_reader_goes_on_if_the_first_hangs() {
+        let flights = SingleFlight::default();
+        let _first = flights.lead_or_wait(EventId(1)).await.unwrap();
+        assert!(flights.lead_or_wait(EventId(1)).await.is_none());
+    }
+}
