@@ -16,9 +16,10 @@ use crate::Usage;
 use crate::output::Output;
 use crate::playground::state;
 use crate::token;
+use crate::workload::connections::Connections;
 use crate::workload::cpu::{Cost, Meter};
 use crate::workload::ending::{self, Ending, Ends};
-use crate::workload::path::{self, Caller};
+use crate::workload::path::Caller;
 use crate::workload::run::{self, After, Seen, Shared, Source};
 use crate::workload::schedule::Schedule;
 use crate::workload::seats::{Cursor, InTurn, Order};
@@ -253,11 +254,11 @@ fn callers(args: &Args, context: &Context, client: &Client) -> anyhow::Result<Ve
             let directory = context.directory();
             let running = state::read(&directory)?
                 .ok_or_else(|| Usage("--via http needs a playground's --data".to_owned()))?;
-            let apis: Vec<String> = running.apis.into_iter().map(|api| api.http).collect();
+            let apis: Vec<_> =
+                running.apis.into_iter().map(|api| Arc::new(Connections::new(api.http))).collect();
             anyhow::ensure!(!apis.is_empty(), "the playground has no API server");
             let key = token::read_key(&directory.token_key())?;
-            let http = path::http_client()?;
-            clients.map(|n| Caller::http(http.clone(), &apis[n % apis.len()], &key, n)).collect()
+            clients.map(|n| Caller::http(Arc::clone(&apis[n % apis.len()]), &key, n)).collect()
         }
     }
 }

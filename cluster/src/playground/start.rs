@@ -13,11 +13,12 @@ use super::state::{self, ApiProcess, NodeProcess, Plan, Running};
 use super::{Directory, certs, ports, process, secrets, stop};
 use crate::backup::{Manifest, differences, restore};
 use crate::output::Output;
-use crate::workload::path::http_client;
 use crate::{Usage, admin};
 
 /// Timeout for every shard of a new cluster to answer, on a machine that is slow and busy.
 const SERVE_WAIT: Duration = Duration::from_secs(120);
+/// Timeout of one readiness probe.
+const PROBE_WAIT: Duration = Duration::from_secs(10);
 /// Timeout for a node to listen.
 const LISTEN_WAIT: Duration = Duration::from_secs(60);
 /// Timeout for API servers to read the cluster's state.
@@ -260,7 +261,8 @@ async fn listening(
 /// Waits until an API server has read every shard, so that searches are complete. If there is very much to read, it
 /// serves before that.
 async fn ready(addr: &str) -> anyhow::Result<()> {
-    let (http, url) = (http_client()?, format!("http://{addr}/readyz"));
+    let http = crate::socket::http().timeout(PROBE_WAIT).build()?;
+    let url = format!("http://{addr}/readyz");
     let deadline = Instant::now() + READY_WAIT;
     while Instant::now() < deadline {
         if http.get(&url).send().await.is_ok_and(|reply| reply.status().is_success()) {

@@ -1,13 +1,14 @@
 //! Makes the kinds of load of the speed table, and counts violations.
 //!
 //! Owns: the events to load ([`setup`]), which seats are asked for next ([`seats`]), the two ways to
-//! ask ([`path`]), the clients' loop ([`run`]), when requests of an open loop are due ([`schedule`]), holds that end
-//! together meanwhile ([`ending`]), the worst second ([`worst`]), the servers' CPU time ([`cpu`]) and reading
-//! everything back ([`audit`]).
+//! ask ([`path`]) and the sockets for HTTP ([`connections`]), the clients' loop ([`run`]), when requests of an open
+//! loop are due ([`schedule`]), holds that end together meanwhile ([`ending`]), the worst second ([`worst`]), the
+//! servers' CPU time ([`cpu`]) and reading everything back ([`audit`]).
 //!
 //! Invariant: set-up and reading back lie outside the measured time.
 
 pub mod audit;
+pub mod connections;
 pub mod cpu;
 pub mod ending;
 pub mod path;

@@ -1,17 +1,18 @@
 //! The two ways to ask for seats: the client crate, and HTTP.
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use rowlock_client::types::{
     Best, Booking, BookingId, Cart, Confirmed, ErrorCode, EventId, SeatId, UserId,
 };
 use rowlock_client::{Client, Error, key, subject};
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 
+use super::connections::{self, Answer, Connections};
 use crate::token::{Role, TokenKey};
 
-const HTTP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The sandbox's test card that always works.
 const PAYMENT_METHOD: &str = "pm_card_visa";
 
@@ -39,7 +40,15 @@ pub struct Won {
 #[derive(Clone, Debug)]
 pub enum Caller {
     Client { client: Client, user: UserId },
-    Http { http: reqwest::Client, base: String, token: String },
+    Http(HttpUser),
+}
+
+/// A user of an API server.
+#[derive(Clone, Debug)]
+pub struct HttpUser {
+    server: Arc<Connections>,
+    /// The header lines that all requests of this user have.
+    headers: String,
 }
 
 impl Caller {
@@ -47,14 +56,10 @@ impl Caller {
         Self::Client { client, user: subject::user_id(&format!("workload-{number}")) }
     }
 
-    pub fn http(
-        http: reqwest::Client,
-        addr: &str,
-        key: &TokenKey,
-        number: usize,
-    ) -> anyhow::Result<Self> {
+    pub fn http(server: Arc<Connections>, key: &TokenKey, number: usize) -> anyhow::Result<Self> {
         let token = key.sign(Role::Customer, &format!("workload-{number}"))?;
-        Ok(Self::Http { http, base: format!("http://{addr}/api/v1"), token })
+        let headers = format!("host: {}\r\nauthorization: Bearer {token}\r\n", server.address);
+        Ok(Self::Http(HttpUser { server, headers }))
     }
 
     pub async fn hold(&self, event: EventId, seats: [u32; 2]) -> Held {
@@ -65,10 +70,10 @@ impl Caller {
                     Err(error) => lost(error),
                 }
             }
-            Self::Http { .. } => {
-                let ids = seats.map(|seat| SeatId::new(event, seat).to_string());
-                let body = json!({ "eventId": event.to_string(), "seatIds": ids });
-                self.post_booking(event, &body).await
+            Self::Http(user) => {
+                let [first, second] = seats.map(|seat| SeatId::new(event, seat));
+                let body = format!(r#"{{"eventId":"{event}","seatIds":["{first}","{second}"]}}"#);
+                http_held(event, user.post("/bookings", &body).await)
             }
         }
     }
@@ -84,22 +89,12 @@ impl Caller {
                     Err(error) => lost(error),
                 }
             }
-            Self::Http { .. } => {
-                let best = json!({ "quantity": quantity });
-                let body = json!({ "eventId": event.to_string(), "bestAvailable": best });
-                self.post_booking(event, &body).await
+            Self::Http(user) => {
+                let body =
+                    format!(r#"{{"eventId":"{event}","bestAvailable":{{"quantity":{quantity}}}}}"#);
+                http_held(event, user.post("/bookings", &body).await)
             }
         }
-    }
-
-    async fn post_booking(&self, event: EventId, body: &Value) -> Held {
-        let Self::Http { http, base, token } = self else { return Held::Unavailable };
-        let request = http
-            .post(format!("{base}/bookings"))
-            .bearer_auth(token)
-            .header("Idempotency-Key", key::request_key().to_string())
-            .json(body);
-        http_held(event, request.send().await).await
     }
 
     /// Gives the seats back.
@@ -108,9 +103,8 @@ impl Caller {
             Self::Client { client, user } => {
                 client.release(won.booking, *user, key::request_key()).await?;
             }
-            Self::Http { http, base, token } => {
-                let url = format!("{base}/bookings/{}", won.booking);
-                http.delete(url).bearer_auth(token).send().await?.error_for_status()?;
+            Self::Http(user) => {
+                require_success(&user.delete(&format!("/bookings/{}", won.booking)).await?)?;
             }
         }
         Ok(())
@@ -139,8 +133,8 @@ impl Caller {
                     Confirmed::RefundDue(_) => anyhow::bail!("a paid booking lost its seats"),
                 }
             }
-            Self::Http { http, base, token } => {
-                let url = format!("{base}/bookings/{}/payment", won.booking);
+            Self::Http(user) => {
+                let path = format!("/bookings/{}/payment", won.booking);
                 #[expect(clippy::cast_precision_loss, reason = "a few hundred dollars")]
                 let amount = won.total as f64 / 100.0;
                 let body = json!({
@@ -148,20 +142,40 @@ impl Caller {
                     "amount": amount,
                     "currency": "USD",
                 });
-                let request = http
-                    .post(url)
-                    .bearer_auth(token)
-                    .header("Idempotency-Key", key::request_key().to_string())
-                    .json(&body);
-                request.send().await?.error_for_status()?;
+                require_success(&user.post(&path, &body.to_string()).await?)?;
             }
         }
         Ok(())
     }
 }
 
-pub fn http_client() -> anyhow::Result<reqwest::Client> {
-    Ok(crate::socket::http().timeout(HTTP_TIMEOUT).build()?)
+impl HttpUser {
+    /// Sends JSON with a new idempotency key.
+    async fn post(&self, path: &str, body: &str) -> Result<Answer, connections::Error> {
+        let (key, length) = (key::request_key().to_string(), body.len().to_string());
+        let request = [
+            "POST /api/v1",
+            path,
+            " HTTP/1.1\r\n",
+            &self.headers,
+            "content-type: application/json\r\nidempotency-key: ",
+            &key,
+            "\r\ncontent-length: ",
+            &length,
+            "\r\n\r\n",
+            body,
+        ];
+        self.server.send(&request.concat()).await
+    }
+
+    async fn delete(&self, path: &str) -> Result<Answer, connections::Error> {
+        self.server.send(&format!("DELETE /api/v1{path} HTTP/1.1\r\n{}\r\n", self.headers)).await
+    }
+}
+
+fn require_success(answer: &Answer) -> anyhow::Result<()> {
+    anyhow::ensure!((200..300).contains(&answer.status), "the API answered {}", answer.status);
+    Ok(())
 }
 
 fn won_by(booking: Booking) -> Held {
@@ -176,37 +190,86 @@ fn lost(error: Error) -> Held {
     }
 }
 
-async fn http_held(event: EventId, response: Result<reqwest::Response, reqwest::Error>) -> Held {
-    let response = match response {
-        Ok(response) => response,
-        Err(error) if error.is_connect() => return Held::Unavailable,
-        Err(_) => return Held::Unknown,
-    };
-    let status = response.status().as_u16();
-    let Ok(body) = response.json::<Value>().await else { return Held::Unknown };
-    match status {
-        201 => won(event, &body).map_or(Held::Unknown, Held::Yes),
-        400..=499 => {
-            let taken = body["seatIds"].as_array().into_iter().flatten();
-            Held::No(taken.filter_map(|id| seat_index(event, id)).collect())
-        }
-        _ if body["code"] == ErrorCode::UnknownOutcome.as_str() => Held::Unknown,
-        503 => Held::Unavailable,
-        _ => Held::Unknown,
+/// The fields that a load reads of a granted hold.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BookingReply<'a> {
+    booking_id: &'a str,
+    total_amount: f64,
+    #[serde(borrow)]
+    seats: Vec<SeatReply<'a>>,
+}
+
+#[derive(Deserialize)]
+struct SeatReply<'a> {
+    id: &'a str,
+}
+
+/// The fields that a load reads of a problem document.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ProblemReply<'a> {
+    code: &'a str,
+    #[serde(borrow)]
+    seat_ids: Vec<&'a str>,
+}
+
+fn http_held(event: EventId, answer: Result<Answer, connections::Error>) -> Held {
+    match answer {
+        Ok(answer) => read_held(event, answer.status, answer.body()).unwrap_or(Held::Unknown),
+        Err(connections::Error::Unsent(_)) => Held::Unavailable,
+        Err(connections::Error::Unanswered(_)) => Held::Unknown,
     }
 }
 
-fn seat_index(event: EventId, id: &Value) -> Option<u32> {
-    id.as_str()?.parse::<SeatId>().ok()?.index_in(event)
+/// Returns `None` if the answer does not tell the outcome.
+fn read_held(event: EventId, status: u16, body: &[u8]) -> Option<Held> {
+    // The text is validated once, or the parser would validate each string.
+    let body = str::from_utf8(body).ok()?;
+    if status == 201 {
+        return won(event, &serde_json::from_str(body).ok()?).map(Held::Yes);
+    }
+    let ProblemReply { code, seat_ids } = serde_json::from_str(body).ok()?;
+    match status {
+        400..=499 => {
+            Some(Held::No(seat_ids.iter().filter_map(|id| seat_index(event, id)).collect()))
+        }
+        503 if code != ErrorCode::UnknownOutcome.as_str() => Some(Held::Unavailable),
+        _ => None,
+    }
 }
 
-fn won(event: EventId, body: &Value) -> Option<Won> {
-    let id = body.get("bookingId").or_else(|| body.get("id"))?;
-    let amount = body.get("totalAmount").or_else(|| body.get("amount"))?.as_f64()?;
+fn seat_index(event: EventId, id: &str) -> Option<u32> {
+    id.parse::<SeatId>().ok()?.index_in(event)
+}
+
+fn won(event: EventId, reply: &BookingReply<'_>) -> Option<Won> {
     // The API shows decimals, here of a currency with two places.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a small amount")]
-    let total = (amount * 100.0).round() as u64;
-    let seats = body["seats"].as_array()?.iter().map(|seat| seat_index(event, &seat["id"]));
-    let seats = seats.collect::<Option<Vec<u32>>>()?;
-    Some(Won { booking: id.as_str()?.parse().ok()?, total, seats })
+    let total = (reply.total_amount * 100.0).round() as u64;
+    let seats = reply.seats.iter().map(|seat| seat_index(event, seat.id)).collect::<Option<_>>()?;
+    Some(Won { booking: reply.booking_id.parse().ok()?, total, seats })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn http_answers_give_the_outcome_of_a_hold() {
+        let (event, booking) = (EventId(1), BookingId(2));
+        let seat = SeatId::new(event, 7).to_string();
+        let read =
+            |status, body: serde_json::Value| read_held(event, status, body.to_string().as_bytes());
+        let granted = json!({"bookingId": booking.to_string(), "totalAmount": 80.1,
+            "seats": [{"id": seat, "row": "A"}]});
+        let won = Won { booking, total: 8_010, seats: vec![7] };
+        assert_eq!(read(201, granted), Some(Held::Yes(won)));
+        assert_eq!(read(201, json!({})), None);
+        assert_eq!(read(409, json!({"seatIds": [seat]})), Some(Held::No(vec![7])));
+        assert_eq!(read(429, json!({"code": "rate-limited"})), Some(Held::No(Vec::new())));
+        assert_eq!(read(503, json!({"code": "overloaded"})), Some(Held::Unavailable));
+        assert_eq!(read(503, json!({"code": ErrorCode::UnknownOutcome.as_str()})), None);
+        assert_eq!(read(500, json!({})), None);
+    }
 }
