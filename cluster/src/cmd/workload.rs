@@ -67,6 +67,9 @@ pub struct Args {
     /// answers.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     ending: Option<u32>,
+    /// Onsale and besta: sell this number of events, of 10,000 pairs each [default: more than the time allows].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=ONSALE_EVENTS_MAX))]
+    events: Option<u64>,
     /// Measure the CPU time of the playground's servers, until they have finished the work that the load left.
     #[arg(long)]
     until_idle: bool,
@@ -92,6 +95,9 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     }
     if args.ending.is_some() && args.kind != Kind::Onsale {
         return Err(Usage("--ending belongs to onsale".to_owned()).into());
+    }
+    if args.events.is_some() && !matches!(args.kind, Kind::Onsale | Kind::Besta) {
+        return Err(Usage("--events belongs to onsale and besta".to_owned()).into());
     }
     if args.until_idle && !context.endpoints.is_empty() {
         return Err(Usage("--until-idle needs a playground's --data".to_owned()).into());
@@ -221,7 +227,7 @@ async fn prepare(args: &Args, client: &Client) -> anyhow::Result<(Source, After,
         Kind::Onsale | Kind::Besta => {
             let offered = args.rate.unwrap_or(0).div_ceil(u64::from(ONSALE_SEATS / 2));
             let per_s = ONSALE_EVENTS_PER_S.max(offered);
-            let count = (args.seconds * per_s + 2).min(ONSALE_EVENTS_MAX);
+            let count = args.events.unwrap_or((args.seconds * per_s + 2).min(ONSALE_EVENTS_MAX));
             (usize::try_from(count)?, ONSALE_SEATS)
         }
         Kind::Spread => (SPREAD_EVENTS, SPREAD_SEATS),
@@ -412,7 +418,10 @@ fn report(
                 Some(seconds) => format!("idle {seconds} s after the load"),
                 None => "not idle within a minute after the load".to_owned(),
             };
-            format!("\n{} us of the servers' CPU time a hold; {idle}", cost.cpu_us_per_hold)
+            format!(
+                "\n{} us of the servers' CPU time a hold, and {} us of this program's; {idle}",
+                cost.cpu_us_per_hold, cost.generator_us_per_hold,
+            )
         });
         format!(
             "{:.0} holds/s  p50 {} ms  p99 {} ms  p99.9 {} ms  worst second {} ms  longest {} ms\n{} held, {} refused, \

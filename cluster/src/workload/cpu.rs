@@ -1,6 +1,6 @@
 //! CPU time of servers on this machine, until they have finished all that a load left them to do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -8,19 +8,28 @@ use serde::Serialize;
 
 /// Unit in which the kernel reports CPU time to programs.
 const TICK: Duration = Duration::from_millis(10);
-const WINDOW: Duration = Duration::from_secs(1);
-/// Longest wait for servers that are still working.
+/// Interval at which CPU time is read while servers are waited for.
+const STEP: Duration = Duration::from_millis(200);
+/// Steps for which servers must be idle before a load. Work that they begin later counts against them.
+const STEPS_BEFORE: u32 = 2;
+/// Steps for which servers must be idle after a load: a second, so that work which waits for a timer is counted.
+const STEPS_AFTER: u32 = 5;
+/// Servers are idle if they use at most this CPU time in a step. Heartbeats take a third of it.
+const IDLE: Duration = Duration::from_millis(30);
+/// Longest wait for idle servers before a load. Those that still work then are taken to work always.
+const SET_UP_MAX: Duration = Duration::from_secs(5);
+/// Longest wait for idle servers after a load.
 const WORK_MAX: Duration = Duration::from_secs(60);
-/// Servers are idle again if they use at most this much more CPU time in a second than before the load.
-const NOISE: Duration = Duration::from_millis(50);
 
-/// Cost of a load for its servers.
+/// Cost of a load.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Cost {
     /// CPU time of all servers for each hold, from the beginning of the load until they were idle again.
     pub cpu_us_per_hold: f64,
     /// Time from the end of the load until they were idle. `None`: they still were not after a minute.
     pub worked_on_s: Option<f64>,
+    /// CPU time of this process for each hold, during the load.
+    pub generator_us_per_hold: f64,
 }
 
 /// Servers under a load, with the processes that they start.
@@ -28,8 +37,19 @@ pub struct Cost {
 pub struct Meter {
     pids: Vec<u32>,
     used: Duration,
-    /// CPU time that the servers use in a second without requests.
+    used_by_generator: Duration,
+    /// Most CPU time that the servers use in a step without requests.
     at_rest: Duration,
+}
+
+/// End of a wait for idle servers.
+struct Waited {
+    /// CPU time of the servers so far.
+    used: Duration,
+    /// Their mean CPU time in the last steps.
+    step: Duration,
+    /// Time until they were idle, if they were.
+    idle_after: Option<Duration>,
 }
 
 /// A process as `/proc` shows it.
@@ -39,41 +59,49 @@ struct Process {
 }
 
 impl Meter {
-    /// Call this before a load. Waits until the work that the set-up left no longer decreases from one second to the
-    /// next.
+    /// Call this before a load. Waits until the servers have finished the work that the set-up left.
     pub async fn start(pids: Vec<u32>) -> io::Result<Self> {
-        let mut used = used_by(&pids)?;
-        let mut last = Duration::MAX;
-        loop {
-            tokio::time::sleep(WINDOW).await;
-            let now = used_by(&pids)?;
-            let second = now.saturating_sub(used);
-            used = now;
-            if second.saturating_add(NOISE) >= last {
-                return Ok(Self { pids, used, at_rest: second.min(last) });
-            }
-            last = second;
-        }
+        let waited = until_idle(&pids, STEPS_BEFORE, IDLE, SET_UP_MAX).await?;
+        let at_rest = IDLE.max(waited.step * 5 / 4 + TICK);
+        let used_by_generator = used_by(&[std::process::id()])?;
+        Ok(Self { pids, used: waited.used, used_by_generator, at_rest })
     }
 
     /// Call this when the load has ended. Waits until the servers are idle.
     pub async fn stop(self, holds: u64) -> io::Result<Cost> {
-        let ended = Instant::now();
-        let mut used = used_by(&self.pids)?;
-        loop {
-            let worked_on = ended.elapsed();
-            tokio::time::sleep(WINDOW).await;
-            let now = used_by(&self.pids)?;
-            let idle = now.saturating_sub(used) <= self.at_rest * 5 / 4 + NOISE;
-            used = now;
-            if idle || worked_on > WORK_MAX {
-                let cpu_us = used.saturating_sub(self.used).as_secs_f64() * 1e6;
-                #[expect(clippy::cast_precision_loss, reason = "counts far below 2^52")]
-                let cpu_us_per_hold = (cpu_us / holds.max(1) as f64 * 10.0).round() / 10.0;
-                let worked_on_s = idle.then(|| (worked_on.as_secs_f64() * 10.0).round() / 10.0);
-                return Ok(Cost { cpu_us_per_hold, worked_on_s });
+        let generator = used_by(&[std::process::id()])?.saturating_sub(self.used_by_generator);
+        let waited = until_idle(&self.pids, STEPS_AFTER, self.at_rest, WORK_MAX).await?;
+        let tenths = |value: f64| (value * 10.0).round() / 10.0;
+        #[expect(clippy::cast_precision_loss, reason = "counts far below 2^52")]
+        let per_hold = |used: Duration| tenths(used.as_secs_f64() * 1e6 / holds.max(1) as f64);
+        Ok(Cost {
+            cpu_us_per_hold: per_hold(waited.used.saturating_sub(self.used)),
+            worked_on_s: waited.idle_after.map(|time| tenths(time.as_secs_f64())),
+            generator_us_per_hold: per_hold(generator),
+        })
+    }
+}
+
+/// Waits until the processes have used at most `idle` a step, on average over the last `steps`.
+async fn until_idle(
+    pids: &[u32],
+    steps: u32,
+    idle: Duration,
+    wait_max: Duration,
+) -> io::Result<Waited> {
+    let began = Instant::now();
+    let mut readings = VecDeque::new();
+    loop {
+        let used = used_by(pids)?;
+        let is_full = readings.len() == steps as usize;
+        if let Some((since, before)) = readings.pop_front_if(|_| is_full) {
+            let step = used.saturating_sub(before) / steps;
+            if step <= idle || since > wait_max {
+                return Ok(Waited { used, step, idle_after: (step <= idle).then_some(since) });
             }
         }
+        readings.push_back((began.elapsed(), used));
+        tokio::time::sleep(STEP).await;
     }
 }
 

@@ -116,6 +116,7 @@ fn a_playground_sells_each_seat_once_and_outlives_a_killed_leader() {
     let best = ["workload", "besta", "--clients", "4", "--seconds", "1", "--until-idle"];
     let best = json(&best, data);
     assert!(best["cpu_us_per_hold"].as_f64().unwrap() > 0.0, "{best}");
+    assert!(best["generator_us_per_hold"].as_f64().unwrap() > 0.0, "{best}");
     assert!(best["holds_ok"].as_u64().unwrap() > 0, "{best}");
     assert_eq!(best["double_sales"], 0);
     let open = json(&["workload", "onsale", "--rate", "300", "--seconds", "1"], data);

@@ -16,6 +16,7 @@ fn wrong_usage_exits_with_2() {
     check(&["frobnicate"], "unrecognized subcommand");
     check(&["workload", "onsale", "--release"], "hotseats");
     check(&["workload", "onsale", "--clients", "0"], "--clients");
+    check(&["workload", "spread", "--events", "3"], "onsale");
     let far = ["workload", "onsale", "--until-idle", "--endpoints", "127.0.0.1:1"];
     check(&far, "playground");
     check(&["status", "--data", "x", "--endpoints", "127.0.0.1:1"], "twice");
