@@ -4,11 +4,12 @@
 
 # What a shop runs.
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
+FLAGS =
 # What ships: optimised, with RocksDB compiled and linked statically.
-RELEASE = cargo --config .cargo/shipped.toml build --release --locked
+RELEASE = $(FLAGS) cargo --config .cargo/shipped.toml build --release --locked
 # RUSTFLAGS replaces the flags of .cargo/config.toml, which give RocksDB hardware CRC32.
 ifneq ($(and $(RUSTFLAGS),$(filter x86_64,$(shell uname -m))),)
-RELEASE := RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS" $(RELEASE)
+FLAGS = RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS"
 endif
 TARGET = $${CARGO_TARGET_DIR:-target}
 
@@ -25,14 +26,17 @@ build:
 test:
 	bash .ci/run
 
-# `make bench BENCH="--seconds 2 --rounds 1"` for a quick look.
+# `make bench BENCH="--only local --seconds 2 --rounds 1"` for a quick look; `scripts/bench --help` has all options.
 BENCH ?=
 
+# Both releases of Rowlock get the same flags and the same RocksDB: the prebuilt one where it can be installed.
 bench:
 	./.ci/install-build-tools
-	$(RELEASE) $(PROGRAMS) --bins
-	$(RELEASE) -p rowlock-raft-store -p rowlock-api-server --examples
-	cargo build --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
+	./.ci/prebuilt-rocksdb
+	$(FLAGS) cargo build --release --locked $(PROGRAMS) --bins
+	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server --examples
+	$(FLAGS) cargo build --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
+	$(FLAGS) bash scripts/previous-release
 	bash scripts/bench $(BENCH)
 
 # `make jepsen SEEDS=100 JEPSEN="--minutes 3"` for a short one. The store and the decoders come first, for some minutes.
@@ -43,7 +47,7 @@ jepsen:
 	./.ci/install-build-tools
 	bash scripts/jepsen-tools
 	$(RELEASE) $(PROGRAMS) -p rowlock-jepsen --bins
-	bash scripts/previous-release
+	$(FLAGS) bash scripts/previous-release
 	"$(TARGET)/release/rowlock-jepsen" power --cuts 500 --flips 1000
 	"$(TARGET)/release/rowlock-jepsen" fuzz --seconds 8
 	"$(TARGET)/release/rowlock-jepsen" sim --seeds $(SEEDS)

@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::cpu::Meter;
 use crate::locks::Locked;
 use crate::postgres::{self, Connection, Hold, Job};
-use crate::table::Run;
+use crate::results::Run;
 
 /// Connections that the clients of the locking design share: more were slower on two cores.
 const LOCKED_CONNECTIONS: usize = 16;
@@ -174,14 +174,17 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
     let kept = if args.release { 0 } else { seen.won };
     let run = Run {
         clients: args.clients,
+        holds_ok: seen.won,
         holds_per_s: seen.won as f64 / (seen.ended - began).as_secs_f64(),
         p50_ms: ms(0.5),
         p99_ms: ms(0.99),
         double_sales: read_back(&database, kept).await?,
         cpu_us_per_hold: cost.cpu_us_per_hold,
         worked_on_s: cost.worked_on_s,
+        generator_us_per_hold: Some(cost.generator_us_per_hold),
     };
     writeln!(std::io::stdout(), "{}", serde_json::to_string(&run)?)?;
+    anyhow::ensure!(run.double_sales == 0, "{} seats were sold twice", run.double_sales);
     Ok(())
 }
 

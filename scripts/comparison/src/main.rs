@@ -1,37 +1,52 @@
-//! The loads of `rowctl workload` on other designs, and the table that compares them.
+//! The benchmark: the loads of `rowctl workload` on Rowlock, on its previous release and on other designs.
 //!
-//! Owns: holds on PostgreSQL ([`postgres`]), with locks in Redis if wanted ([`locks`]), the clients ([`load`]) and the
-//! medians of several runs ([`table`]). CPU time is counted as `rowctl workload` counts it. `scripts/bench` starts the
-//! servers and calls this.
+//! Owns: which runs are made ([`plan`]), making them ([`mod@bench`]) on servers of its own ([`servers`]), the delay between
+//! replicas ([`proxy`]), the file of results ([`results`]) and its tables ([`table`]). For the other designs it also owns
+//! holds on PostgreSQL ([`postgres`]), with locks in Redis if wanted ([`locks`]), and the clients ([`load`]), whose CPU
+//! time is counted as `rowctl workload` counts it.
 //!
 //! Must not: be linked by anything that is shipped.
 
+mod bench;
 #[expect(dead_code, reason = "of a server's memory `rowctl` alone asks")]
 #[path = "../../../cluster/src/workload/cpu.rs"]
 mod cpu;
 mod load;
 mod locks;
+mod plan;
 mod postgres;
+mod proxy;
+mod results;
+mod servers;
 mod table;
+
+use std::path::PathBuf;
 
 use clap::Parser as _;
 
-/// Runs the benchmark's loads on PostgreSQL and Redis.
+/// Compares Rowlock with its previous release, and with designs on PostgreSQL and Redis.
 #[derive(Debug, clap::Parser)]
 #[command(name = "rowlock-comparison")]
 enum Command {
+    /// Run the loads on all contestants in turns, and print tables in Markdown. scripts/bench calls this.
+    Bench(bench::Args),
     /// Load a database and print a line of JSON, like `rowctl workload`.
     Load(load::Args),
-    /// Make a table in Markdown. Each line of standard input is a run: the load's name, a tab, the
-    /// design's name, a tab, JSON.
-    Table,
+    /// Print the tables of earlier runs of the benchmark, taken together.
+    Table {
+        #[arg(required = true)]
+        results: Vec<PathBuf>,
+    },
 }
 
-// One thread, as `rowctl workload` has: clients that wake together send their next calls together.
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> anyhow::Result<()> {
+fn main() -> anyhow::Result<()> {
     match Command::parse() {
-        Command::Load(args) => load::run(&args).await,
-        Command::Table => table::run(),
+        Command::Bench(args) => bench::run(&args),
+        Command::Load(args) => {
+            // One thread, as `rowctl workload` has: clients that wake together send their next calls together.
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            runtime.block_on(load::run(&args))
+        }
+        Command::Table { results } => table::print(&results),
     }
 }

@@ -1,99 +1,184 @@
-//! Several runs of each load and design as one table.
+//! The results as tables in Markdown.
 
 use std::io::Write as _;
+use std::path::PathBuf;
 
 use anyhow::Context as _;
-use serde::{Deserialize, Serialize};
 
-const HEAD: &str = "\
-| load | clients | design | holds/s (range) | ratio | p50 ms | p99 ms | CPU us a hold | works on, s | double sales |
-|---|--:|---|--:|--:|--:|--:|--:|--:|--:|
+use crate::plan::{Design, Part};
+use crate::results::{self, Line, Measured, Run};
+
+const FIGURES: &str = "\
+| load | clients | design | runs | holds/s (range) | p50 ms | p99 ms | servers' CPU µs | generator's CPU µs | works on, s | double sales |
+|---|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|
+";
+const RATIOS: &str = "\
+| load | clients | holds/s ÷ PostgreSQL's | p99 ÷ PostgreSQL's | servers' CPU ÷ previous release's | holds/s ÷ previous release's |
+|---|--:|--:|--:|--:|--:|
+";
+const MILLIONS: &str = "\
+| design | million | holds | holds/s | p99 ms | servers' CPU µs | ÷ the first million's | double sales |
+|---|--:|--:|--:|--:|--:|--:|--:|
+";
+const METHOD: &str = "\
+Figures are medians of the runs. A ratio is the median of the rounds' ratios, with their range. CPU time is for each
+hold. The servers are three nodes and an API server, or three PostgreSQL servers and Redis, from the start of a load
+until they have been idle for a second. The generator is the process of all clients: one `rowctl`, with its client
+library, loads both releases of Rowlock. The proxy is counted in neither.
 ";
 
-/// Fields of a run that are shown. The JSON of `rowctl workload` has these among others.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Run {
-    pub(crate) clients: u64,
-    pub(crate) holds_per_s: f64,
-    pub(crate) p50_ms: f64,
-    pub(crate) p99_ms: f64,
-    pub(crate) double_sales: u64,
-    pub(crate) cpu_us_per_hold: f64,
-    pub(crate) worked_on_s: Option<f64>,
+pub(crate) fn print(files: &[PathBuf]) -> anyhow::Result<()> {
+    let mut lines = Vec::new();
+    for file in files {
+        let context = || format!("read {}", file.display());
+        let text = std::fs::read_to_string(file).with_context(context)?;
+        lines.extend(results::parse(&text).with_context(context)?);
+    }
+    std::io::stdout().write_all(markdown(&lines).as_bytes()).context("write the tables")
 }
 
-struct Load<'a> {
-    name: &'a str,
-    clients: u64,
-    designs: Vec<(&'a str, Vec<Run>)>,
-}
-
-pub(crate) fn run() -> anyhow::Result<()> {
-    let text = std::io::read_to_string(std::io::stdin())?;
-    let loads = read(&text)?;
-    std::io::stdout().write_all(markdown(&loads).as_bytes()).context("write the table")
-}
-
-/// Loads and designs stay in the order of their first runs.
-fn read(text: &str) -> anyhow::Result<Vec<Load<'_>>> {
-    let mut loads: Vec<Load<'_>> = Vec::new();
-    for line in text.lines() {
-        let mut parts = line.splitn(3, '\t');
-        let mut part = || parts.next().with_context(|| format!("a tab is missing: {line}"));
-        let (name, design, json) = (part()?, part()?, part()?);
-        let run: Run = serde_json::from_str(json).with_context(|| line.to_owned())?;
-        let same = |load: &Load<'_>| (load.name, load.clients) == (name, run.clients);
-        let load = loads.iter().position(same).unwrap_or_else(|| {
-            loads.push(Load { name, clients: run.clients, designs: Vec::new() });
-            loads.len() - 1
-        });
-        let designs = &mut loads[load].designs;
-        match designs.iter_mut().find(|(name, _)| *name == design) {
-            Some((_, runs)) => runs.push(run),
-            None => designs.push((design, vec![run])),
+fn markdown(lines: &[Line]) -> String {
+    let (mut notes, mut all) = (Vec::new(), Vec::new());
+    for line in lines {
+        match line {
+            Line::Note(note) => notes.push(note),
+            Line::Measured(measured) => all.push(measured),
         }
     }
-    Ok(loads)
-}
-
-/// Each ratio is the throughput of the load's first design divided by this design's.
-fn markdown(loads: &[Load<'_>]) -> String {
-    let mut text = HEAD.to_owned();
-    for load in loads {
-        let mut first = None;
-        for (design, runs) in &load.designs {
-            let holds_per_s = median(runs, |run| run.holds_per_s);
-            let slowest = runs.iter().map(|run| run.holds_per_s).fold(f64::INFINITY, f64::min);
-            let fastest = runs.iter().map(|run| run.holds_per_s).fold(0.0, f64::max);
-            let ratio =
-                first.map_or_else(String::new, |first: f64| format!("{:.2}", first / holds_per_s));
-            first = first.or(Some(holds_per_s));
-            let cells = [
-                load.name.to_owned(),
-                load.clients.to_string(),
-                (*design).to_owned(),
-                format!("{} ({} to {})", grouped(holds_per_s), grouped(slowest), grouped(fastest)),
-                ratio,
-                format!("{:.1}", median(runs, |run| run.p50_ms)),
-                format!("{:.1}", median(runs, |run| run.p99_ms)),
-                format!("{:.0}", median(runs, |run| run.cpu_us_per_hold)),
-                match runs.iter().all(|run| run.worked_on_s.is_some()) {
-                    true => format!("{:.0}", median(runs, |run| run.worked_on_s.unwrap_or(0.0))),
-                    false => "over 60".to_owned(),
-                },
-                runs.iter().map(|run| run.double_sales).sum::<u64>().to_string(),
-            ];
-            text += &format!("| {} |\n", cells.join(" | "));
-        }
+    let notes = groups(&notes, |note| note);
+    let mut text: String = notes.iter().map(|same| format!("- {}\n", same[0])).collect();
+    if !all.is_empty() {
+        text = text + "\n" + METHOD;
+    }
+    for runs in groups(&all, |measured| measured.part) {
+        let (title, tables) = match runs[0].part {
+            Part::Local => ("No delay between replicas", figures(&runs) + &ratios(&runs)),
+            Part::Delayed => {
+                ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
+            }
+            Part::Millions => ("One on-sale, in which no hold ends", millions(&runs)),
+            Part::Extras => ("Other designs and loads", figures(&runs)),
+        };
+        text += &format!("\n## {title}\n{tables}");
     }
     text
 }
 
-fn median(runs: &[Run], value: impl Fn(&Run) -> f64) -> f64 {
-    let mut values: Vec<f64> = runs.iter().map(value).collect();
-    values.sort_by(f64::total_cmp);
-    let (below, above) = (values[(values.len() - 1) / 2], values[values.len() / 2]);
-    f64::midpoint(below, above)
+/// Groups the items of equal keys, in the order of their first.
+fn groups<'a, T, K: PartialEq>(items: &[&'a T], key: impl Fn(&'a T) -> K) -> Vec<Vec<&'a T>> {
+    let mut groups: Vec<Vec<&T>> = Vec::new();
+    for &item in items {
+        match groups.iter_mut().find(|group| key(group[0]) == key(item)) {
+            Some(group) => group.push(item),
+            None => groups.push(vec![item]),
+        }
+    }
+    groups
+}
+
+fn by_load<'a>(runs: &[&'a Measured]) -> Vec<Vec<&'a Measured>> {
+    groups(runs, |measured| (&measured.load, measured.run.clients))
+}
+
+/// A table without rows is left out.
+fn table(head: &str, rows: &[Vec<String>]) -> String {
+    let rows: String = rows.iter().map(|cells| format!("| {} |\n", cells.join(" | "))).collect();
+    if rows.is_empty() { rows } else { format!("\n{head}{rows}") }
+}
+
+fn figures(runs: &[&Measured]) -> String {
+    let mut rows = Vec::new();
+    for mut load in by_load(runs) {
+        load.sort_by_key(|measured| measured.design);
+        for runs in groups(&load, |measured| measured.design) {
+            // `None` unless every run has the figure.
+            let spread = |figure: fn(&Run) -> Option<f64>| {
+                Spread::of(runs.iter().map(|it| figure(&it.run)).collect::<Option<_>>()?)
+            };
+            let median = |figure| spread(figure).map(|it| format!("{:.1}", it.median));
+            let cells = [
+                Some(runs[0].load.clone()),
+                Some(runs[0].run.clients.to_string()),
+                Some(runs[0].design.to_string()),
+                Some(runs.len().to_string()),
+                spread(|run| Some(run.holds_per_s)).map(|it| it.show(grouped)),
+                median(|run| Some(run.p50_ms)),
+                median(|run| Some(run.p99_ms)),
+                median(|run| Some(run.cpu_us_per_hold)),
+                median(|run| run.generator_us_per_hold),
+                median(|run| run.worked_on_s).or(Some("over 60".to_owned())),
+                Some(runs.iter().map(|it| it.run.double_sales).sum::<u64>().to_string()),
+            ];
+            rows.push(cells.map(Option::unwrap_or_default).to_vec());
+        }
+    }
+    table(FIGURES, &rows)
+}
+
+fn ratios(runs: &[&Measured]) -> String {
+    let mut rows = Vec::new();
+    for load in by_load(runs) {
+        let ratio = |other: Design, figure: fn(&Run) -> f64| {
+            let rounds = groups(&load, |measured| measured.round).into_iter();
+            let ratios = rounds.filter_map(|round| {
+                let of = |design| Some(figure(&round.iter().find(|it| it.design == design)?.run));
+                Some(of(Design::Rowlock)? / of(other)?)
+            });
+            Spread::of(ratios.collect()).map(|it| it.show(|ratio| format!("{ratio:.2}")))
+        };
+        let ratios = [
+            ratio(Design::Postgres, |run| run.holds_per_s),
+            ratio(Design::Postgres, |run| run.p99_ms),
+            ratio(Design::Previous, |run| run.cpu_us_per_hold),
+            ratio(Design::Previous, |run| run.holds_per_s),
+        ];
+        if ratios.iter().any(Option::is_some) {
+            let name = [load[0].load.clone(), load[0].run.clients.to_string()];
+            rows.push(name.into_iter().chain(ratios.map(Option::unwrap_or_default)).collect());
+        }
+    }
+    table(RATIOS, &rows)
+}
+
+fn millions(runs: &[&Measured]) -> String {
+    let mut rows = Vec::new();
+    for sale in groups(runs, |measured| (measured.design, measured.round)) {
+        for (million, Measured { design, run, .. }) in (1..).zip(&sale) {
+            rows.push(vec![
+                design.to_string(),
+                format!("{million}"),
+                grouped(run.holds_ok as f64),
+                grouped(run.holds_per_s),
+                format!("{:.1}", run.p99_ms),
+                format!("{:.1}", run.cpu_us_per_hold),
+                format!("{:.2}", run.cpu_us_per_hold / sale[0].run.cpu_us_per_hold),
+                run.double_sales.to_string(),
+            ]);
+        }
+    }
+    table(MILLIONS, &rows)
+}
+
+/// Median and range of some figures.
+#[derive(Clone, Copy, Debug)]
+struct Spread {
+    median: f64,
+    min: f64,
+    max: f64,
+}
+
+impl Spread {
+    fn of(mut values: Vec<f64>) -> Option<Self> {
+        values.sort_by(f64::total_cmp);
+        let (min, max) = (*values.first()?, *values.last()?);
+        let median = f64::midpoint(values[(values.len() - 1) / 2], values[values.len() / 2]);
+        Some(Self { median, min, max })
+    }
+
+    fn show(self, number: fn(f64) -> String) -> String {
+        let [median, min, max] = [self.median, self.min, self.max].map(number);
+        if min == max { median } else { format!("{median} ({min} to {max})") }
+    }
 }
 
 /// 31946.3 becomes 31,946.
@@ -111,36 +196,84 @@ fn grouped(number: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
-    #[test]
-    fn runs_become_medians_and_ratios() {
-        let run = |design: &str, holds_per_s: f64| {
-            format!(
-                "spread\t{design}\t{{\"via\":\"client\",\"clients\":64,\"holds_per_s\":{holds_per_s},\
-                 \"p50_ms\":1.0,\"p99_ms\":2.0,\"double_sales\":0,\"cpu_us_per_hold\":55.4,\
-                 \"worked_on_s\":3.0}}\n"
-            )
-        };
-        let text = run("Rowlock", 900.0)
-            + &run("Other", 400.0)
-            + &run("Rowlock", 31_946.3)
-            + &run("Other", 600.0)
-            + &run("Rowlock", 1_000.0);
-        let table = markdown(&read(&text).unwrap());
-        let rows: Vec<&str> = table.lines().skip(2).collect();
-        assert_eq!(
-            rows,
-            [
-                "| spread | 64 | Rowlock | 1,000 (900 to 31,946) |  | 1.0 | 2.0 | 55 | 3 | 0 |",
-                "| spread | 64 | Other | 500 (400 to 600) | 2.00 | 1.0 | 2.0 | 55 | 3 | 0 |",
-            ]
-        );
+    fn line(part: &str, round: usize, design: &str, [holds_per_s, p99, cpu]: [f64; 3]) -> String {
+        let run = json!({
+            "via": "client", "clients": 64, "holds_ok": 1_000_000, "holds_per_s": holds_per_s,
+            "p50_ms": 1.0, "p99_ms": p99, "double_sales": 0, "cpu_us_per_hold": cpu,
+            "worked_on_s": 0.4, "generator_us_per_hold": 5.0,
+        });
+        let measured = json!({"part": part, "round": [7, round], "load": "spread", "design": design, "run": run});
+        json!({ "measured": measured }).to_string()
+    }
+
+    fn printed(lines: &[String]) -> String {
+        markdown(&results::parse(&lines.join("\n")).unwrap())
+    }
+
+    fn rows(lines: &[String], start: &str) -> Vec<String> {
+        printed(lines).lines().filter(|row| row.starts_with(start)).map(str::to_owned).collect()
     }
 
     #[test]
-    fn a_line_that_is_no_run_is_named() {
-        let error = read("spread\tRowlock").err().unwrap().to_string();
+    fn ratio_is_the_median_of_the_ratios_of_complete_rounds() {
+        let lines = [
+            line("local", 1, "postgres", [400.0, 4.0, 70.0]),
+            line("local", 1, "previous", [450.0, 9.0, 80.0]),
+            line("local", 1, "rowlock", [900.0, 2.0, 40.0]),
+            line("local", 2, "rowlock", [31_946.3, 3.0, 50.0]),
+            line("local", 2, "postgres", [10_000.0, 2.0, 60.0]),
+            line("local", 3, "postgres", [1_000.0, 5.0, 90.0]),
+            line("local", 3, "rowlock", [1_000.0, 6.0, 45.0]),
+        ];
+        // The medians of the rates are equal.
+        let expected = [
+            "| spread | 64 | Rowlock | 3 | 1,000 (900 to 31,946) | 1.0 | 3.0 | 45.0 | 5.0 | 0.4 | 0 |",
+            "| spread | 64 | previous release | 1 | 450 | 1.0 | 9.0 | 80.0 | 5.0 | 0.4 | 0 |",
+            "| spread | 64 | PostgreSQL, batched | 3 | 1,000 (400 to 10,000) | 1.0 | 4.0 | 70.0 | 5.0 | 0.4 | 0 |",
+            "| spread | 64 | 2.25 (1.00 to 3.19) | 1.20 (0.50 to 1.50) | 0.50 | 2.00 |",
+        ];
+        assert_eq!(rows(&lines, "| spread"), expected);
+    }
+
+    #[test]
+    fn runs_of_different_parts_or_benchmarks_make_no_ratio() {
+        let lines = [
+            line("local", 1, "rowlock", [900.0, 2.0, 40.0]),
+            line("delayed", 1, "postgres", [400.0, 4.0, 70.0]),
+            line("local", 1, "postgres", [400.0, 4.0, 70.0]).replace("[7,", "[8,"),
+        ];
+        assert_eq!(rows(&lines, "## ").len(), 2);
+        assert!(!printed(&lines).contains('÷'));
+    }
+
+    #[test]
+    fn each_million_is_compared_with_the_first() {
+        let lines = [20.0, 30.0, 22.0].map(|cpu| line("millions", 1, "rowlock", [9e3, 2.0, cpu]));
+        let last = "| Rowlock | 3 | 1,000,000 | 9,000 | 2.0 | 22.0 | 1.10 | 0 |";
+        assert_eq!(rows(&lines, "| Rowlock")[2], last);
+    }
+
+    #[test]
+    fn one_bad_run_shows_beside_the_medians() {
+        let good = line("local", 1, "rowlock", [900.0, 2.0, 40.0]);
+        let bad = good.replace("0.4", "null").replace("\"double_sales\":0", "\"double_sales\":2");
+        let rows = rows(&[good.clone(), bad, good], "| spread");
+        assert!(rows[0].ends_with("| over 60 | 2 |"), "{rows:?}");
+    }
+
+    #[test]
+    fn repeated_note_is_printed_once() {
+        let note = json!({"note": "Two cores."}).to_string();
+        assert_eq!(printed(&[note.clone(), note]), "- Two cores.\n");
+    }
+
+    #[test]
+    fn line_that_is_no_result_is_named() {
+        let error = results::parse("spread\tRowlock").unwrap_err().to_string();
         assert!(error.contains("spread\tRowlock"), "{error}");
     }
 }
