@@ -381,7 +381,10 @@ impl Node {
 
     /// Sets the shortage of disk space that the node sees.
     pub fn set_disk_level(&self, level: Level) {
-        self.pulse.disk.lock().unwrap_or_else(PoisonError::into_inner).level = level;
+        // Until the reserve is used up, it has room for any entry.
+        let writable_bytes = if level == Level::Exhausted { 0 } else { u64::MAX };
+        let usage = Usage { level, writable_bytes, ..Usage::default() };
+        *self.pulse.disk.lock().unwrap_or_else(PoisonError::into_inner) = usage;
         self.pulse.beat();
     }
 

@@ -39,6 +39,7 @@ use crate::applied::Applied;
 use crate::audit::{Chains, ChangeBytes};
 use crate::backlog::Backlog;
 use crate::cut::Cuts;
+use crate::deferral::Deferral;
 use crate::engine::Batch;
 use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
@@ -134,6 +135,7 @@ pub(crate) struct Group {
     pub(crate) version_max: ClusterVersion,
     pub(crate) waker: Waker,
     pub(crate) cuts: Cuts,
+    pub(crate) deferral: Arc<Deferral>,
     /// The state differs from that of a majority, and must not be copied.
     pub(crate) diverged: AtomicBool,
     live: RwLock<Live>,
@@ -232,6 +234,7 @@ impl Group {
             version_max,
             waker,
             cuts: Cuts::default(),
+            deferral: Arc::default(),
             diverged: AtomicBool::new(false),
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),

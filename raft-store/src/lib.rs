@@ -21,6 +21,7 @@ pub mod audit;
 mod backlog;
 pub mod checksum;
 mod cut;
+pub mod deferral;
 pub mod engine;
 pub mod failpoint;
 pub mod fault;

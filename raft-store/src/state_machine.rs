@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Entries are applied in the order of the log, each once; an answer is given after its entry was
 //!   applied.
+//! - A follower acknowledges an append before it applies the previous entry (`deferral.rs`).
 //! - Nothing is written here: the state is written behind (`group.rs`). Only commands on evicted events wait for the
 //!   disk (`residency.rs`), and an entry that reaches a cut is flushed at once (`cut.rs`).
 //! - A panic in apply halts this group alone. Its state is not written any more, the panic's message is kept, readers
@@ -10,6 +11,7 @@
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -23,7 +25,9 @@ use rowlock_proto::ids::EventId;
 use rowlock_proto::version::{ClusterVersion, TooNew};
 use rowlock_types::{Change, CommandKind, Subject};
 use tokio::sync::watch;
+use tokio::time::Sleep;
 
+use crate::deferral::Unacknowledged;
 use crate::engine::Pace;
 use crate::failpoint::Point;
 use crate::fault::Fault;
@@ -76,6 +80,8 @@ pub struct Progress {
 #[derive(Debug)]
 pub struct StateMachine {
     group: Arc<Group>,
+    /// Limits the wait of a deferred apply.
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
 /// Handle to a group's state for everything but openraft. Clones are cheap.
@@ -152,6 +158,19 @@ impl StateHandle {
     /// Returns a receiver that changes whenever entries were applied.
     pub fn watch(&self) -> watch::Receiver<Progress> {
         self.group.progress.subscribe()
+    }
+
+    /// Waits until the entry at `index` is applied. Entries up to it are no longer deferred.
+    pub async fn await_applied(&self, index: u64) {
+        self.group.deferral.want(index);
+        let is_applied = |progress: &Progress| progress.applied.is_some_and(|it| it.index >= index);
+        // This handle keeps the sender alive, so the wait can't fail.
+        self.watch().wait_for(is_applied).await.map(drop).unwrap_or_default();
+    }
+
+    /// Defers the apply of the entry before `index`, while a follower appends up to `index`.
+    pub fn defer_apply(&self, index: u64) -> Unacknowledged {
+        self.group.deferral.begin(index)
     }
 
     /// Returns the cluster version in force, even if the group is halted.
@@ -337,7 +356,7 @@ type Answer = (ApplyResponder<TypeConfig>, BatchAnswers);
 
 impl StateMachine {
     pub(crate) const fn new(group: Arc<Group>) -> Self {
-        Self { group }
+        Self { group, timer: None }
     }
 
     /// Applies `entries` under one lock and drains them, then answers.
@@ -416,6 +435,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 self.apply_some(&mut some).map_err(io::Error::other)?;
                 bytes = 0;
             }
+        }
+        // A caller that waits for its answer has a responder.
+        if some.iter().all(|(_, responder)| responder.is_none())
+            && let Some((first, last)) = some.first().zip(some.last())
+        {
+            let (first, last) = (first.0.log_id.index, last.0.log_id.index);
+            self.group.deferral.wait(first, last, &mut self.timer).await;
         }
         self.apply_some(&mut some).map_err(io::Error::other)
     }

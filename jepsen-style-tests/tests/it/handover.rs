@@ -175,6 +175,29 @@ fn p4_hold_is_refused_while_a_majority_lacks_space_and_its_key_stays_unused() {
 }
 
 #[test]
+fn follower_without_room_accepts_entries_that_it_has_and_no_new_ones() {
+    play(async |scene| {
+        let (term, leader) = scene.leader();
+        let others: Vec<_> = VOTERS.into_iter().filter(|&id| id != leader).collect();
+        let (full, next) = (others[0], others[1]);
+        let last = |id| scene.node(id).replica_statuses()[0].last;
+        scene.node(full).set_disk_level(Level::Exhausted);
+        let before = last(full);
+        // The new leader searches for the end of each log, with entries that are there already.
+        assert!(scene.node(leader).transfer_leadership(ShardId(0), next).await);
+        sleep(2 * SECOND).await;
+        assert_eq!(scene.leader(), (term + 1, next));
+        let found = last(full);
+        assert!(found > before, "the new leader's blank entry has arrived");
+        scene.sell(SECOND).await;
+        assert_eq!(last(full), found);
+        scene.node(full).set_disk_level(Level::Normal);
+        sleep(2 * SECOND).await;
+        assert_eq!(last(full), last(next));
+    });
+}
+
+#[test]
 fn cluster_without_any_reserve_still_answers_reads() {
     play(async |scene| {
         let held = scene.hold(1, scene.key()).await.unwrap();

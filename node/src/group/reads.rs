@@ -14,7 +14,7 @@ use rowlock_core::State;
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::{ErrorCode, EventId, NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::residency;
-use rowlock_raft_store::state_machine::{Progress, StateHandle};
+use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::Raft;
 use rowlock_types::Refusal;
 use tokio::time::Instant;
@@ -135,8 +135,8 @@ impl Reader {
         };
         let (transport, from) = (self.others.get(leader)?, (self.shard, self.replica));
         let index = read_index_of(&*transport, from, (to, &location), ROUND_WAIT_MAX).await?;
-        let is_applied = |progress: &Progress| progress.applied.is_some_and(|it| it.index >= index);
-        self.state.watch().wait_for(is_applied).await.ok().map(drop)
+        self.state.await_applied(index).await;
+        Some(())
     }
 }
 

@@ -78,9 +78,7 @@ impl Backup for Service {
             return Err(Status::failed_precondition("the replica is damaged: see `rowctl doctor`"));
         }
         let state = self.group(shard)?.state().clone();
-        let mut progress = state.watch();
-        let reached = progress.wait_for(|now| now.applied.is_some_and(|it| it.index >= min_index));
-        if !matches!(tokio::time::timeout(APPLIED_WAIT_MAX, reached).await, Ok(Ok(_))) {
+        if tokio::time::timeout(APPLIED_WAIT_MAX, state.await_applied(min_index)).await.is_err() {
             return Err(Status::deadline_exceeded("the replica is behind"));
         }
         let (moment, reader) = blocking(move || state.save()).await?.map_err(|it| unsaved(&it))?;

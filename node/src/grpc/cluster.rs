@@ -93,16 +93,9 @@ impl Cluster for Service {
             0 => DIGEST_WAIT_DEFAULT,
             ms => Duration::from_millis(ms.into()).min(DIGEST_WAIT_MAX),
         };
-        let mut revisions = group.state().watch();
-        let reached = async {
-            while group.state().applied_index().unwrap_or(0) < min_index {
-                if revisions.changed().await.is_err() {
-                    return false;
-                }
-            }
-            true
-        };
-        if !tokio::time::timeout(wait, reached).await.unwrap_or(false) {
+        // Index 0 asks for any state, even that of a replica without entries.
+        let reached = group.state().await_applied(min_index);
+        if min_index > 0 && tokio::time::timeout(wait, reached).await.is_err() {
             let applied = group.state().applied_index().unwrap_or(0);
             return Err(Status::deadline_exceeded(format!("applied up to {applied}")));
         }

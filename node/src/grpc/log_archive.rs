@@ -176,9 +176,7 @@ impl Service {
         let now_ms = self.clock.stamp_ms(self.clock.now(), &group.nodes())?;
         let committed = group.read_index().await?;
         let last = committed.max(group.state().log_indexes().end.saturating_sub(1));
-        let mut progress = group.state().watch();
-        let applied = progress.wait_for(|now| now.applied.is_some_and(|it| it.index >= last));
-        tokio::time::timeout(APPLIED_WAIT_MAX, applied).await.ok()?.ok()?;
+        tokio::time::timeout(APPLIED_WAIT_MAX, group.state().await_applied(last)).await.ok()?;
         Some(now_ms.saturating_sub(2 * self.clock_bound_ms))
     }
 }

@@ -1,29 +1,35 @@
 //! The `Raft` service: frames and snapshots from other nodes.
+//!
+//! The task that reads a connection hands each append to its Raft core and collects the answers itself, so an entry
+//! passes no other task or channel on its way in or out. Answers that are ready together leave in one message.
 
-use std::collections::HashMap;
-use std::pin::{Pin, pin};
+use std::collections::{BTreeMap, VecDeque};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use openraft::EntryPayload;
-use openraft::raft::AppendEntriesRequest;
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::v1::raft_server::Raft;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::types::{Entry, TypeConfig};
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
+use tokio::task::JoinHandle;
+use tokio::task::coop::unconstrained;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::handshake::{LocalNode, check_incarnation};
-use super::{QUEUE_MAX, next_batch, snapshot, wire};
+use super::{QUEUE_MAX, snapshot, wire};
 use crate::group::{Group, Groups};
 use crate::meta::CurrentMap;
 
-/// Capacity of one exchange's request queue.
+/// Maximum number of unanswered appends in one exchange.
 const EXCHANGE_QUEUE_MAX: usize = 1024;
 /// Maximum number of open exchanges on one connection. Each group of the two nodes needs a few.
 const EXCHANGES_MAX: usize = 65_536;
@@ -87,15 +93,20 @@ impl Raft for Service {
         let first = first.map_err(|_| Status::deadline_exceeded("no hello"))??;
         let first = first.ok_or_else(|| Status::failed_precondition("no hello"))?;
         let there = self.accept_handshake(first.hello.as_ref())?;
-        let (out, queue) = mpsc::channel(QUEUE_MAX);
-        let connection =
-            Connection { service: self.clone(), there, out, exchanges: HashMap::new() };
-        tokio::spawn(connection.run(first.frames, frames));
+        let mut connection = Connection::new(self.clone(), there);
         let hello = v1::FrameBatch { hello: Some(self.here.hello(there)), frames: Vec::new() };
-        let answers = stream::unfold(queue, |mut queue| async move {
-            next_batch(&mut queue).await.map(|batch| (Ok(batch), queue))
+        let mut frames = stream::iter([Ok(first)]).chain(frames);
+        let answers = stream::poll_fn(move |cx| {
+            while let Poll::Ready(next) = frames.poll_next_unpin(cx) {
+                let Some(Ok(batch)) = next else { return Poll::Ready(None) };
+                if connection.receive(batch.frames).is_err() {
+                    return Poll::Ready(None);
+                }
+            }
+            connection.poll_next_unpin(cx)
         });
-        Ok(Response::new(Box::pin(stream::iter([Ok(hello)]).chain(answers))))
+        let answers = answers.take_until(self.shutdown.clone().cancelled_owned());
+        Ok(Response::new(Box::pin(stream::iter([hello]).chain(answers).map(Ok))))
     }
 
     async fn snapshot(
@@ -106,46 +117,118 @@ impl Raft for Service {
     }
 }
 
-/// One connection from another node.
-struct Connection {
+/// One connection from another node. Frames go in by [`Self::receive`], and it is the endless stream of their answers.
+pub(super) struct Connection {
     service: Service,
     there: NodeId,
-    out: mpsc::Sender<v1::Frame>,
-    /// Append streams, until their END arrives. `None`: the stream has ended here, and its further frames are dropped.
-    /// Dropping a sender ends its stream.
-    exchanges: HashMap<u64, Option<Requests>>,
+    /// Append streams, until END has passed in both directions.
+    exchanges: BTreeMap<u64, AppendStream>,
+    /// Single requests. Each has a task, so that a transfer of leadership outlives the connection.
+    requests: FuturesUnordered<JoinHandle<Option<v1::Frame>>>,
+    answers: Vec<v1::Frame>,
 }
 
-type Requests = mpsc::Sender<AppendEntriesRequest<TypeConfig>>;
+/// Raft's answer to one append. `None`: the group has stopped.
+type Appended = MaybeDone<BoxFuture<'static, Option<StreamAppendResult<TypeConfig>>>>;
 
-impl Connection {
-    async fn run(mut self, first: Vec<v1::Frame>, mut frames: Streaming<v1::FrameBatch>) {
-        let mut shutdown = pin!(self.service.shutdown.clone().cancelled_owned());
-        let mut batch = first;
-        loop {
-            for frame in batch.drain(..) {
-                // The other side has to reconnect.
-                if let Err(why) = self.dispatch(frame) {
-                    tracing::warn!(node = %self.there, %why, "connection ended");
-                    return;
-                }
-            }
-            let next = tokio::select! {
-                next = frames.message() => next,
-                () = &mut shutdown => return,
-            };
-            match next {
-                Ok(Some(next)) => batch = next.frames,
-                Ok(None) | Err(_) => return,
-            }
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Open,
+    /// Further requests are dropped, and END follows the last answer. Raft resumes from the answers that it got.
+    Draining,
+    /// END or REJECT was sent.
+    Ended,
+}
+
+/// The follower's end of one append stream.
+struct AppendStream {
+    /// The first frame, without its body.
+    to: v1::Frame,
+    /// Appends that Raft has and that are not answered yet, oldest first.
+    pending: VecDeque<Appended>,
+    phase: Phase,
+    /// True once the leader's END has arrived.
+    is_closed: bool,
+}
+
+impl AppendStream {
+    /// Hands an append to Raft, without waiting for those before it.
+    fn submit(&mut self, group: Arc<Group>, request: AppendEntriesRequest<TypeConfig>) {
+        if self.phase != Phase::Open {
+            return;
         }
+        if self.pending.len() >= EXCHANGE_QUEUE_MAX {
+            self.phase = Phase::Draining;
+            return;
+        }
+        let (prev, last) = (request.prev_log_id, request.entries.last().map(|it| it.log_id));
+        let append = async move {
+            let _unacknowledged = last.map(|last| group.state().defer_apply(last.index));
+            let answer = group.raft().append_entries(request).await.ok()?;
+            Some(answer.into_stream_result(prev, last.or(prev)))
+        };
+        let mut appended = maybe_done(append.boxed());
+        // The first poll queues the request at the core, and tokio's budget must not put that off. Only if the core's
+        // queue is full can a later request overtake it: that one then conflicts, and the leader sends both again.
+        unconstrained(&mut appended).now_or_never();
+        self.pending.push_back(appended);
     }
 
-    /// Hands a frame to its group; never waits.
+    /// Adds the answers that are ready, in the order of their requests. The first that is no success ends the stream.
+    fn collect(&mut self, cx: &mut Context<'_>, answers: &mut Vec<v1::Frame>) {
+        while let Some(oldest) = self.pending.front_mut()
+            && oldest.poll_unpin(cx).is_ready()
+        {
+            let result = Pin::new(oldest).take_output().flatten();
+            self.pending.pop_front();
+            if let Some(result) = &result {
+                answers.push(answer_frame(&self.to, Kind::Append, wire::encode_appended(result)));
+            }
+            if !matches!(result, Some(Ok(_))) {
+                self.pending.clear();
+                self.phase = Phase::Draining;
+            }
+        }
+        let is_over = self.is_closed || self.phase == Phase::Draining;
+        if is_over && self.pending.is_empty() && self.phase != Phase::Ended {
+            answers.push(answer_frame(&self.to, Kind::End, Bytes::new()));
+            self.phase = Phase::Ended;
+        }
+    }
+}
+
+/// Returns true if the disk has room for an entry. A follower without space falls behind instead of failing a write,
+/// and still answers heartbeats and votes. A new leader that searches for the end of this log sends entries that are
+/// here already. They need no space, and refusing one would stop the search for good.
+fn fits(group: &Group, entry: &Entry) -> bool {
+    match &entry.payload {
+        EntryPayload::Normal(batch) => {
+            group.health().has_room_for(batch.bytes().len())
+                || Some(entry.log_id.index) <= group.last_log_index()
+        }
+        EntryPayload::Blank | EntryPayload::Membership(_) => true,
+    }
+}
+
+impl Connection {
+    pub(super) fn new(service: Service, there: NodeId) -> Self {
+        let (exchanges, requests) = (BTreeMap::new(), FuturesUnordered::new());
+        Self { service, there, exchanges, requests, answers: Vec::new() }
+    }
+
+    /// Hands frames to their groups; never waits. Poll the answers afterwards. After an error, the other side has to
+    /// reconnect.
+    pub(super) fn receive(&mut self, frames: Vec<v1::Frame>) -> Result<(), ConnectionError> {
+        let received = frames.into_iter().try_for_each(|frame| self.dispatch(frame));
+        received.inspect_err(|why| tracing::warn!(node = %self.there, %why, "connection ended"))
+    }
+
     fn dispatch(&mut self, frame: v1::Frame) -> Result<(), ConnectionError> {
         let kind = frame.kind();
         if kind == Kind::End {
-            self.exchanges.remove(&frame.exchange);
+            if let Some(stream) = self.exchanges.get_mut(&frame.exchange) {
+                stream.is_closed = true;
+            }
             return Ok(());
         }
         if !self.service.here.has_incarnation(frame.to_incarnation) {
@@ -158,76 +241,81 @@ impl Connection {
                 node = %self.there, group = frame.group, replica = frame.to_replica,
                 "frame for a replica that is not here"
             );
-            return self.reply(&frame, Kind::Reject);
+            return self.reject(&frame);
         };
+        let is_full = self.exchanges.len() + self.requests.len() >= EXCHANGES_MAX;
+        if is_full && !self.exchanges.contains_key(&frame.exchange) {
+            return self.reject(&frame);
+        }
         match kind {
-            Kind::Append => self.append(&group, frame),
+            Kind::Append => self.append(group, frame),
             Kind::Vote | Kind::PreVote | Kind::TransferLeader | Kind::ReadIndex => {
-                tokio::spawn(serve_request(group, kind, frame, self.out.clone()));
+                self.requests.push(tokio::spawn(serve_request(group, kind, frame)));
                 Ok(())
             }
             // `End` is dealt with above.
-            Kind::Unspecified | Kind::End | Kind::Reject => self.reply(&frame, Kind::Reject),
+            Kind::Unspecified | Kind::End | Kind::Reject => self.reject(&frame),
         }
     }
 
-    fn append(&mut self, group: &Arc<Group>, mut frame: v1::Frame) -> Result<(), ConnectionError> {
-        let request = match wire::decode_append(std::mem::take(&mut frame.body)) {
-            Ok(request) => request,
+    fn append(&mut self, group: Arc<Group>, mut frame: v1::Frame) -> Result<(), ConnectionError> {
+        let request = wire::decode_append(std::mem::take(&mut frame.body));
+        let stream = self.exchanges.entry(frame.exchange).or_insert_with(|| AppendStream {
+            to: frame.clone(),
+            pending: VecDeque::new(),
+            phase: Phase::Open,
+            is_closed: false,
+        });
+        match request {
+            Ok(request) if request.entries.iter().all(|entry| fits(&group, entry)) => {
+                stream.submit(group, request);
+                return Ok(());
+            }
+            Ok(_) => {}
             Err(error) => {
                 tracing::error!(node = %self.there, group = frame.group, %error, "append not understood");
-                self.exchanges.insert(frame.exchange, None);
-                return self.reply(&frame, Kind::Reject);
             }
-        };
-        // A follower without space falls behind instead of failing a write. It still answers heartbeats and votes.
-        // A new leader that searches for the end of this log sends entries that are here already. They need no space,
-        // and refusing one would stop the search for good.
-        let fits = |entry: &Entry| match &entry.payload {
-            EntryPayload::Normal(batch) => {
-                group.health().has_room_for(batch.bytes().len())
-                    || Some(entry.log_id.index) <= group.last_log_index()
-            }
-            EntryPayload::Blank | EntryPayload::Membership(_) => true,
-        };
-        if !request.entries.iter().all(fits) {
-            self.exchanges.insert(frame.exchange, None);
-            return self.reply(&frame, Kind::Reject);
         }
-        if !self.exchanges.contains_key(&frame.exchange) {
-            if self.exchanges.len() >= EXCHANGES_MAX {
-                return self.reply(&frame, Kind::Reject);
-            }
-            let (sender, requests) = mpsc::channel(EXCHANGE_QUEUE_MAX);
-            tokio::spawn(serve_appends(
-                Arc::clone(group),
-                requests,
-                frame.clone(),
-                self.out.clone(),
-            ));
-            self.exchanges.insert(frame.exchange, Some(sender));
-        }
-        // A stream that has ended or overflowed takes no more requests: Raft resumes from the answers that it got.
-        if let Some(requests) = self.exchanges.get_mut(&frame.exchange)
-            && let Some(sender) = requests
-            && sender.try_send(request).is_err()
-        {
-            *requests = None;
-        }
-        Ok(())
+        stream.pending.clear();
+        stream.phase = Phase::Ended;
+        self.reject(&frame)
     }
 
-    fn reply(&self, to: &v1::Frame, kind: Kind) -> Result<(), ConnectionError> {
-        self.out
-            .try_send(answer_frame(to, kind, Bytes::new()))
-            .map_err(|_| ConnectionError::Backlog)
+    fn reject(&mut self, to: &v1::Frame) -> Result<(), ConnectionError> {
+        if self.answers.len() >= QUEUE_MAX {
+            return Err(ConnectionError::Backlog);
+        }
+        self.answers.push(answer_frame(to, Kind::Reject, Bytes::new()));
+        Ok(())
+    }
+}
+
+impl Stream for Connection {
+    type Item = v1::FrameBatch;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<v1::FrameBatch>> {
+        let Self { exchanges, requests, answers, .. } = self.get_mut();
+        // All streams share one waker: they are about as many as the groups, and one sync completes them together.
+        exchanges.retain(|_, stream| {
+            stream.collect(cx, answers);
+            !(stream.is_closed && stream.phase == Phase::Ended)
+        });
+        while !requests.is_empty()
+            && let Poll::Ready(Some(answer)) = requests.poll_next_unpin(cx)
+        {
+            answers.extend(answer.ok().flatten());
+        }
+        if answers.is_empty() {
+            return Poll::Pending;
+        }
+        Poll::Ready(Some(v1::FrameBatch { hello: None, frames: std::mem::take(answers) }))
     }
 }
 
 /// Why a connection can't go on.
 #[derive(Debug, thiserror::Error)]
-enum ConnectionError {
-    /// The queue of answers is full, or nobody reads it.
+pub(super) enum ConnectionError {
+    /// The other side sends requests, and does not read their answers.
     #[error("answers pile up")]
     Backlog,
     /// Since the handshake, the other side has learnt that the member is another incarnation of this node.
@@ -248,37 +336,16 @@ pub(super) fn answer_frame(to: &v1::Frame, kind: Kind, body: Bytes) -> v1::Frame
     }
 }
 
-/// Serves one append stream until its requests end.
-async fn serve_appends(
-    group: Arc<Group>,
-    requests: mpsc::Receiver<AppendEntriesRequest<TypeConfig>>,
-    to: v1::Frame,
-    out: mpsc::Sender<v1::Frame>,
-) {
-    let mut results = pin!(group.raft().stream_append(ReceiverStream::new(requests)));
-    while let Some(Ok(result)) = results.next().await {
-        if out.send(answer_frame(&to, Kind::Append, wire::encode_appended(&result))).await.is_err()
-        {
-            return;
-        }
-    }
-    // The connection may be gone by now, and the exchange with it.
-    drop(out.send(answer_frame(&to, Kind::End, Bytes::new())).await);
-}
-
 /// Answers a vote, a pre-vote, a transfer of leadership, or a follower that asks for the commit index. A group that
 /// stops gives no answer: the request times out, as if this node were gone.
-async fn serve_request(
-    group: Arc<Group>,
-    kind: Kind,
-    mut frame: v1::Frame,
-    out: mpsc::Sender<v1::Frame>,
-) {
+async fn serve_request(group: Arc<Group>, kind: Kind, mut frame: v1::Frame) -> Option<v1::Frame> {
     let body = std::mem::take(&mut frame.body);
     match handle_request(&group, kind, body).await {
-        Ok(Some(body)) => drop(out.send(answer_frame(&frame, kind, body)).await),
-        Ok(None) => {}
-        Err(error) => tracing::warn!(group = frame.group, %error, "no answer to a vote"),
+        Ok(body) => body.map(|body| answer_frame(&frame, kind, body)),
+        Err(error) => {
+            tracing::warn!(group = frame.group, %error, "no answer to a vote");
+            None
+        }
     }
 }
 

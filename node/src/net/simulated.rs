@@ -20,7 +20,7 @@ use rowlock_raft_store::types::{Snapshot, TypeConfig, Vote};
 
 use super::handshake::{LocalNode, RemoteNode};
 use super::network::RETRY_PAUSE;
-use super::serve::{Service, answer_frame, handle_request};
+use super::serve::{Connection, Service, answer_frame, handle_request};
 use super::transport::{Requests, Results, Route, Transport, unreachable};
 use super::{snapshot, wire};
 use crate::simulated::{Reply, Request, SimulatedNetwork};
@@ -156,18 +156,18 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
                 there.filter(|_| service.here.has_incarnation(frame.to_incarnation)).and_then(
                     |it| service.group(it, frame.group, frame.from_replica, frame.to_replica),
                 );
-            let Some(group) = found else {
+            let Some((there, group)) = there.zip(found) else {
                 return Some(Reply::Frame(answer_frame(&frame, Kind::Reject, Bytes::new())));
             };
-            let (kind, body) = (frame.kind(), frame.body.clone());
-            let body = if kind == Kind::Append {
-                let request = wire::decode_append(body).ok()?;
-                let one = stream::iter([request]);
-                let mut results = std::pin::pin!(group.raft().stream_append(one));
-                wire::encode_appended(&results.next().await?.ok()?)
-            } else {
-                handle_request(&group, kind, body).await.ok()??
-            };
+            let kind = frame.kind();
+            if kind == Kind::Append {
+                let mut connection = Connection::new(service.clone(), there);
+                connection.receive(vec![frame]).ok()?;
+                let answer = connection.next().await?.frames.into_iter().next()?;
+                // A group that has stopped only ends the stream.
+                return (answer.kind() != Kind::End).then_some(Reply::Frame(answer));
+            }
+            let body = handle_request(&group, kind, frame.body.clone()).await.ok()??;
             Some(Reply::Frame(answer_frame(&frame, kind, body)))
         }
         Request::Snapshot { head, chunks } => {
