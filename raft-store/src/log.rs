@@ -11,7 +11,6 @@
 mod pins;
 mod tail;
 
-use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, ControlFlow, Range, RangeBounds};
@@ -338,7 +337,8 @@ impl RaftLogReader<TypeConfig> for GroupLog {
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let (next, to) = bounds(&range);
-        futures_util::stream::iter(Pieces { log: self.clone(), next, to, read: VecDeque::new() })
+        let read = Vec::new().into_iter();
+        futures_util::stream::iter(Pieces { log: self.clone(), next, to, read })
     }
 
     async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<Entry>, io::Error>
@@ -373,24 +373,24 @@ struct Pieces {
     log: GroupLog,
     next: u64,
     to: u64,
-    read: VecDeque<Entry>,
+    read: std::vec::IntoIter<Entry>,
 }
 
 impl Iterator for Pieces {
     type Item = Result<Entry, io::Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.read.is_empty() && self.next < self.to {
+        if self.read.as_slice().is_empty() && self.next < self.to {
             match self.log.read_contiguous(self.next, self.to) {
-                Ok(piece) => self.read.extend(piece),
+                Ok(piece) => self.read = piece.into_iter(),
                 Err(fault) => {
                     self.to = self.next;
                     return Some(Err(fault.into()));
                 }
             }
-            self.next = self.read.back().map_or(self.to, |last| last.log_id.index + 1);
+            self.next = self.read.as_slice().last().map_or(self.to, |last| last.log_id.index + 1);
         }
-        self.read.pop_front().map(Ok)
+        self.read.next().map(Ok)
     }
 }
 

@@ -196,19 +196,26 @@ pub fn put_stored_membership(membership: &StoredMembership, out: &mut Vec<u8>) {
 }
 
 pub fn put_entry(entry: &Entry, out: &mut Vec<u8>) {
+    let commands = put_entry_head(entry, out);
+    out.extend_from_slice(commands);
+}
+
+/// Writes an entry up to its commands, and returns those: they are the rest of its bytes.
+pub fn put_entry_head<'a>(entry: &'a Entry, out: &mut Vec<u8>) -> &'a [u8] {
     put_log_id(&entry.log_id, out);
     match &entry.payload {
         Payload::Blank => out.push(0),
         Payload::Normal(batch) => {
             out.push(1);
             out.extend_from_slice(&batch.count().to_be_bytes());
-            out.extend_from_slice(batch.bytes());
+            return batch.bytes();
         }
         Payload::Membership(membership) => {
             out.push(2);
             put_membership(membership, out);
         }
     }
+    &[]
 }
 
 pub fn put_snapshot_meta(meta: &SnapshotMeta, out: &mut Vec<u8>) {
@@ -224,7 +231,7 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
 }
 
 /// Returns the size of an entry's commands.
-pub(crate) fn payload_bytes(entry: &Entry) -> usize {
+pub fn payload_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         Payload::Normal(batch) => batch.bytes().len(),
         Payload::Blank | Payload::Membership(_) => 0,

@@ -1,6 +1,7 @@
 //! The connection to one other node, client side.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -38,7 +39,7 @@ pub(super) enum Waiting {
 struct Link {
     serial: u64,
     out: mpsc::Sender<v1::Frame>,
-    waiting: HashMap<u64, Waiting>,
+    waiting: BTreeMap<u64, Waiting>,
 }
 
 /// One other node. Reconnects by itself whenever the connection ends.
@@ -224,13 +225,14 @@ impl Peer {
             Ok(remote) => self.remote.send_replace(Some(remote)),
             Err(why) => return Ended::Refused(why),
         };
-        *self.lock() = Some(Link { serial, out, waiting: HashMap::new() });
+        *self.lock() = Some(Link { serial, out, waiting: BTreeMap::new() });
         self.set_refused(None);
         tracing::info!(node = %self.there, "connection up");
+        let mut raised = pin!(required.changed());
         loop {
             let next = tokio::select! {
                 biased;
-                _ = required.changed() => return down("the cluster version was raised"),
+                _ = &mut raised => return down("the cluster version was raised"),
                 next = answers.message() => next,
             };
             match next {

@@ -80,14 +80,32 @@ struct WireAppend {
     entries: Vec<Bytes>,
 }
 
+/// Key of [`WireAppend::entries`]: field 4, with a length.
+const ENTRIES_KEY: u8 = (4 << 3) | 2;
+/// Room for the key, the length and the head of an entry with commands.
+const ENTRY_HEAD_BYTES: usize = 40;
+
+/// Writes the entries itself: through [`WireAppend`], their commands would be copied twice.
 pub(crate) fn encode_append(request: &AppendEntriesRequest<TypeConfig>) -> Bytes {
     let wire = WireAppend {
         vote: Some(wire_vote(&request.vote)),
         prev: request.prev_log_id.as_ref().map(wire_log_id),
         commit: request.leader_commit.as_ref().map(wire_log_id),
-        entries: request.entries.iter().map(raft_bytes::encode_entry).collect(),
+        entries: Vec::new(),
     };
-    wire.encode_to_vec().into()
+    let sizes = request.entries.iter().map(|it| ENTRY_HEAD_BYTES + raft_bytes::payload_bytes(it));
+    let mut body = Vec::with_capacity(wire.encoded_len() + sizes.sum::<usize>());
+    wire.encode(&mut body).expect("a vector grows");
+    let mut head = Vec::with_capacity(ENTRY_HEAD_BYTES);
+    for entry in &request.entries {
+        let commands = raft_bytes::put_entry_head(entry, &mut head);
+        body.push(ENTRIES_KEY);
+        let length = head.len() + commands.len();
+        prost::encode_length_delimiter(length, &mut body).expect("a vector grows");
+        body.append(&mut head);
+        body.extend_from_slice(commands);
+    }
+    body.into()
 }
 
 pub(crate) fn decode_append(body: Bytes) -> Result<AppendEntriesRequest<TypeConfig>, Error> {
@@ -271,4 +289,33 @@ pub(crate) fn encode_installed(answer: &SnapshotResponse<TypeConfig>) -> Bytes {
 
 pub(crate) fn decode_installed(body: Bytes) -> Result<SnapshotResponse<TypeConfig>, Error> {
     Ok(SnapshotResponse::new(decode_plain_vote(body)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::EntryPayload as Payload;
+    use rowlock_raft_store::types::{Entry, EntryPayload, Membership};
+
+    use super::*;
+
+    #[test]
+    fn append_has_the_bytes_that_prost_would_write() {
+        let at = |index| LogId { leader_id: LeaderId { term: 3, node_id: 2 }, index };
+        let commands = Payload::Normal(EntryPayload::new(9, vec![7; 20_000].into()));
+        let payloads = [Payload::Blank, commands, Payload::Membership(Membership::default())];
+        let entries = (5..).zip(payloads).map(|(no, payload)| Entry { log_id: at(no), payload });
+        let request = AppendEntriesRequest::<TypeConfig> {
+            vote: Vote::new(3, 2),
+            prev_log_id: Some(at(4)),
+            leader_commit: Some(at(3)),
+            entries: entries.collect(),
+        };
+        let expected = WireAppend {
+            vote: Some(wire_vote(&request.vote)),
+            prev: Some(wire_log_id(&at(4))),
+            commit: Some(wire_log_id(&at(3))),
+            entries: request.entries.iter().map(raft_bytes::encode_entry).collect(),
+        };
+        assert_eq!(encode_append(&request), expected.encode_to_vec());
+    }
 }

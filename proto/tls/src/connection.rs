@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use rustls::pki_types::CertificateDer;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 use tonic::transport::server::Connected;
@@ -78,10 +78,17 @@ impl fmt::Display for Caller {
     }
 }
 
+/// The socket under TLS. Rustls reads 4 KiB at a time, so without a buffer one batch would take many system calls.
+pub(crate) type Socket = BufReader<TcpStream>;
+
+pub(crate) fn buffered(tcp: TcpStream) -> Socket {
+    BufReader::with_capacity(32 << 10, tcp)
+}
+
 #[derive(Debug)]
 enum Stream {
     Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
+    Tls(Box<TlsStream<Socket>>),
 }
 
 /// A connection that gRPC can run on.
@@ -97,7 +104,7 @@ impl Connection {
         Self { stream: Stream::Plain(tcp), peer: None, _counted: None }
     }
 
-    pub(crate) fn tls(stream: TlsStream<TcpStream>, peer: Arc<Peer>) -> Self {
+    pub(crate) fn tls(stream: TlsStream<Socket>, peer: Arc<Peer>) -> Self {
         Self { stream: Stream::Tls(Box::new(stream)), peer: Some(peer), _counted: None }
     }
 
@@ -126,7 +133,7 @@ impl Connected for Connection {
     fn connect_info(&self) -> Caller {
         let tcp = match &self.stream {
             Stream::Plain(tcp) => tcp,
-            Stream::Tls(stream) => stream.get_ref().0,
+            Stream::Tls(stream) => stream.get_ref().0.get_ref(),
         };
         Caller { address: tcp.peer_addr().ok(), peer: self.peer.clone() }
     }

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::certificate::{Certificate, Identity, Role};
-use crate::connection::{Connection, Peer};
+use crate::connection::{Connection, Peer, buffered};
 use crate::material::{Error, Files, Material};
 use crate::verifier::Verifier;
 
@@ -152,7 +152,7 @@ impl Tls {
         // Session resumption is off: a resumed session presents no certificate, so a revoked one would keep working.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        match TlsAcceptor::from(Arc::new(config)).accept(tcp).await {
+        match TlsAcceptor::from(Arc::new(config)).accept(buffered(tcp)).await {
             Ok(stream) => {
                 let peer = self.shared.register_peer(&material, stream.get_ref().1, &seen);
                 Ok(Connection::tls(stream.into(), peer))
@@ -179,7 +179,8 @@ impl Tls {
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
         let name = ServerName::try_from(ANY_NODE).expect("it is a DNS name");
-        match TlsConnector::from(Arc::new(config)).connect(name, dial(address).await?).await {
+        let socket = buffered(dial(address).await?);
+        match TlsConnector::from(Arc::new(config)).connect(name, socket).await {
             Ok(stream) => {
                 let peer = self.shared.register_peer(&material, stream.get_ref().1, &seen);
                 Ok(Connection::tls(stream.into(), peer))
