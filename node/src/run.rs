@@ -4,6 +4,7 @@
 //! A graceful shutdown refuses new calls, transfers leaderships, drains the queues, stops Raft, closes the connections,
 //! and closes the store, in this order.
 
+use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
+use futures_util::{Stream, StreamExt as _};
 use rowlock_proto::v1::backup_server::BackupServer;
 use rowlock_proto::v1::cluster_server::ClusterServer;
 use rowlock_proto::v1::diagnosis_server::DiagnosisServer;
@@ -22,13 +24,14 @@ use rowlock_proto::v1::repair_server::RepairServer;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::reserve::{self, Volume, is_no_space};
 use rowlock_raft_store::store::{self, Store};
+use rowlock_tls::Connection;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
-use tonic::transport::server::TcpIncoming;
+use tonic::transport::server::{Connected as _, TcpIncoming};
 
 use crate::access::{Access, AuthorizeLayer, disconnect_removed, incoming};
 use crate::clock::{Checker, Clock, Remote, saved};
@@ -439,16 +442,19 @@ impl Core {
             peers,
         });
         let authorize = AuthorizeLayer::new(current.clone());
-        let raft = RaftServer::new(net::Service {
+        let service = net::Service {
             map: current,
             here,
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
-        })
-        .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
-        .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
+        };
+        let raft = RaftServer::new(service.clone())
+            .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
         let connections =
             TcpIncoming::from(tokio::net::TcpListener::from_std(grpc)?).with_nodelay(Some(true));
+        let connections = incoming(access, open_files::with_accept_backoff(connections));
+        let connections = divert_framed(connections, authorize.clone(), service);
         let serving = tokio::spawn(
             Server::builder()
                 .tcp_nodelay(true)
@@ -464,10 +470,7 @@ impl Core {
                 .add_service(repair)
                 .add_service(members)
                 .add_service(raft)
-                .serve_with_incoming_shutdown(
-                    incoming(access, open_files::with_accept_backoff(connections)),
-                    shutdown.clone().cancelled_owned(),
-                ),
+                .serve_with_incoming_shutdown(connections, shutdown.clone().cancelled_owned()),
         );
         tracing::info!(groups = groups.iter().count(), "serving");
 
@@ -507,6 +510,25 @@ impl Core {
         tracing::info!("stopped");
         Ok(())
     }
+}
+
+/// Serves the connections that carry Raft's frames, and returns the others, which carry gRPC.
+fn divert_framed(
+    connections: impl Stream<Item = io::Result<Connection>>,
+    authorize: AuthorizeLayer,
+    service: net::Service,
+) -> impl Stream<Item = io::Result<Connection>> {
+    connections.filter_map(move |connection| {
+        std::future::ready(match connection {
+            Ok(connection) if connection.is_framed() => {
+                if authorize.admits_frames(&connection.connect_info()) {
+                    tokio::spawn(service.clone().serve_framed(connection));
+                }
+                None
+            }
+            other => Some(other),
+        })
+    })
 }
 
 /// Opens the store. If not even the reserve is enough for that, waits until there is room.

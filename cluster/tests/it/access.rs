@@ -10,6 +10,7 @@ use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_tls::{Files, Identity, Role, Tls};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
@@ -43,9 +44,19 @@ impl Place {
         client.output().expect("run openssl; install the package openssl").stdout
     }
 
-    async fn channel(&self, issued: &Issued) -> Channel {
+    fn tls(&self, issued: &Issued) -> Tls {
         let Issued { cert, key, .. } = issued.clone();
-        let tls = Tls::open(Files { ca: self.certs.join("ca.crt"), cert, key }).unwrap();
+        Tls::open(Files { ca: self.certs.join("ca.crt"), cert, key }).unwrap()
+    }
+
+    /// Connects as nodes do for Raft's frames, and returns true if the node answers a ping.
+    async fn answers_frames(&self, issued: &Issued) -> bool {
+        let mut framed = self.tls(issued).connect_framed(&self.grpc).await.unwrap().unwrap();
+        framed.write_u32(0).await.is_ok() && framed.read_u32().await.is_ok()
+    }
+
+    async fn channel(&self, issued: &Issued) -> Channel {
+        let tls = self.tls(issued);
         let endpoint = Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap();
         rowlock_tls::connect(&endpoint, Some(&tls)).await.unwrap()
     }
@@ -92,6 +103,8 @@ async fn unauthenticated_callers_are_refused_and_roles_are_enforced() {
     let refused = node.stop(v1::StopRequest {}).await.unwrap_err();
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     place.logged(&["call refused", "api/shop", "Cluster/Stop"]);
+    assert!(!place.answers_frames(&shop).await);
+    place.logged(&["call refused", "api/shop", "Raft/Frames"]);
     let read_only = authority.issue(&identity(Role::ReadOnly, "screen"), &[], 1).unwrap();
     let mut node = ClusterClient::new(place.channel(&read_only).await);
     assert!(node.status(v1::StatusRequest {}).await.is_ok());
@@ -188,6 +201,8 @@ async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
     let add = v1::ChangeRequest { change: Some(add), from: None };
     members.change(add.clone()).await.unwrap();
     place.logged(&["audit", "a node's call", "node/2", "Members/Change", "done"]);
+    place.logged(&["connection up", "node=2", "framed=true"]);
+    assert!(place.answers_frames(&issued).await);
 
     // Without the CA at hand, the certificate stays valid, and the nodes refuse it all the same.
     let elsewhere = data.join("elsewhere");
@@ -199,6 +214,7 @@ async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
     assert_eq!(members.change(add).await.unwrap_err().code(), Code::PermissionDenied);
     let looked = members.look(v1::LookRequest { epoch: None }).await;
     assert_eq!(looked.unwrap_err().code(), Code::PermissionDenied);
+    assert!(!place.answers_frames(&issued).await);
 
     assert!(rowctl(&remove).status.success());
     let listed = json(&["cert", "list"], data);

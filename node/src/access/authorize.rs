@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
-use super::calls::find;
+use super::calls::{Call, RAFT_FRAMES, find};
 use super::incoming::LoggedRefusals;
 use super::{AUDIT, removed};
 use crate::meta::CurrentMap;
@@ -35,6 +35,25 @@ pub(crate) struct AuthorizeLayer {
 impl AuthorizeLayer {
     pub(crate) fn new(map: CurrentMap) -> Self {
         Self { map, logged: Arc::default() }
+    }
+
+    /// Returns true if the caller may send Raft's frames, on a connection that has no gRPC.
+    pub(crate) fn admits_frames(&self, caller: &Caller) -> bool {
+        self.admit(caller, &RAFT_FRAMES).is_ok()
+    }
+
+    /// Fails, and logs why, unless the caller may make this call.
+    fn admit(&self, caller: &Caller, call: &Call) -> Result<(), Status> {
+        tracing::debug!(who = %caller, call = call.name, "a call arrives");
+        self.check_membership(caller, call.name)?;
+        let role = caller.identity().map(rowlock_tls::Identity::role);
+        // Without TLS callers have no identity, so every caller may do everything.
+        if let Some(role) = role.filter(|role| !call.roles.contains(role)) {
+            tracing::warn!(who = %caller, address = %address(caller), call = call.name, "call refused");
+            let why = format!("a certificate of the role {role} is not good for {}", call.name);
+            return Err(Status::permission_denied(why));
+        }
+        Ok(())
     }
 
     /// Refuses a call if the caller's node or this one was removed from the cluster.
@@ -92,17 +111,10 @@ where
         let (Some(caller), Some(call)) = (caller, find(request.uri().path())) else {
             return refuse(Status::unimplemented("there is no such call"));
         };
-        tracing::debug!(who = %caller, call = call.name, "a call arrives");
-        if let Err(status) = self.layer.check_membership(&caller, call.name) {
+        if let Err(status) = self.layer.admit(&caller, call) {
             return refuse(status);
         }
         let role = caller.identity().map(rowlock_tls::Identity::role);
-        // Without TLS callers have no identity, so every caller may do everything.
-        if let Some(role) = role.filter(|role| !call.roles.contains(role)) {
-            tracing::warn!(who = %caller, address = %address(&caller), call = call.name, "call refused");
-            let why = format!("a certificate of the role {role} is not good for {}", call.name);
-            return refuse(Status::permission_denied(why));
-        }
         let Some(describe) = call.describe else {
             return Box::pin(self.inner.call(request));
         };

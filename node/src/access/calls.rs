@@ -9,8 +9,11 @@ use prost::Message;
 use rowlock_proto::v1;
 use rowlock_tls::Role::{self, Api, Node, Operator, ReadOnly};
 
+/// It has a name, since the frames also arrive without gRPC.
+pub(super) const RAFT_FRAMES: Call = unaudited("Raft/Frames", &[Node]);
+
 pub(super) const CALLS: &[Call] = &[
-    unaudited("Raft/Frames", &[Node]),
+    RAFT_FRAMES,
     unaudited("Raft/Snapshot", &[Node]),
     // Operators' commands are counted by kind instead, in command_audit.rs.
     unaudited("Inventory/Exchange", &[Api, Operator]),

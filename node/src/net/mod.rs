@@ -8,6 +8,8 @@
 //!                                                          exchange.rs
 //! ```
 //!
+//! `Raft.Frames` runs directly on TLS where both nodes can do that (framed.rs), and otherwise as a gRPC call.
+//!
 //! Invariants:
 //! - Frames reach only the replica that they name, on the node and in the cluster that the stream
 //!   was opened for, and on the disk that it became a member with: a wiped node must never answer under its old id
@@ -20,6 +22,7 @@
 
 mod commits;
 mod exchange;
+mod framed;
 mod handshake;
 mod network;
 mod peer;

@@ -1,28 +1,31 @@
 //! The connection to one other node, client side.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use rowlock_proto::v1::raft_client::RaftClient;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
-use rowlock_tls::Tls;
+use rowlock_tls::{Connection, Tls};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Streaming};
 
+use super::framed::{Framed, Side};
 use super::handshake::{LocalNode, RemoteNode, check_incarnation};
 use super::{MESSAGE_BYTES_MAX, QUEUE_MAX, WINDOW_BYTES, next_batch};
 use crate::group::Groups;
 use crate::version::too_old;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 /// A peer that does not answer pings counts as down, even if its socket is open.
@@ -48,6 +51,8 @@ pub(crate) struct Peer {
     there: NodeId,
     /// The other node, while the two are connected.
     remote: watch::Sender<Option<RemoteNode>>,
+    addr: String,
+    tls: Option<Tls>,
     channel: Channel,
     link: Mutex<Option<Link>>,
     /// Reason why one of the two nodes refuses the other's identity.
@@ -92,13 +97,21 @@ pub(crate) fn channel(addr: &str, tls: Option<&Tls>) -> Result<Channel, tonic::t
 }
 
 impl Peer {
-    pub(crate) fn new(here: LocalNode, there: NodeId, channel: Channel) -> Arc<Self> {
+    pub(crate) fn new(
+        here: LocalNode,
+        there: NodeId,
+        addr: String,
+        tls: Option<Tls>,
+        channel: Channel,
+    ) -> Arc<Self> {
         let (link, refused) = (Mutex::new(None), Mutex::new(None));
         let (remote, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
         Arc::new(Self {
             here,
             there,
             remote,
+            addr,
+            tls,
             channel,
             link,
             refused,
@@ -190,29 +203,10 @@ impl Peer {
         let (out, queue) = mpsc::channel(QUEUE_MAX);
         let (announced, mut required) =
             (self.here.versions.required(), self.here.versions.watch_required());
-        let hello = v1::FrameBatch { hello: Some(self.hello()), frames: Vec::new() };
-        let outgoing = stream::unfold((Some(hello), queue), |(hello, mut queue)| async move {
-            match hello {
-                Some(hello) => Some((hello, (None, queue))),
-                None => next_batch(&mut queue).await.map(|batch| (batch, (None, queue))),
-            }
-        });
-        // A frame may have data of a version that was required after this handshake. It needs a new connection.
-        let now = required.clone();
-        let outgoing = outgoing.take_while(move |_| std::future::ready(*now.borrow() == announced));
-        let mut client = self.client();
-        let open = tokio::time::timeout(CONNECT_TIMEOUT * 2, async {
-            let mut answers = client.frames(outgoing).await?.into_inner();
-            let first = answers.message().await?;
-            Ok::<_, tonic::Status>((answers, first.and_then(|batch| batch.hello)))
-        });
-        let (mut answers, hello) = match open.await {
-            Ok(Ok(opened)) => opened,
-            Ok(Err(status)) if status.code() == Code::FailedPrecondition => {
-                return Ended::Refused(self.explain(status.message(), announced));
-            }
-            Ok(Err(status)) => return Ended::Down(status.to_string()),
-            Err(_) => return down("no answer to the first message"),
+        let outgoing = Outgoing { queue, announced, required: required.clone() };
+        let (mut answers, hello) = match self.connect(announced, outgoing).await {
+            Ok(opened) => opened,
+            Err(ended) => return ended,
         };
         let Some(hello) = hello else { return down("no hello") };
         let accepted = self.here.check_hello(self.there, &hello).and_then(|remote| {
@@ -227,13 +221,14 @@ impl Peer {
         };
         *self.lock() = Some(Link { serial, out, waiting: BTreeMap::new() });
         self.set_refused(None);
-        tracing::info!(node = %self.there, "connection up");
+        let framed = matches!(answers, Answers::Framed(..));
+        tracing::info!(node = %self.there, framed, "connection up");
         let mut raised = pin!(required.changed());
         loop {
             let next = tokio::select! {
                 biased;
                 _ = &mut raised => return down("the cluster version was raised"),
-                next = answers.message() => next,
+                next = answers.next() => next,
             };
             match next {
                 Ok(Some(batch)) => {
@@ -245,8 +240,59 @@ impl Peer {
                     }
                 }
                 Ok(None) => return down("closed by the node"),
-                Err(status) => return Ended::Down(status.to_string()),
+                Err(why) => return Ended::Down(why),
             }
+        }
+    }
+
+    /// Connects without gRPC, and returns the node's first message. `None`: the node can't do that, or it refuses this
+    /// one, and gRPC will tell why.
+    async fn open_framed(
+        &self,
+        hello: &v1::FrameBatch,
+    ) -> Result<Option<(Box<Framed<Connection>>, v1::FrameBatch)>, Ended> {
+        let Some(tls) = &self.tls else { return Ok(None) };
+        let connect = Box::pin(tls.connect_framed(&self.addr));
+        let io = match tokio::time::timeout(CONNECT_TIMEOUT, connect).await {
+            Ok(Ok(Some(io))) => io,
+            Ok(Ok(None)) => return Ok(None),
+            Ok(Err(error)) => return Err(Ended::Down(error.to_string())),
+            Err(_) => return Err(Ended::Down("no connection in time".to_owned())),
+        };
+        let (mut framed, mut nothing) =
+            (Box::new(Framed::new(io, Side::Client)), stream::pending());
+        framed.push(hello).map_err(|error| Ended::Down(error.to_string()))?;
+        let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
+        match first.map_err(|_| Ended::unanswered())? {
+            Ok(first) => Ok(first.map(|first| (framed, first))),
+            // A node that is only slow must not be left on gRPC for good.
+            Err(error) if error.kind() == std::io::ErrorKind::TimedOut => Err(Ended::unanswered()),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Opens a connection that sends `outgoing` after the handshake. Returns it with the node's hello.
+    async fn connect(
+        &self,
+        announced: ClusterVersion,
+        outgoing: Outgoing,
+    ) -> Result<(Answers, Option<v1::Hello>), Ended> {
+        let hello = v1::FrameBatch { hello: Some(self.hello()), frames: Vec::new() };
+        if let Some((framed, first)) = self.open_framed(&hello).await? {
+            return Ok((Answers::Framed(framed, outgoing), first.hello));
+        }
+        let (mut client, outgoing) = (self.client(), stream::iter([hello]).chain(outgoing));
+        let open = tokio::time::timeout(HELLO_TIMEOUT, async move {
+            let mut answers = Box::new(client.frames(outgoing).await?.into_inner());
+            let first = answers.message().await?;
+            Ok::<_, tonic::Status>((answers, first.and_then(|batch| batch.hello)))
+        });
+        match open.await.map_err(|_| Ended::unanswered())? {
+            Ok((answers, hello)) => Ok((Answers::Grpc(answers), hello)),
+            Err(status) if status.code() == Code::FailedPrecondition => {
+                Err(Ended::Refused(self.explain(status.message(), announced)))
+            }
+            Err(status) => Err(Ended::Down(status.to_string())),
         }
     }
 
@@ -322,6 +368,47 @@ enum Ended {
     /// One of the two nodes refuses the other's identity.
     Refused(String),
     Down(String),
+}
+
+impl Ended {
+    fn unanswered() -> Self {
+        Self::Down("no answer to the first message".to_owned())
+    }
+}
+
+/// The messages to the other node. Frames of all groups that are ready together go in one.
+struct Outgoing {
+    queue: mpsc::Receiver<v1::Frame>,
+    announced: ClusterVersion,
+    required: watch::Receiver<ClusterVersion>,
+}
+
+impl Stream for Outgoing {
+    type Item = v1::FrameBatch;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<v1::FrameBatch>> {
+        let batch = ready!(pin!(next_batch(&mut self.queue)).poll(cx));
+        // A frame may have data of a version that was required after the handshake. It needs a new connection.
+        Poll::Ready(batch.filter(|_| *self.required.borrow() == self.announced))
+    }
+}
+
+/// The messages from the other node, by either transport.
+enum Answers {
+    Grpc(Box<Streaming<v1::FrameBatch>>),
+    /// Waiting for an answer also sends the outgoing messages.
+    Framed(Box<Framed<Connection>>, Outgoing),
+}
+
+impl Answers {
+    async fn next(&mut self) -> Result<Option<v1::FrameBatch>, String> {
+        match self {
+            Self::Grpc(answers) => answers.message().await.map_err(|status| status.to_string()),
+            Self::Framed(framed, outgoing) => {
+                framed.next(outgoing).await.map_err(|error| error.to_string())
+            }
+        }
+    }
 }
 
 /// One exchange on one connection.

@@ -78,7 +78,8 @@ impl Peers {
     }
 
     fn connect(&self, node: NodeId, addr: &str, channel: Channel) -> PeerEntry {
-        let peer = Peer::new(self.here.clone(), node, channel.clone());
+        let (here, tls) = (self.here.clone(), self.tls.clone());
+        let peer = Peer::new(here, node, addr.to_owned(), tls, channel.clone());
         self.transports.set(node, Some(Arc::clone(&peer) as Arc<dyn Transport>));
         let stop = self.shutdown.child_token();
         let run = (Arc::clone(&peer), Arc::clone(&self.groups), stop.clone(), self.panics.clone());

@@ -24,6 +24,7 @@ use tokio::task::coop::unconstrained;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::framed::{Framed, Side};
 use super::handshake::{LocalNode, check_incarnation};
 use super::{QUEUE_MAX, snapshot, wire};
 use crate::group::{Group, Groups};
@@ -77,6 +78,25 @@ impl Service {
         // A joining replica does not know the members yet, so it accepts an unknown sender.
         let fits = source_node.is_none_or(|node| node == there);
         (fits && group.replica() == ReplicaId(to)).then_some(group)
+    }
+
+    /// Serves a connection without gRPC until it ends. A refused node gets no answer: it asks again by gRPC, and learns
+    /// the reason there.
+    pub(crate) async fn serve_framed(self, io: rowlock_tls::Connection) {
+        let serve = async {
+            let (mut framed, mut nothing) = (Framed::new(io, Side::Server), stream::pending());
+            let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
+            let mut batch = first.ok()?.ok()??;
+            let there = self.accept_handshake(batch.hello.as_ref()).ok()?;
+            let hello = v1::FrameBatch { hello: Some(self.here.hello(there)), frames: Vec::new() };
+            framed.push(&hello).ok()?;
+            let mut connection = Connection::new(self.clone(), there);
+            while connection.receive(batch.frames).is_ok() {
+                batch = framed.next(&mut connection).await.ok()??;
+            }
+            Some(())
+        };
+        self.shutdown.run_until_cancelled(serve).await;
     }
 }
 

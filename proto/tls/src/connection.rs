@@ -15,7 +15,7 @@ use tokio_rustls::TlsStream;
 use tonic::transport::server::Connected;
 
 use crate::certificate::Identity;
-use crate::tls::explain;
+use crate::tls::{FRAMES, explain};
 
 /// The remote end of a TLS connection, with the certificates that it presented.
 #[derive(Debug)]
@@ -91,7 +91,7 @@ enum Stream {
     Tls(Box<TlsStream<Socket>>),
 }
 
-/// A connection that gRPC can run on.
+/// A connection that gRPC or Raft's frames can run on.
 #[derive(Debug)]
 pub struct Connection {
     stream: Stream,
@@ -113,6 +113,14 @@ impl Connection {
     pub fn counted(self, plain: &Arc<()>) -> Self {
         let is_plain = matches!(self.stream, Stream::Plain(_));
         Self { _counted: is_plain.then(|| Arc::clone(plain)), ..self }
+    }
+
+    /// Returns true if both sides agreed on Raft's frames instead of HTTP/2.
+    pub fn is_framed(&self) -> bool {
+        match &self.stream {
+            Stream::Plain(_) => false,
+            Stream::Tls(stream) => stream.get_ref().1.alpn_protocol() == Some(FRAMES),
+        }
     }
 
     /// Fails once the peer's certificate is no longer accepted. Each read and write checks this.

@@ -25,6 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// First byte of a TLS handshake. HTTP/2 without TLS begins with a letter.
 const HANDSHAKE: u8 = 22;
 const HTTP_2: &[u8] = b"h2";
+/// ALPN name of the frames between nodes.
+pub(crate) const FRAMES: &[u8] = b"rowlock-raft/1";
 /// Placeholder server name. No certificate contains it: nodes are recognised by their role.
 const ANY_NODE: &str = "node.invalid";
 
@@ -148,7 +150,7 @@ impl Tls {
             .expect("the provider has suites of TLS 1.3")
             .with_client_cert_verifier(Arc::new(verifier))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&material.own))));
-        config.alpn_protocols = vec![HTTP_2.to_vec()];
+        config.alpn_protocols = vec![FRAMES.to_vec(), HTTP_2.to_vec()];
         // Session resumption is off: a resumed session presents no certificate, so a revoked one would keep working.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -167,6 +169,17 @@ impl Tls {
 
     /// Connects as a client to the node at `address` (`host:port`).
     pub(crate) async fn connect(&self, address: &str) -> io::Result<Connection> {
+        self.connect_offering(address, &[HTTP_2]).await
+    }
+
+    /// Connects to the node at `address` for Raft's frames. `None`: it speaks only gRPC.
+    pub async fn connect_framed(&self, address: &str) -> io::Result<Option<Connection>> {
+        // A server that shares no protocol with its client fails the handshake, as if it refused the certificate.
+        let connection = self.connect_offering(address, &[FRAMES, HTTP_2]).await?;
+        Ok(connection.is_framed().then_some(connection))
+    }
+
+    async fn connect_offering(&self, address: &str, protocols: &[&[u8]]) -> io::Result<Connection> {
         let (material, seen) = (self.shared.material(), Arc::new(OnceLock::new()));
         let verifier = Verifier { material: Arc::clone(&material), seen: Arc::clone(&seen) };
         let mut config = ClientConfig::builder_with_provider(Arc::clone(&material.provider))
@@ -175,7 +188,7 @@ impl Tls {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier))
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&material.own))));
-        config.alpn_protocols = vec![HTTP_2.to_vec()];
+        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
         let name = ServerName::try_from(ANY_NODE).expect("it is a DNS name");
