@@ -40,6 +40,8 @@ const VERSION: u8 = 1;
 const READ_BYTES_MAX: usize = 2 << 20;
 /// Approximate size of an entry on disk without its commands.
 const STORED_ENTRY_BYTES: usize = 34;
+/// Room for the same, with its key.
+const ROW_HEAD_BYTES: usize = 64;
 
 /// Ways in which the log on disk can be corrupt.
 #[derive(Debug, thiserror::Error)]
@@ -430,11 +432,12 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         I::IntoIter: OptionalSend,
     {
         let group = self.shared.group;
-        let mut batch = Batch::default();
-        let mut appended = Vec::new();
+        let appended: Vec<Entry> = entries.into_iter().collect();
+        let sizes = appended.iter().map(|entry| ROW_HEAD_BYTES + raft_bytes::payload_bytes(entry));
+        let mut batch = Batch::with_capacity(sizes.sum());
         // A log without entries or a purge mark may begin anywhere; any other must continue without a gap.
         let mut last = self.last();
-        for entry in entries {
+        for entry in &appended {
             let index = entry.log_id.index;
             if last.is_some_and(|last| index != last.index + 1) {
                 let expected = next_index(last.as_ref());
@@ -443,9 +446,8 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             }
             last = Some(entry.log_id);
             batch.put_with(Space::Log, &keys::log(group, index), |out| {
-                checksum::wrap(VERSION, out, |out| raft_bytes::put_entry(&entry, out));
+                checksum::wrap(VERSION, out, |out| raft_bytes::put_entry(entry, out));
             });
-            appended.push(entry);
         }
         self.shared.disk.write("append to a log", &batch)?;
         failpoint::pass(Point::LogWritten);

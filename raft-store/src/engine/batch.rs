@@ -38,6 +38,11 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// Returns a batch with room for keys and values of this many bytes.
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        Self { bytes: Vec::with_capacity(bytes), records: Vec::new() }
+    }
+
     pub fn put(&mut self, space: Space, key: &[u8], value: &[u8]) {
         self.put_with(space, key, |out| out.extend_from_slice(value));
     }
