@@ -277,7 +277,7 @@ fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
 }
 
 impl Live {
-    /// Applies an entry. Its answers are collected only if they are `wanted`.
+    /// Applies an entry. Its answers are built only if they are `wanted`.
     fn apply(
         &mut self,
         group: &Group,
@@ -303,13 +303,13 @@ impl Live {
                 }
                 for command in &batch.commands {
                     version_needed(&command.kind).check(group.version_max)?;
-                    // Not earlier: a previous command of the batch may have created the event.
-                    let cold = self.state.cold_event_for_command(command);
-                    self.ensure_loaded(&group.disk, group.id, cold)?;
-                    let applied = self.state.apply(batch.stamp_ms, log_id.index, command);
-                    if wanted {
-                        answers.push(applied);
-                    }
+                    let apply = |state: &mut State| {
+                        state.apply_unless_cold(batch.stamp_ms, log_id.index, command, wanted)
+                    };
+                    let applied = apply(&mut self.state);
+                    self.ensure_loaded(&group.disk, group.id, applied.as_ref().err().copied())?;
+                    let applied = applied.or_else(|_| apply(&mut self.state));
+                    answers.extend(applied.expect("a loaded event is not cold"));
                 }
                 if group.checked {
                     self.unchecked += batch.commands.len();

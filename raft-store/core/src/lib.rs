@@ -25,7 +25,7 @@
 //! Invariants (checked in full by [`State::audit`]):
 //! - The clock never goes back; it is the greatest stamp seen.
 //! - Revisions are dense: every change has the next one.
-//! - `deadlines` holds exactly the `Held` bookings. A hold whose deadline is not after the clock is
+//! - An event's `deadlines` are exactly those of its `Held` bookings. A hold whose deadline is not after the clock is
 //!   *due*: it counts as ended for every reader, and for every command that touches its seats.
 //! - What is derived (counts, indexes, deadlines) follows from the records alone.
 //! - An event that is cold (`state/eviction.rs`) is read back before a command or a reader wants it.

@@ -2,12 +2,12 @@
 
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;
-use rowlock_types::{Change, ChangeKind, Command, CommandCode, SYSTEM};
+use rowlock_types::{Answer, Change, ChangeKind, Command, CommandCode, Reply, SYSTEM};
 
 use crate::clock::Clock;
-use crate::dirty::Dirty;
+use crate::dirty::{Blocks, Dirty, Marks};
 use crate::fault_injection::hooks;
-use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
+use crate::record_key::{EventNo, RecordKey};
 
 /// The state and output of the command that is being applied. It is a separate struct, so that a rule can record a
 /// change while it mutably borrows another part of the state.
@@ -25,6 +25,9 @@ pub(crate) struct Outbox {
     pub key: RequestKey,
     /// Log index of the first answer, if the command is a repeat (P4); otherwise 0.
     pub first_index: u64,
+    /// False if nobody waits for the answer, as on a follower. It differs between replicas, so it must decide nothing
+    /// but the content of the answer.
+    pub wants_answer: bool,
     pub spent: Spent,
     pub changes: Vec<Change>,
     pub dirty: Dirty,
@@ -49,6 +52,7 @@ impl Default for Outbox {
             command: CommandCode::default(),
             key: RequestKey(0),
             first_index: 0,
+            wants_answer: true,
             spent: Spent::default(),
             changes: Vec::new(),
             dirty: Dirty::default(),
@@ -113,33 +117,24 @@ impl Outbox {
         });
     }
 
-    /// Marks a record as dirty.
+    /// Builds the command's answer, or returns a placeholder if nobody waits for it. Use it only for a rule's last
+    /// step: no rule may read the result, nor store it.
+    pub(crate) fn answer(&self, build: impl FnOnce() -> Answer) -> Answer {
+        if self.wants_answer { build() } else { Ok(Reply::Done) }
+    }
+
+    /// Marks a record as dirty. For the records of [`Blocks`], use [`Self::touch_block`].
+    #[inline]
     pub(crate) fn touch(&mut self, key: RecordKey) {
         if !hooks::loses_write(key) {
             self.dirty.insert(key);
         }
     }
 
-    pub(crate) fn touch_seats(&mut self, no: EventNo, seats: &[u32]) {
-        let mut last = None;
-        for seat in seats {
-            let block = seat / SEATS_PER_BLOCK;
-            if last != Some(block) {
-                self.touch(RecordKey::Seats(no, block));
-                last = Some(block);
-            }
+    /// Marks a block of event `no`, which owns `marks`, as dirty.
+    pub(crate) fn touch_block(&mut self, no: EventNo, marks: &mut Marks, kind: Blocks, block: u64) {
+        if !hooks::loses_write(kind.key(no, block)) {
+            self.dirty.mark(no, marks, kind, block);
         }
-    }
-
-    pub(crate) fn touch_booking(&mut self, no: EventNo, seq: u32) {
-        self.touch(RecordKey::Bookings(no, (seq - 1) / BOOKINGS_PER_BLOCK));
-    }
-
-    pub(crate) fn touch_terms(&mut self, no: EventNo, seq: u32) {
-        self.touch(RecordKey::BookingTerms(no, (seq - 1) / BOOKINGS_PER_BLOCK));
-    }
-
-    pub(crate) fn touch_extras(&mut self, no: EventNo, seq: u32) {
-        self.touch(RecordKey::Extras(no, (seq - 1) / BOOKINGS_PER_BLOCK));
     }
 }

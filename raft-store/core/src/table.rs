@@ -1,6 +1,6 @@
 //! A hash map for lookups by key only: nothing iterates over it.
 //!
-//! It holds data that every hold looks up but no answer lists, such as idempotency keys and per-user counts. A lookup
+//! It holds data that every hold looks up, such as events, idempotency keys and per-user counts. A lookup
 //! reads one memory location, whereas a sorted map walks down a tree. The order of the entries never affects an answer,
 //! so replicas agree even if their tables are ordered differently.
 //!
@@ -12,8 +12,10 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_proto::ids::{EventId, RequestKey, UserId};
 use rowlock_proto::shard::mix64;
+
+use crate::record_key::EventNo;
 
 /// Number of buckets that the first insertion allocates.
 const BUCKETS_MIN: usize = 8;
@@ -33,6 +35,19 @@ impl Key for UserId {
     }
 }
 
+impl Key for EventId {
+    fn hash(self) -> u64 {
+        mix64(fold_halves(self.0))
+    }
+}
+
+impl Key for EventNo {
+    fn hash(self) -> u64 {
+        let (slot, number) = self;
+        mix64(u64::from(slot) << 32 | u64::from(number))
+    }
+}
+
 impl Key for (UserId, RequestKey) {
     fn hash(self) -> u64 {
         let (user, key) = self;
@@ -40,14 +55,23 @@ impl Key for (UserId, RequestKey) {
     }
 }
 
+/// A key and its value. It is packed, because a 128-bit key would pad its bucket to a multiple of 16 bytes, which
+/// doubles the size of some tables.
+#[derive(Clone, Copy, Debug)]
+#[repr(Rust, packed(4))]
+struct Entry<K: Copy, V: Copy> {
+    key: K,
+    value: V,
+}
+
 #[derive(Clone, Debug)]
-pub struct Table<K, V> {
+pub struct Table<K: Copy, V: Copy> {
     /// Empty, or a power of two in length.
-    buckets: Vec<Option<(K, V)>>,
+    buckets: Vec<Option<Entry<K, V>>>,
     len: usize,
 }
 
-impl<K, V> Default for Table<K, V> {
+impl<K: Copy, V: Copy> Default for Table<K, V> {
     fn default() -> Self {
         Self { buckets: Vec::new(), len: 0 }
     }
@@ -71,8 +95,8 @@ impl<K: Key, V: Copy> Table<K, V> {
     /// Returns the key's bucket and true, or the free bucket where it belongs and false.
     fn find_bucket(&self, key: K) -> (usize, bool) {
         let mut at = self.home_bucket(key);
-        while let Some(Some((there, _))) = self.buckets.get(at) {
-            if *there == key {
+        while let Some(&Some(Entry { key: there, .. })) = self.buckets.get(at) {
+            if there == key {
                 return (at, true);
             }
             at = at.wrapping_add(1) & self.mask();
@@ -82,15 +106,23 @@ impl<K: Key, V: Copy> Table<K, V> {
 
     pub fn get(&self, key: K) -> Option<V> {
         let (at, _) = self.find_bucket(key);
-        self.buckets.get(at)?.map(|(_, value)| value)
+        self.buckets.get(at)?.map(|entry| entry.value)
     }
 
-    pub fn insert(&mut self, key: K, value: V) {
+    /// Returns the keys that a lookup of `key` would pass, which include all keys with the same hash.
+    pub fn probe(&self, key: K) -> impl Iterator<Item = K> {
+        let steps = self.home_bucket(key)..;
+        steps.map_while(|at| self.buckets.get(at & self.mask())?.map(|entry| entry.key))
+    }
+
+    /// Sets the value of a key, and returns its previous value.
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let (at, found) = self.find_bucket(key);
-        match self.buckets.get_mut(at) {
-            Some(bucket) if found => *bucket = Some((key, value)),
-            _ => self.add(at, key, value),
+        if found {
+            return self.buckets.get_mut(at)?.replace(Entry { key, value }).map(|was| was.value);
         }
+        self.add(at, key, value);
+        None
     }
 
     /// Inserts a key that is not in the table yet. `at` is the empty bucket that [`Self::find_bucket`] returned.
@@ -101,7 +133,7 @@ impl<K: Key, V: Copy> Table<K, V> {
             (at, _) = self.find_bucket(key);
         }
         if let Some(bucket) = self.buckets.get_mut(at) {
-            *bucket = Some((key, value));
+            *bucket = Some(Entry { key, value });
         }
     }
 
@@ -109,7 +141,7 @@ impl<K: Key, V: Copy> Table<K, V> {
         let size = (self.buckets.len() * 2).max(BUCKETS_MIN);
         let before = std::mem::replace(&mut self.buckets, vec![None; size]);
         for entry in before.into_iter().flatten() {
-            let (at, _) = self.find_bucket(entry.0);
+            let (at, _) = self.find_bucket(entry.key);
             if let Some(bucket) = self.buckets.get_mut(at) {
                 *bucket = Some(entry);
             }
@@ -126,8 +158,8 @@ impl<K: Key, V: Copy> Table<K, V> {
         let mut at = hole;
         loop {
             at = at.wrapping_add(1) & self.mask();
-            let Some(Some((there, _))) = self.buckets.get(at) else { break };
-            if self.probe_distance(self.home_bucket(*there), at) >= self.probe_distance(hole, at) {
+            let Some(&Some(Entry { key: there, .. })) = self.buckets.get(at) else { break };
+            if self.probe_distance(self.home_bucket(there), at) >= self.probe_distance(hole, at) {
                 self.buckets.swap(hole, at);
                 hole = at;
             }
@@ -143,7 +175,7 @@ impl<K: Key, V: Copy> Table<K, V> {
 
     /// Returns all entries in order, for audits, which read everything anyway.
     pub fn sorted(&self) -> BTreeMap<K, V> {
-        self.buckets.iter().copied().flatten().collect()
+        self.buckets.iter().flatten().map(|entry| (entry.key, entry.value)).collect()
     }
 }
 
@@ -151,9 +183,11 @@ impl<K: Key, V: Copy + Default + PartialEq> Table<K, V> {
     /// Changes a value. A missing value counts as the default, and defaults are not stored.
     pub fn change(&mut self, key: K, change: impl FnOnce(&mut V)) {
         let (at, found) = self.find_bucket(key);
-        if let Some(Some((_, value))) = self.buckets.get_mut(at).filter(|_| found) {
-            change(value);
-            if *value == V::default() {
+        if let Some(Some(entry)) = self.buckets.get_mut(at).filter(|_| found) {
+            let mut value = entry.value;
+            change(&mut value);
+            entry.value = value;
+            if value == V::default() {
                 self.remove(key);
             }
             return;
@@ -195,11 +229,9 @@ mod tests {
                     let changed = plain.remove(&key).unwrap_or(0).wrapping_mul(3) & 7;
                     plain.extend((changed != 0).then_some((key, changed)));
                 }
-                _ => {
-                    table.insert(key, value);
-                    plain.insert(key, value);
-                }
+                _ => assert_eq!(table.insert(key, value), plain.insert(key, value)),
             }
+            assert_eq!(table.probe(key).any(|near| near == key), plain.contains_key(&key));
             assert_eq!(table.get(key), plain.get(&key).copied());
             if round % 64 == 0 {
                 assert_eq!(table.sorted(), plain);

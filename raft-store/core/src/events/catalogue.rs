@@ -99,7 +99,7 @@ impl Context<'_> {
         // Its bookings must be refunded, so the event can't stay archived.
         self.leave_archive();
         // Find the live holds through their deadlines, since scanning all bookings would take far longer.
-        let held = self.indexes.deadlines.of(self.event.id).take(EXPIRE_MAX as usize);
+        let held = self.event.held_deadlines().take(EXPIRE_MAX as usize);
         let held: BTreeSet<u32> = held.map(|deadline| deadline.seq).collect();
         let holds: Vec<_> = held
             .into_iter()
@@ -123,9 +123,8 @@ impl Context<'_> {
     }
 
     fn seats_in_use(&self) -> bool {
-        let (deadlines, clock) = (&self.indexes.deadlines, self.outbox.clock);
-        let counts = self.event.counts_now(deadlines, clock);
-        let areas = self.event.areas_now(deadlines, clock);
+        let clock = self.outbox.clock;
+        let (counts, areas) = (self.event.counts_now(clock), self.event.areas_now(clock));
         counts.held + counts.sold > 0 || areas.iter().any(|area| area.held + area.sold > 0)
     }
 

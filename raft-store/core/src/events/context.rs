@@ -1,18 +1,20 @@
 //! The context of a command: its event, and the parts of the shard that a rule may change along with it.
 //!
-//! `state/dispatch.rs` looks the event up once. Rules are methods of [`Context`], so they can't reach another event.
+//! `state` looks the event up once. Rules are methods of [`Context`], so they can't reach another event.
 //! This file has the steps that many rules share: each changes a booking and marks its record as dirty.
 
 use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
-use rowlock_types::{Answer, BookingView, ChangeKind, Refusal, Reply, SeatsReturned};
+use rowlock_types::{Answer, BookingView, ChangeKind, Reply, SeatsReturned};
 
-use super::deadlines::{Deadline, Deadlines};
+use super::deadlines::{Deadline, DeadlineIndex};
 use super::event::Event;
 use crate::directory::organisations::shifts::Tills;
+use crate::dirty::Blocks;
 use crate::outbox::Outbox;
+use crate::record_key::{BOOKINGS_PER_BLOCK, SEATS_PER_BLOCK};
 use crate::seats::booking::{Booking, Extras, Places, RequestFingerprint};
 
 /// One event, together with the parts of its shard that a rule needs.
@@ -28,8 +30,8 @@ pub(crate) struct Context<'a> {
 /// Indexes of the shard's events by the work that is due in them. All are derived from the events.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Indexes {
-    /// Deadline, event and number of every `Held` booking.
-    pub deadlines: Deadlines,
+    /// Earliest deadline of each event that has a `Held` booking.
+    pub deadlines: DeadlineIndex,
     /// Events that have bookings in memory.
     pub booked: BTreeSet<EventId>,
     /// Events with a waiting room that is not closed.
@@ -54,21 +56,21 @@ impl Context<'_> {
         let (from, deadline) = (booking.state(), self.deadline_of(booking));
         // P6: only a `Held` booking has a deadline, so one in payment keeps its seats.
         if from == BookingState::Held {
-            self.indexes.deadlines.remove(&deadline);
+            self.remove_deadline(deadline);
         } else if to == BookingState::Held {
-            self.indexes.deadlines.insert(deadline);
+            self.add_deadline(deadline);
         }
         let (places, unblocked) = self.event.transition(seq, from, to);
-        self.outbox.touch_seats(self.event.no(), &places.seats);
-        self.outbox.touch_booking(self.event.no(), seq);
+        self.touch_seats(&places.seats);
+        self.touch_booking(seq);
         (places, unblocked)
     }
 
     /// Frees some places of a booking, which keeps the others.
     pub(crate) fn free_places(&mut self, seq: u32, numbers: &[u32]) -> Places {
         let places = self.event.give_up(seq, numbers);
-        self.outbox.touch_seats(self.event.no(), &places.seats);
-        self.outbox.touch_extras(self.event.no(), seq);
+        self.touch_seats(&places.seats);
+        self.touch_extras(seq);
         self.mark_waitlist_dirty();
         places
     }
@@ -95,18 +97,16 @@ impl Context<'_> {
     }
 
     pub(crate) fn change_booking(&mut self, seq: u32, change: impl FnOnce(&mut Booking)) {
-        let no = self.event.no();
         if let Some(booking) = self.event.booking_mut(seq) {
             change(booking);
-            self.outbox.touch_booking(no, seq);
+            self.touch_booking(seq);
         }
     }
 
     pub(crate) fn change_extras(&mut self, seq: u32, change: impl FnOnce(&mut Extras)) {
-        let no = self.event.no();
         if let Some(booking) = self.event.booking_mut(seq) {
             change(booking.extras_mut());
-            self.outbox.touch_extras(no, seq);
+            self.touch_extras(seq);
         }
     }
 
@@ -124,6 +124,48 @@ impl Context<'_> {
         Deadline { at_ms, event: self.event.id, seq: booking.seq() }
     }
 
+    pub(crate) fn add_deadline(&mut self, deadline: Deadline) {
+        self.indexes.deadlines.insert(&mut self.event.deadlines, deadline);
+    }
+
+    pub(crate) fn remove_deadline(&mut self, deadline: Deadline) {
+        self.indexes.deadlines.remove(&mut self.event.deadlines, deadline);
+    }
+
+    /// Adds the deadlines of the event's holds, once its bookings are loaded.
+    pub(crate) fn rebuild_deadlines(&mut self) {
+        let held = self.event.bookings().iter().filter(|it| it.state() == BookingState::Held);
+        for deadline in held.map(|booking| self.deadline_of(booking)).collect::<Vec<_>>() {
+            self.add_deadline(deadline);
+        }
+    }
+
+    /// Marks one of the event's blocks as dirty.
+    pub(crate) fn touch_block(&mut self, kind: Blocks, block: u64) {
+        self.outbox.touch_block(self.event.no(), &mut self.event.marks, kind, block);
+    }
+
+    pub(crate) fn touch_seats(&mut self, seats: &[u32]) {
+        let mut last = None;
+        for block in seats.iter().map(|seat| seat / SEATS_PER_BLOCK) {
+            if last.replace(block) != Some(block) {
+                self.touch_block(Blocks::Seats, block.into());
+            }
+        }
+    }
+
+    pub(crate) fn touch_booking(&mut self, seq: u32) {
+        self.touch_block(Blocks::Bookings, block_of_booking(seq));
+    }
+
+    pub(crate) fn touch_terms(&mut self, seq: u32) {
+        self.touch_block(Blocks::BookingTerms, block_of_booking(seq));
+    }
+
+    pub(crate) fn touch_extras(&mut self, seq: u32) {
+        self.touch_block(Blocks::Extras, block_of_booking(seq));
+    }
+
     /// Runs `work` as the system. The changes that it makes carry no user or request key, since they don't concern the
     /// user whose command triggered them.
     pub(crate) fn as_system<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
@@ -133,13 +175,22 @@ impl Context<'_> {
         done
     }
 
-    /// Returns a booking as it is now.
-    pub(crate) fn view_of(&self, id: BookingId) -> Result<Box<BookingView>, Refusal> {
-        Ok(Box::new(self.event.view(self.outbox.clock, self.event.find_booking(id)?)))
-    }
-
     /// Answers with a booking as it is now.
     pub(crate) fn booking_answer(&self, id: BookingId) -> Answer {
-        self.view_of(id).map(Reply::Booking)
+        self.answer_with(id, Reply::Booking)
     }
+
+    /// Answers with a reply that contains a booking as it is now.
+    pub(crate) fn answer_with(
+        &self,
+        id: BookingId,
+        reply: impl FnOnce(Box<BookingView>) -> Reply,
+    ) -> Answer {
+        let booking = self.event.find_booking(id)?;
+        self.outbox.answer(|| Ok(reply(Box::new(self.event.view(self.outbox.clock, booking)))))
+    }
+}
+
+fn block_of_booking(seq: u32) -> u64 {
+    ((seq - 1) / BOOKINGS_PER_BLOCK).into()
 }

@@ -19,10 +19,12 @@ use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts};
 
 use super::buyers::Buyers;
+use super::deadlines::{Deadline, Deadlines};
 use super::door_log::DoorLog;
 use super::eviction::Residency;
 use super::grace_period::GracePeriod;
 use super::imports::Imports;
+use super::keys::{KeyOwner, Keys};
 use super::lifecycle::Lifecycle;
 use super::requests::Requests;
 use super::retention::Retention;
@@ -32,6 +34,7 @@ use super::terms::Terms;
 use super::terms::days::day_count;
 use super::waiting_room::WaitingRoom;
 use super::waitlist::Waitlist;
+use crate::dirty::Marks;
 use crate::record_key::EventNo;
 use crate::request::require;
 use crate::seats::blocked::{AreaReason, Blocked};
@@ -92,20 +95,17 @@ pub struct Event {
 
     // Derived; rebuilt after a load.
     pub revenue: Revenue,
-    pub by_key: Table<(UserId, RequestKey), KeyOwner>,
+    pub(crate) by_key: Keys,
+    /// Deadline of every `Held` booking. Rules change them through `Context`, which keeps the shard's index.
+    pub(crate) deadlines: Deadlines,
     pub per_user: Table<UserId, UserCounts>,
     /// Counts of the places allocated to channels. Set only while the event is cold, when `terms` is not in memory.
     pub allocated: Option<Box<KeptPlaces>>,
 
     /// Whether the event is in memory on this replica, and its size there. Not replicated.
     pub residency: Residency,
-}
-
-/// The booking or the refusal that answered the request with a given idempotency key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KeyOwner {
-    Booking(u32),
-    Refusal(u64),
+    /// Blocks that changed since this replica's last flush. Not replicated.
+    pub(crate) marks: Marks,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -158,10 +158,12 @@ impl Event {
             waitlist: None,
             terms: None,
             revenue: Revenue::default(),
-            by_key: Table::default(),
+            by_key: Keys::default(),
+            deadlines: Deadlines::default(),
             per_user: Table::default(),
             allocated: None,
             residency: Residency::default(),
+            marks: Marks::default(),
         }
     }
 
@@ -206,6 +208,16 @@ impl Event {
         self.seats.free_indexes_mut()
     }
 
+    /// Returns the deadlines of the event's holds, the earliest first.
+    pub(crate) fn held_deadlines(&self) -> impl Iterator<Item = Deadline> {
+        self.deadlines.iter(self.id)
+    }
+
+    /// Returns the deadlines that are due at `now_ms`, the earliest first.
+    pub(crate) fn due_holds(&self, now_ms: u64) -> impl Iterator<Item = Deadline> {
+        self.held_deadlines().take_while(move |deadline| deadline.at_ms <= now_ms)
+    }
+
     /// Returns the booking with this ID. The random part of the ID must match too.
     pub(crate) fn find_booking(&self, id: BookingId) -> Result<&Booking, Refusal> {
         let booking = self.booking(id.locator().seq()).filter(|booking| booking.id == id);
@@ -225,7 +237,7 @@ impl Event {
 
     /// Adds a new hold, and returns its places. The caller has checked that they are free.
     pub(crate) fn add_hold(&mut self, booking: Booking) -> Places {
-        self.by_key.insert((booking.user, booking.key), KeyOwner::Booking(booking.seq()));
+        self.put_key((booking.user, booking.key), KeyOwner::Booking(booking.seq()));
         self.count_booking(booking.terms, booking.user, true);
         let moved = self.seats.hold(booking);
         self.update_counts_after_move(&moved);
@@ -356,11 +368,15 @@ impl Event {
     }
 
     /// Remembers a refusal, and drops those that are too old or too many. Returns the numbers of the dropped refusals
-    /// and of the new one, whose records must be written.
-    pub fn remember_refusal(&mut self, remembered: Remembered) -> (Range<u64>, Option<u64>) {
+    /// and of the new one, whose records must be written. `build` is called only if `user` has room for one more.
+    pub fn remember_refusal(
+        &mut self,
+        user: UserId,
+        now: u64,
+        build: impl FnOnce() -> Remembered,
+    ) -> (Range<u64>, Option<u64>) {
         self.assert_whole();
         let first = self.refusals_from;
-        let now = remembered.at_ms;
         while self.refusals.front().is_some_and(|oldest| {
             oldest.at_ms.saturating_add(REFUSAL_MEMORY_MS) < now
                 || self.refusals.len() >= REFUSALS_PER_EVENT_MAX
@@ -369,14 +385,15 @@ impl Event {
         }
         let gone = first..self.refusals_from;
         let number = self.refusals_from + self.refusals.len() as u64;
-        let refused = self.per_user.get(remembered.user).unwrap_or_default().refusals;
+        let refused = self.per_user.get(user).unwrap_or_default().refusals;
         // Beyond the limit, the refusal is not stored, so a retry is evaluated again. That is safe: the retry succeeds
         // only if seats were freed meanwhile, and at most once, since granted holds are always stored.
         if refused >= REFUSALS_PER_USER_MAX {
             return (gone, None);
         }
-        self.per_user.change(remembered.user, |counts| counts.refusals += 1);
-        self.by_key.insert((remembered.user, remembered.key), KeyOwner::Refusal(number));
+        self.per_user.change(user, |counts| counts.refusals += 1);
+        let remembered = build();
+        self.put_key((user, remembered.key), KeyOwner::Refusal(number));
         self.refusals.push_back(remembered);
         (gone, Some(number))
     }
@@ -394,10 +411,7 @@ impl Event {
 
     fn forget_oldest_refusal(&mut self) {
         let Some(oldest) = self.refusals.pop_front() else { return };
-        let key = (oldest.user, oldest.key);
-        if self.by_key.get(key) == Some(KeyOwner::Refusal(self.refusals_from)) {
-            self.by_key.remove(key);
-        }
+        self.remove_key((oldest.user, oldest.key), KeyOwner::Refusal(self.refusals_from));
         self.refusals_from += 1;
         self.per_user.change(oldest.user, |counts| counts.refusals -= 1);
     }
@@ -410,17 +424,12 @@ impl Event {
             self.seats = seats;
         }
         self.update_area_capacities();
-        self.by_key.clear();
+        self.rebuild_keys();
         self.per_user.clear();
-        // Index the refusals first. If a key was refused and later granted, the booking then overwrites the refusal.
-        for (number, remembered) in (self.refusals_from..).zip(&self.refusals) {
-            let key = (remembered.user, remembered.key);
-            self.by_key.insert(key, KeyOwner::Refusal(number));
+        for remembered in &self.refusals {
             self.per_user.change(remembered.user, |counts| counts.refusals += 1);
         }
-        let numbered = (1..).zip(self.seats.bookings().iter());
-        for (seq, booking) in numbered.filter(|(_, booking)| !booking.is_collected()) {
-            self.by_key.insert((booking.user, booking.key), KeyOwner::Booking(seq));
+        for booking in self.seats.bookings().iter().filter(|booking| !booking.is_collected()) {
             if booking.terms.desk {
                 continue;
             }

@@ -19,15 +19,16 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::mem::{size_of, take};
 
-use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_proto::ids::UserId;
 use rowlock_types::risk::RiskNote;
 use rowlock_types::waiting_room::Phase;
 use rowlock_types::{Buyer, Ticket};
 
 use super::buyers::Buyers;
 use super::door_log::DoorLog;
-use super::event::{Event, KeyOwner, Remembered, UserCounts};
+use super::event::{Event, Remembered, UserCounts};
 use super::imports::Imports;
+use super::keys::Keys;
 use super::requests::{Answered, Requests};
 use super::risk::Risk;
 use super::terms::Terms;
@@ -151,7 +152,7 @@ pub struct Left {
     _risk: Risk,
     _refusals: VecDeque<Remembered>,
     _requests: Requests,
-    _by_key: Table<(UserId, RequestKey), KeyOwner>,
+    _by_key: Keys,
     _per_user: Table<UserId, UserCounts>,
     _doors: DoorLog,
     _imports: Imports,

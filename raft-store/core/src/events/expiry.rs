@@ -56,7 +56,7 @@ impl Context<'_> {
 
     /// Returns the due holds of this event, without scanning those of other events.
     pub(crate) fn due_holds(&self) -> impl Iterator<Item = Deadline> {
-        self.indexes.deadlines.due_of(self.event.id, self.outbox.clock.now_ms)
+        self.event.due_holds(self.outbox.clock.now_ms)
     }
 
     /// Retires the oldest due holds of one event, at most `max`, and returns how many.

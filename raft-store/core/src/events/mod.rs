@@ -18,6 +18,7 @@ pub mod eviction;
 pub(crate) mod expiry;
 pub(crate) mod grace_period;
 pub(crate) mod imports;
+pub(crate) mod keys;
 pub(crate) mod lifecycle;
 pub mod requests;
 pub(crate) mod reschedule;

@@ -31,8 +31,10 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, COLLECT_MAX, EventState, Reply};
 
 use super::context::Context;
-use super::event::{Event, KeyOwner, REFUSALS_PER_BLOCK};
+use super::event::{Event, REFUSALS_PER_BLOCK};
+use super::keys::KeyOwner;
 use super::risk;
+use crate::dirty::Blocks;
 use crate::record_key::RecordKey;
 use crate::seats::booking::Booking;
 
@@ -159,7 +161,7 @@ impl Context<'_> {
         let dropped = gone.start / REFUSALS_PER_BLOCK..=last / REFUSALS_PER_BLOCK;
         let dropped = dropped.filter(|_| !gone.is_empty());
         for block in dropped.chain(kept.map(|number| number / REFUSALS_PER_BLOCK)) {
-            self.outbox.touch(RecordKey::Refusals(no, block));
+            self.touch_block(Blocks::Refusals, block);
         }
     }
 
@@ -223,9 +225,9 @@ impl Context<'_> {
                 if self.event.risk.notes.remove(&seq).is_some() {
                     self.outbox.touch(RecordKey::Risk(no, risk::block(seq)));
                 }
-                self.outbox.touch_booking(no, seq);
-                self.outbox.touch_extras(no, seq);
-                self.outbox.touch_terms(no, seq);
+                self.touch_booking(seq);
+                self.touch_extras(seq);
+                self.touch_terms(seq);
             }
         }
         let more = to < end;
@@ -282,9 +284,7 @@ impl Event {
     fn collect_booking(&mut self, seq: u32) {
         let Some(booking) = self.booking(seq) else { return };
         let (user, key, terms) = (booking.user, booking.key, booking.terms);
-        if self.by_key.get((user, key)) == Some(KeyOwner::Booking(seq)) {
-            self.by_key.remove((user, key));
-        }
+        self.remove_key((user, key), KeyOwner::Booking(seq));
         self.update_lapsed_count(user, terms, false);
         self.retention.lapsed -= 1;
         self.seats.erase_booking(seq);

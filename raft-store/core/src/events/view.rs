@@ -6,7 +6,6 @@ use rowlock_proto::BookingState;
 use rowlock_types::ledger::LedgerView;
 use rowlock_types::{AreaCounts, AreaLine, BookingView, MoneyView, SeatCounts};
 
-use super::deadlines::Deadlines;
 use super::event::Event;
 use crate::clock::Clock;
 use crate::seats::booking::{Booking, Extras, Place};
@@ -70,7 +69,7 @@ impl Event {
 
     /// Returns the event's counts as readers see them. Seats of due holds count as available, unless they are reserved
     /// for the waitlist.
-    pub(crate) fn counts_now(&self, deadlines: &Deadlines, clock: Clock) -> SeatCounts {
+    pub(crate) fn counts_now(&self, clock: Clock) -> SeatCounts {
         let mut counts = self.counts();
         if self.reserves_for_waitlist(clock.now_ms) {
             if self.is_waitlist_pending(clock.now_ms) {
@@ -78,7 +77,7 @@ impl Event {
             }
             return counts;
         }
-        for deadline in deadlines.due_of(self.id, clock.now_ms) {
+        for deadline in self.due_holds(clock.now_ms) {
             let seats = self.booking(deadline.seq).map_or(0, Booking::current_seat_count);
             counts.held -= seats;
             counts.available += seats;
@@ -87,7 +86,7 @@ impl Event {
     }
 
     /// Returns the counts of the areas as readers see them, by the same rule as `counts_now`.
-    pub(crate) fn areas_now(&self, deadlines: &Deadlines, clock: Clock) -> Vec<AreaCounts> {
+    pub(crate) fn areas_now(&self, clock: Clock) -> Vec<AreaCounts> {
         let mut areas = self.areas().to_vec();
         if areas.is_empty() {
             return areas;
@@ -98,7 +97,7 @@ impl Event {
             }
             return areas;
         }
-        for deadline in deadlines.due_of(self.id, clock.now_ms) {
+        for deadline in self.due_holds(clock.now_ms) {
             let places = self.booking(deadline.seq).map(Booking::places).unwrap_or_default();
             for (area, count) in places.areas {
                 if let Some(area) = areas.get_mut(usize::from(area)) {
@@ -119,7 +118,7 @@ pub(crate) fn view_as_granted(event: &Event, booking: &Booking) -> BookingView {
         user: booking.user,
         state: BookingState::Held,
         seats: booking.granted_seats().to_vec(),
-        prices: booking.prices.to_vec(),
+        prices: booking.prices().to_vec(),
         total: price.total(),
         currency: event.spec.currency,
         created_ms: booking.created_ms,

@@ -246,8 +246,8 @@ impl Context<'_> {
         let Some(booking) = self.event.booking(swap.seq) else {
             return Err(Refusal::of(ErrorCode::BookingNotFound));
         };
-        let (prices, lines) = self.event.price_places(&seats, &areas, &types);
-        let priced = seats.iter().zip(prices).map(|(&seat, price)| (Place::Seat(seat), price));
+        let (seated, lines) = self.event.price_places(&seats, &areas, &types);
+        let priced = seated.iter().map(|(seat, price)| (Place::Seat(seat), price));
         let open = lines.iter().flat_map(|line| {
             let count = usize::try_from(line.count).unwrap_or(usize::MAX);
             std::iter::repeat_n((Place::Area(line.area), line.price), count)
@@ -328,9 +328,8 @@ impl Context<'_> {
         let by_provider = booking.charged_by_provider(was);
         let (tried, expires_ms) = (booking.payment.is_some(), booking.expires_ms);
         let places = self.event.finish_exchange(seq, &given, &added, &types);
-        let no = self.event.no();
-        self.outbox.touch_seats(no, &going.seats);
-        self.outbox.touch_seats(no, &places.seats);
+        self.touch_seats(&going.seats);
+        self.touch_seats(&places.seats);
         let came: Vec<u32> = (next..).take(added.len()).collect();
         let passed_on: Vec<(u32, UserId)> =
             came.iter().zip(holders).filter_map(|(&place, to)| Some((place, to?))).collect();

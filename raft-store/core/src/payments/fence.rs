@@ -69,8 +69,7 @@ impl Context<'_> {
             ) => {
                 let attempt = payment.attempt;
                 self.outbox.first_index = payment.begun_index;
-                let booking = self.view_of(id)?;
-                return Ok(Reply::PaymentBegun { booking, attempt });
+                return self.payment_begun(id, attempt);
             }
             (BookingState::Paying | BookingState::Capturing, None) => {
                 return refuse(ErrorCode::PaymentInProgress);
@@ -78,8 +77,7 @@ impl Context<'_> {
             (BookingState::Held, None) => {
                 // A delayed retry of an earlier attempt must not start a new attempt either.
                 if let Some(attempt) = booking.earlier_attempt(key) {
-                    let booking = self.view_of(id)?;
-                    return Ok(Reply::PaymentBegun { booking, attempt });
+                    return self.payment_begun(id, attempt);
                 }
             }
             (BookingState::Expired, _) => return refuse(ErrorCode::BookingExpired),
@@ -115,7 +113,11 @@ impl Context<'_> {
             self.change_extras(seq, |extras| extras.add_attempt(last));
         }
         self.outbox.note(ChangeKind::PaymentStarted { booking: id, attempt, amount });
-        Ok(Reply::PaymentBegun { booking: self.view_of(id)?, attempt })
+        self.payment_begun(id, attempt)
+    }
+
+    fn payment_begun(&self, id: BookingId, attempt: u32) -> Answer {
+        self.answer_with(id, |booking| Reply::PaymentBegun { booking, attempt })
     }
 
     pub(crate) fn attach_intent(
@@ -182,7 +184,7 @@ impl Context<'_> {
                     return self.owe_refund(id, seq, intent);
                 }
             }
-            BookingState::RefundDue => return Ok(Reply::RefundDue(self.view_of(id)?)),
+            BookingState::RefundDue => return self.answer_with(id, Reply::RefundDue),
         }
         self.booking_answer(id)
     }
@@ -265,7 +267,8 @@ impl Context<'_> {
         let before = self.revenue_of(seq);
         self.transition(seq, BookingState::RefundDue);
         self.update_revenue(seq, &before);
-        let view = self.view_of(id)?;
+        // The feed needs the total, so every replica builds this view.
+        let view = Box::new(self.event.view(self.outbox.clock, self.event.find_booking(id)?));
         let (intent, amount) = (intent.to_owned(), view.total);
         self.outbox.note(ChangeKind::RefundOwed { booking: id, intent, amount });
         Ok(Reply::RefundDue(view))

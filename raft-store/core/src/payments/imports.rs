@@ -33,13 +33,15 @@ use rowlock_types::{
 use sha2::{Digest as _, Sha256};
 
 use crate::events::context::Context;
-use crate::events::event::{Event, KeyOwner};
+use crate::events::event::Event;
 use crate::events::imports::Imports;
+use crate::events::keys::KeyOwner;
 use crate::record_key::RecordKey;
 use crate::request::{check_seller, refuse, require};
 use crate::sales::cart::check_areas;
 use crate::sales::hold::{check_seats_free, next_booking_id};
 use crate::seats::booking::{Booking, Extras, Grant, Place, Places};
+use crate::seats::priced_seats::PricedSeats;
 
 /// Reason in the receipt of an imported booking, for readers that don't know [`IMPORTED`].
 const IMPORTED_REASON: &str = "imported";
@@ -69,7 +71,7 @@ impl Context<'_> {
     ) -> Result<bool, Refusal> {
         let tickets = self.event.in_booking_order(&order.tickets);
         let (key, digest) = (derive_key(&[], &order.number), buyer_digest(order.buyer.as_ref()));
-        if let Some(KeyOwner::Booking(seq)) = self.event.by_key.get((IMPORTED, key)) {
+        if let Some(KeyOwner::Booking(seq)) = self.event.key_owner((IMPORTED, key)) {
             let is_same = |it: EarlierImport| it.tickets == tickets && it.buyer_digest == digest;
             let is_repeat = self.event.earlier_import(seq).is_some_and(is_same);
             return require(is_repeat, ErrorCode::OrderDiffers).map(|()| true);
@@ -90,8 +92,7 @@ impl Context<'_> {
         let mut booking = Booking::new(Grant {
             id,
             user: IMPORTED,
-            seats: seats.into(),
-            prices: seated.iter().map(|it| it.price).collect(),
+            seats: PricedSeats::new(&seats, seated.iter().map(|it| it.price)),
             key,
             fingerprint: digest,
             index: self.outbox.index,
@@ -104,9 +105,9 @@ impl Context<'_> {
         if !standing.is_empty() || !types.is_empty() {
             let areas = area_lines(standing);
             booking.extras = Some(Box::new(Extras { areas, types, ..Extras::default() }));
-            self.outbox.touch_extras(no, seq);
+            self.touch_extras(seq);
         }
-        self.outbox.touch_terms(no, seq);
+        self.touch_terms(seq);
         self.event.imports.insert(seq, tickets.iter().map(|it| it.barcode).collect());
         self.outbox.touch(RecordKey::Imports(no, Imports::block(seq)));
         self.put_buyer(seq, order.buyer.as_ref());
@@ -120,7 +121,7 @@ impl Context<'_> {
         let (amount, expires_ms) = (self.event.total_of(&booking), booking.expires_ms);
         let deadline = self.deadline_of(&booking);
         let Places { seats, areas, .. } = self.event.add_hold(booking);
-        self.indexes.deadlines.insert(deadline);
+        self.add_deadline(deadline);
         self.indexes.booked.insert(event);
         if !areas.is_empty() {
             let state = BookingState::Held;

@@ -230,7 +230,7 @@ impl Context<'_> {
     }
 
     pub(crate) fn refund_answer(&self, id: BookingId, refund: u32) -> Answer {
-        Ok(Reply::Refund { booking: self.view_of(id)?, refund })
+        self.answer_with(id, |booking| Reply::Refund { booking, refund })
     }
 
     pub(crate) fn settle_refund(

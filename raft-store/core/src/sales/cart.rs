@@ -174,8 +174,8 @@ impl Context<'_> {
         // Never move the expiry earlier: the organiser may have reduced the event's hold time meanwhile.
         let expires_ms = self.outbox.clock.now_ms.saturating_add(ttl_ms).max(was_ms);
         let (from, to) = (self.outbox.clock.due_at(was_ms), self.outbox.clock.due_at(expires_ms));
-        self.indexes.deadlines.remove(&Deadline { at_ms: from, event: self.event.id, seq });
-        self.indexes.deadlines.insert(Deadline { at_ms: to, event: self.event.id, seq });
+        self.remove_deadline(Deadline { at_ms: from, event: self.event.id, seq });
+        self.add_deadline(Deadline { at_ms: to, event: self.event.id, seq });
         self.change_booking(seq, |booking| booking.expires_ms = expires_ms);
         self.change_extras(seq, |extras| {
             extras.extended_from_ms = was_ms;

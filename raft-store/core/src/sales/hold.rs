@@ -17,7 +17,8 @@ use rowlock_types::{
 
 use super::terms::validate::HoldRequest;
 use crate::events::context::Context;
-use crate::events::event::{Event, KeyOwner, REFUSAL_MEMORY_MS, Remembered};
+use crate::events::event::{Event, REFUSAL_MEMORY_MS, Remembered};
+use crate::events::keys::KeyOwner;
 use crate::events::terms::window::check_sale;
 use crate::events::view::view_as_granted;
 use crate::request::{fingerprint, refuse, reject};
@@ -50,43 +51,53 @@ impl Context<'_> {
         }
     }
 
-    /// Creates a hold on the given places. The caller has checked that each of them is free.
+    /// Creates a hold on the given places, and answers with it. The caller has checked that each of them is free.
     pub(crate) fn grant_hold(
+        &mut self,
+        command: &Command,
+        fingerprint: u64,
+        places: Granted<'_>,
+        terms: BookingTerms,
+    ) -> Answer {
+        let id = self.create_hold(command, fingerprint, places, terms)?;
+        self.outbox.answer(|| Ok(granted_reply(self.event, self.event.find_booking(id)?)))
+    }
+
+    /// Creates a hold on the given places, and returns its ID. The caller has checked that each of them is free.
+    pub(crate) fn create_hold(
         &mut self,
         command: &Command,
         fingerprint: u64,
         (seats, areas, types): Granted<'_>,
         terms: BookingTerms,
-    ) -> Answer {
+    ) -> Result<BookingId, Refusal> {
         let id = next_booking_id(self.event, command.principal, command.key)
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
         let (user, key, seq) = (command.principal, command.key, id.locator().seq());
         let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
         let expires_ms = self.event.hold_expiry_ms(&command.kind, created_ms);
         let counts: Vec<(u16, u32)> = areas.iter().map(|line| (line.area, line.count)).collect();
-        let (prices, areas) = self.event.price_places(seats, areas, types);
-        let (seats, prices) = (seats.into(), prices.into_boxed_slice());
-        let grant =
-            Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms };
+        let (seats, areas) = self.event.price_places(seats, areas, types);
+        let grant = Grant { id, user, seats, key, fingerprint, index, created_ms, expires_ms };
         let mut booking = Booking::new(grant);
-        let (event, no) = (self.event.id, self.event.no());
+        let event = self.event.id;
         if terms != BookingTerms::default() {
             booking.terms = terms;
-            self.outbox.touch_terms(no, seq);
+            self.touch_terms(seq);
         }
         if !areas.is_empty() || !types.is_empty() {
             booking.extras =
                 Some(Box::new(Extras { areas, types: types.to_vec(), ..Extras::default() }));
-            self.outbox.touch_extras(no, seq);
+            self.touch_extras(seq);
         }
-        let (view, deadline) = (view_as_granted(self.event, &booking), self.deadline_of(&booking));
+        let deadline = self.deadline_of(&booking);
         let Places { seats, .. } = self.event.add_hold(booking);
-        self.indexes.deadlines.insert(deadline);
+        self.add_deadline(deadline);
         if seq == 1 {
             self.indexes.booked.insert(event);
         }
-        self.outbox.touch_seats(no, &seats);
-        self.outbox.touch_booking(no, seq);
+        self.touch_seats(&seats);
+        self.touch_booking(seq);
         if !counts.is_empty() {
             let state = BookingState::Held;
             self.outbox.note(ChangeKind::PlacesChanged {
@@ -97,7 +108,7 @@ impl Context<'_> {
             });
         }
         self.outbox.note(ChangeKind::SeatsHeld { event, booking: id, user, seats, expires_ms });
-        Ok(Reply::Booking(Box::new(view)))
+        Ok(id)
     }
 
     /// Refuses a hold and remembers the refusal for retries of the request (P4).
@@ -105,20 +116,22 @@ impl Context<'_> {
         &mut self,
         command: &Command,
         fingerprint: u64,
-        refusal: Refusal,
+        mut refusal: Refusal,
     ) -> Answer {
         // Overload is temporary, so it is not remembered: a retry must be evaluated again.
         if refusal.code == ErrorCode::Overloaded {
             return Err(refusal);
         }
-        let at_ms = self.outbox.clock.now_ms;
-        let (gone, kept) = self.event.remember_refusal(Remembered {
-            user: command.principal,
-            key: command.key,
-            fingerprint,
-            index: self.outbox.index,
-            at_ms,
-            refusal: refusal.clone(),
+        let (user, key) = (command.principal, command.key);
+        let (index, at_ms) = (self.outbox.index, self.outbox.clock.now_ms);
+        let (gone, kept) = self.event.remember_refusal(user, at_ms, || {
+            let refusal = if self.outbox.wants_answer {
+                refusal.clone()
+            } else {
+                let placeholder = Refusal::of(refusal.code);
+                std::mem::replace(&mut refusal, placeholder)
+            };
+            Remembered { user, key, fingerprint, index, at_ms, refusal }
         });
         self.touch_refusals(gone, kept);
         self.refusals_changed();
@@ -127,7 +140,7 @@ impl Context<'_> {
 
     /// Returns the first answer to the command's idempotency key, if one is remembered (P4).
     pub(crate) fn remembered_answer(&mut self, command: &Command, print: u64) -> Option<Answer> {
-        let owner = self.event.by_key.get((command.principal, command.key))?;
+        let owner = self.event.key_owner((command.principal, command.key))?;
         let reused = || Some(refuse(ErrorCode::IdempotencyKeyReused));
         match owner {
             KeyOwner::Booking(seq) => {
@@ -136,7 +149,7 @@ impl Context<'_> {
                     return reused();
                 }
                 self.outbox.first_index = booking.index;
-                Some(Ok(Reply::Booking(Box::new(view_as_granted(self.event, booking)))))
+                Some(self.outbox.answer(|| Ok(granted_reply(self.event, booking))))
             }
             KeyOwner::Refusal(number) => {
                 let place = usize::try_from(number.checked_sub(self.event.refusals_from)?).ok()?;
@@ -148,7 +161,7 @@ impl Context<'_> {
                     return reused();
                 }
                 self.outbox.first_index = remembered.index;
-                Some(Err(remembered.refusal.clone()))
+                Some(self.outbox.answer(|| Err(remembered.refusal.clone())))
             }
         }
     }
@@ -182,6 +195,10 @@ impl Context<'_> {
         }
         Ok(())
     }
+}
+
+fn granted_reply(event: &Event, booking: &Booking) -> Reply {
+    Reply::Booking(Box::new(view_as_granted(event, booking)))
 }
 
 fn exceeds_user_limit(event: &Event, user: UserId, more: u32) -> bool {

@@ -13,6 +13,7 @@ use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::{AreaLine, BookingTerms, Refund, SYSTEM, Ticket};
 
 use super::ledger::Money;
+use super::priced_seats::PricedSeats;
 use crate::clock::Clock;
 
 /// The stored state of a booking.
@@ -23,9 +24,7 @@ pub struct Booking {
     /// Only `Seats::transition` changes it.
     pub(super) state: BookingState,
     /// The seats that were granted. The list never changes, even when seats are given back.
-    pub(super) seats: Box<[u32]>,
-    /// Price of each seat, as it was when held.
-    pub prices: Box<[u64]>,
+    seats: PricedSeats,
     /// Key of the request that made the booking, to recognise retries (P4).
     pub key: RequestKey,
     pub fingerprint: u64,
@@ -49,8 +48,7 @@ pub struct Booking {
 pub(crate) struct Grant {
     pub id: BookingId,
     pub user: UserId,
-    pub seats: Box<[u32]>,
-    pub prices: Box<[u64]>,
+    pub seats: PricedSeats,
     pub key: RequestKey,
     pub fingerprint: u64,
     pub index: u64,
@@ -208,15 +206,13 @@ impl Booking {
 
     /// Builds a booking from its stored record. Its terms, extras and money are loaded later, from separate records.
     pub(crate) fn load(grant: Grant, state: BookingState, payment: Option<Box<Payment>>) -> Self {
-        let Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms } =
-            grant;
+        let Grant { id, user, seats, key, fingerprint, index, created_ms, expires_ms } = grant;
         let (terms, extras, money) = (BookingTerms::default(), None, None);
         Self {
             id,
             user,
             state,
             seats,
-            prices,
             key,
             fingerprint,
             index,
@@ -235,7 +231,12 @@ impl Booking {
 
     /// Returns the seats that were originally granted, including those that were since returned or exchanged.
     pub fn granted_seats(&self) -> &[u32] {
-        &self.seats
+        self.seats.seats()
+    }
+
+    /// Returns the price of each granted seat, as it was when held.
+    pub fn prices(&self) -> &[u64] {
+        self.seats.prices()
     }
 
     /// Returns the booking's number within its event, from 1.
@@ -250,13 +251,13 @@ impl Booking {
 
     /// Returns true if the booking was garbage-collected, so that only a placeholder for its number remains.
     pub fn is_collected(&self) -> bool {
-        self.seats.is_empty() && self.extras.is_none()
+        self.granted_seats().is_empty() && self.extras.is_none()
     }
 
     /// Erases all of the booking but its state. It stays in the list, so that its number is not reused.
     pub(super) fn erase(&mut self) {
         (self.id, self.user, self.key) = (BookingId(0), SYSTEM, RequestKey(0));
-        (self.seats, self.prices) = (Box::default(), Box::default());
+        self.seats = PricedSeats::default();
         (self.extras, self.payment, self.money) = (None, None, None);
         self.terms = BookingTerms::default();
         (self.fingerprint, self.index, self.created_ms, self.expires_ms) = (0, 0, 0, 0);
@@ -331,8 +332,7 @@ impl Booking {
 
     /// Returns the places that were granted, with their prices; the others came by exchange.
     pub fn granted_places(&self) -> impl Iterator<Item = (Place, u64)> {
-        let seats = self.seats.iter().zip(&self.prices);
-        let seats = seats.map(|(&seat, &price)| (Place::Seat(seat), price));
+        let seats = self.seats.iter().map(|(seat, price)| (Place::Seat(seat), price));
         let areas = self.extras.iter().flat_map(|extras| &extras.areas).flat_map(|line| {
             let count = usize::try_from(line.count).unwrap_or(usize::MAX);
             std::iter::repeat_n((Place::Area(line.area), line.price), count)
@@ -351,7 +351,7 @@ impl Booking {
     /// Returns the places that the booking still has.
     pub fn places(&self) -> Places {
         if self.extras.is_none() {
-            return Places { seats: self.seats.to_vec(), ..Places::default() };
+            return Places { seats: self.granted_seats().to_vec(), ..Places::default() };
         }
         let here = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
         Places::of(here.map(|(number, place, _)| (place, self.type_of(number))))
@@ -368,7 +368,7 @@ impl Booking {
 
     pub fn current_seat_count(&self) -> u32 {
         match &self.extras {
-            None => u32::try_from(self.seats.len()).unwrap_or(u32::MAX),
+            None => seat_count(self.granted_seats()),
             Some(_) => u32::try_from(self.current_seats().count()).unwrap_or(u32::MAX),
         }
     }

@@ -71,8 +71,7 @@ impl Bookings {
 
     pub fn push(&mut self, booking: Booking) {
         let number = u32::try_from(self.len() + 1).unwrap_or(u32::MAX);
-        self.before.push(self.newest.get(booking.user).unwrap_or(0));
-        self.newest.insert(booking.user, number);
+        self.before.push(self.newest.insert(booking.user, number).unwrap_or(0));
         if self.last.len() == PER_BLOCK {
             let next = Arc::new(Vec::with_capacity(PER_BLOCK));
             self.full.push(std::mem::replace(&mut self.last, next));

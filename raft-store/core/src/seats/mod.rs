@@ -42,3 +42,4 @@ pub(crate) mod layout;
 pub(crate) mod ledger;
 pub(crate) mod owners;
 pub(crate) mod ownership;
+pub(crate) mod priced_seats;

@@ -486,6 +486,7 @@ mod tests {
 
     use super::*;
     use crate::seats::booking::Grant;
+    use crate::seats::priced_seats::PricedSeats;
 
     /// Returns a row of four seats, of which booking 1 holds the first two.
     fn two_held() -> Seats {
@@ -511,8 +512,7 @@ mod tests {
         Booking::new(Grant {
             id: BookingId::new(locator, 7),
             user: UserId(1),
-            seats: seats.into(),
-            prices: vec![0; seats.len()].into(),
+            seats: PricedSeats::new(seats, vec![0; seats.len()]),
             key: RequestKey(seq.into()),
             fingerprint: 0,
             index: 1,

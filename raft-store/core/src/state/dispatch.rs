@@ -1,10 +1,11 @@
-//! Dispatch: finds what a command is about, and calls its rule.
+//! Dispatch: calls the rule of a command.
 //!
-//! For a command about an event or a booking, the event is looked up here, once. An organiser's request that sets a
-//! state runs through `apply_once`, so that a delayed duplicate changes nothing (P4, `events/requests.rs`).
+//! For a command about an event or a booking, `found` is the event that `CommandKind::subject` names. An organiser's
+//! request that sets a state runs through `apply_once`, so that a delayed duplicate changes nothing (P4,
+//! `events/requests.rs`).
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey};
+use rowlock_proto::ids::RequestKey;
 use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
@@ -15,101 +16,100 @@ use rowlock_types::{
 };
 
 use super::State;
+use super::events::Handle;
 use crate::codec;
 use crate::events::context::Context;
 use crate::events::reschedule::Move;
 use crate::request::check_seller;
 
 impl State {
-    pub(super) fn dispatch(&mut self, command: &Command) -> Answer {
+    pub(super) fn dispatch(&mut self, found: Option<Handle>, command: &Command) -> Answer {
         let (principal, key) = (command.principal, command.key);
         let outbox = &mut self.outbox;
         match &command.kind {
-            CommandKind::HoldSeats { event, seats } => {
-                self.event_context(*event)?.hold(command, seats)
-            }
-            CommandKind::HoldCart { event, cart } => {
-                self.event_context(*event)?.hold_with_code(command, cart, "")
+            CommandKind::HoldSeats { seats, .. } => self.event_context(found)?.hold(command, seats),
+            CommandKind::HoldCart { cart, .. } => {
+                self.event_context(found)?.hold_with_code(command, cart, "")
             }
             CommandKind::ExtendHold { booking } => {
-                self.booking_context(*booking)?.extend_hold(principal, key, *booking)
+                self.booking_context(found)?.extend_hold(principal, key, *booking)
             }
             CommandKind::ReleaseHold { booking } => {
-                self.booking_context(*booking)?.release(principal, *booking)
+                self.booking_context(found)?.release(principal, *booking)
             }
             CommandKind::ReleasePlaces { booking, places } => {
-                self.booking_context(*booking)?.release_places(principal, key, *booking, places)
+                self.booking_context(found)?.release_places(principal, key, *booking, places)
             }
             CommandKind::ExpireDue { max } => Ok(self.expire_due(self.outbox.clock.now_ms, *max)),
             CommandKind::BeginPayment { booking, amount } => {
-                self.booking_context(*booking)?.begin_payment(principal, key, *booking, *amount)
+                self.booking_context(found)?.begin_payment(principal, key, *booking, *amount)
             }
             CommandKind::AttachIntent { booking, attempt, intent } => {
-                self.booking_context(*booking)?.attach_intent(principal, *booking, *attempt, intent)
+                self.booking_context(found)?.attach_intent(principal, *booking, *attempt, intent)
             }
-            CommandKind::ConfirmPayment { booking, attempt, intent } => self
-                .booking_context(*booking)?
-                .confirm_payment(principal, *booking, *attempt, intent),
+            CommandKind::ConfirmPayment { booking, attempt, intent } => {
+                self.booking_context(found)?.confirm_payment(principal, *booking, *attempt, intent)
+            }
             CommandKind::FailPayment { booking, attempt, reason } => {
-                self.booking_context(*booking)?.fail_payment(principal, *booking, *attempt, reason)
+                self.booking_context(found)?.fail_payment(principal, *booking, *attempt, reason)
             }
             CommandKind::RefundPlaces { booking, refund } => {
-                self.booking_context(*booking)?.refund_places(principal, key, *booking, refund)
+                self.booking_context(found)?.refund_places(principal, key, *booking, refund)
             }
-            CommandKind::SettleRefund { booking, refund, reference } => self
-                .booking_context(*booking)?
-                .settle_refund(principal, *booking, *refund, reference),
+            CommandKind::SettleRefund { booking, refund, reference } => {
+                self.booking_context(found)?.settle_refund(principal, *booking, *refund, reference)
+            }
             CommandKind::TransferTicket { booking, place, version, to } => self
-                .booking_context(*booking)?
+                .booking_context(found)?
                 .transfer_ticket(principal, *booking, *place, *version, *to),
             CommandKind::RedeemTicket { booking, place, version, door } => {
-                self.booking_context(*booking)?.redeem_ticket(key, *booking, *place, *version, door)
+                self.booking_context(found)?.redeem_ticket(key, *booking, *place, *version, door)
             }
             CommandKind::UnredeemTicket { booking, place } => {
-                self.booking_context(*booking)?.unredeem_ticket(key, *booking, *place)
+                self.booking_context(found)?.unredeem_ticket(key, *booking, *place)
             }
             CommandKind::Door(DoorCommand::Void { booking, place, reason }) => {
-                self.booking_context(*booking)?.void_ticket(key, *booking, *place, reason)
+                self.booking_context(found)?.void_ticket(key, *booking, *place, reason)
             }
             CommandKind::Door(DoorCommand::CheckOut { booking, place, seen_ms }) => {
-                self.booking_context(*booking)?.check_out(key, *booking, *place, *seen_ms)
+                self.booking_context(found)?.check_out(key, *booking, *place, *seen_ms)
             }
-            CommandKind::Door(DoorCommand::Merge { event, scans }) => {
-                self.event_context(*event)?.merge_scans(scans)
+            CommandKind::Door(DoorCommand::Merge { scans, .. }) => {
+                self.event_context(found)?.merge_scans(scans)
             }
             CommandKind::SetBuyer { booking, buyer } => {
-                self.booking_context(*booking)?.set_buyer(principal, *booking, buyer.as_deref())
+                self.booking_context(found)?.set_buyer(principal, *booking, buyer.as_deref())
             }
-            CommandKind::SetBuyerRules { event, rules } => {
-                self.event_context(*event)?.apply_once(command, |it| it.set_buyer_rules(*rules))
+            CommandKind::SetBuyerRules { rules, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.set_buyer_rules(*rules))
             }
             CommandKind::NoteAccountAddress { booking, email } => {
-                self.booking_context(*booking)?.note_account_address(principal, *booking, email)
+                self.booking_context(found)?.note_account_address(principal, *booking, email)
             }
-            CommandKind::ImportOrders { event, orders } => {
-                self.event_context(*event)?.import_orders(command, orders)
+            CommandKind::ImportOrders { orders, .. } => {
+                self.event_context(found)?.import_orders(command, orders)
             }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
-            CommandKind::UpdateEvent { event, patch } => {
-                self.event_context(*event)?.apply_once(command, |it| it.update_event(patch))
+            CommandKind::UpdateEvent { patch, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.update_event(patch))
             }
-            CommandKind::PublishEvent { event } => self.event_context(*event)?.publish_event(),
-            CommandKind::CancelEvent { event } => self.event_context(*event)?.cancel_at_once(),
-            CommandKind::BlockSeats { event, seats, reason } => {
-                self.event_context(*event)?.apply_once(command, |it| it.block_seats(seats, reason))
+            CommandKind::PublishEvent { .. } => self.event_context(found)?.publish_event(),
+            CommandKind::CancelEvent { .. } => self.event_context(found)?.cancel_at_once(),
+            CommandKind::BlockSeats { seats, reason, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.block_seats(seats, reason))
             }
-            CommandKind::UnblockSeats { event, seats } => {
-                self.event_context(*event)?.apply_once(command, |it| it.unblock_seats(seats))
+            CommandKind::UnblockSeats { seats, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.unblock_seats(seats))
             }
-            CommandKind::BlockPlaces { event, area, count, reason } => self
-                .event_context(*event)?
+            CommandKind::BlockPlaces { area, count, reason, .. } => self
+                .event_context(found)?
                 .apply_once(command, |it| it.block_places(*area, *count, reason)),
-            CommandKind::Life(lifecycle) => self.dispatch_lifecycle(command, lifecycle),
-            CommandKind::Terms(terms) => self.dispatch_terms(command, terms),
-            CommandKind::Queue(queue) => self.dispatch_waiting_room(command, queue),
-            CommandKind::Waitlist(waitlist) => self.dispatch_waitlist(command, waitlist),
-            CommandKind::Money(money) => self.dispatch_money(command, money),
-            CommandKind::Risk(risk) => self.dispatch_risk(command, risk),
+            CommandKind::Life(lifecycle) => self.dispatch_lifecycle(found, command, lifecycle),
+            CommandKind::Terms(terms) => self.dispatch_terms(found, command, terms),
+            CommandKind::Queue(queue) => self.dispatch_waiting_room(found, command, queue),
+            CommandKind::Waitlist(waitlist) => self.dispatch_waitlist(found, command, waitlist),
+            CommandKind::Money(money) => self.dispatch_money(found, command, money),
+            CommandKind::Risk(risk) => self.dispatch_risk(found, command, risk),
             CommandKind::PutSeatMapPart { map, part, parts, data } => {
                 self.venues.put_map_part(outbox, *map, *part, *parts, data)
             }
@@ -142,111 +142,124 @@ impl State {
         }
     }
 
-    fn dispatch_lifecycle(&mut self, command: &Command, lifecycle: &LifeCommand) -> Answer {
+    fn dispatch_lifecycle(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        lifecycle: &LifeCommand,
+    ) -> Answer {
         match lifecycle {
-            LifeCommand::Pause { event, reason } => {
-                self.event_context(*event)?.apply_once(command, |it| it.pause(reason))
+            LifeCommand::Pause { reason, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.pause(reason))
             }
-            LifeCommand::Resume { event } => {
-                self.event_context(*event)?.apply_once(command, |it| it.resume())
+            LifeCommand::Resume { .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.resume())
             }
-            LifeCommand::End { event } => {
-                self.event_context(*event)?.apply_once(command, |it| it.end())
+            LifeCommand::End { .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.end())
             }
-            LifeCommand::SetEnd { event, ends_ms } => {
-                self.event_context(*event)?.apply_once(command, |it| it.set_end(*ends_ms))
+            LifeCommand::SetEnd { ends_ms, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.set_end(*ends_ms))
             }
-            LifeCommand::SetDeskEnd { event, ends_ms } => {
-                self.event_context(*event)?.apply_once(command, |it| it.set_desk_end(*ends_ms))
+            LifeCommand::SetDeskEnd { ends_ms, .. } => {
+                self.event_context(found)?.apply_once(command, |it| it.set_desk_end(*ends_ms))
             }
-            LifeCommand::Reschedule { event, from_ms, to_ms, days } => {
+            LifeCommand::Reschedule { from_ms, to_ms, days, .. } => {
                 let moved = Move { from_ms: *from_ms, to_ms: *to_ms };
-                self.event_context(*event)?.apply_once(command, |it| it.reschedule(moved, days))
+                self.event_context(found)?.apply_once(command, |it| it.reschedule(moved, days))
             }
-            LifeCommand::SetTimes { event, doors_before_ms, lasts_ms } => self
-                .event_context(*event)?
+            LifeCommand::SetTimes { doors_before_ms, lasts_ms, .. } => self
+                .event_context(found)?
                 .apply_once(command, |it| it.set_times(*doors_before_ms, *lasts_ms)),
-            LifeCommand::ScheduleCancellation { event, grace_ms } => self
-                .event_context(*event)?
+            LifeCommand::ScheduleCancellation { grace_ms, .. } => self
+                .event_context(found)?
                 .apply_once(command, |it| it.schedule_cancellation(*grace_ms)),
-            LifeCommand::RevokeCancellation { event } => {
-                self.event_context(*event)?.apply_once(command, Context::revoke_cancellation)
+            LifeCommand::RevokeCancellation { .. } => {
+                self.event_context(found)?.apply_once(command, Context::revoke_cancellation)
             }
             LifeCommand::Tend { max } => Ok(self.process_lifecycle(*max)),
-            LifeCommand::Collect { event, max } => {
-                self.event_context(*event)?.collect_garbage(*max)
-            }
+            LifeCommand::Collect { max, .. } => self.event_context(found)?.collect_garbage(*max),
         }
     }
 
-    fn dispatch_terms(&mut self, command: &Command, terms: &TermsCommand) -> Answer {
+    fn dispatch_terms(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        terms: &TermsCommand,
+    ) -> Answer {
         match terms {
-            TermsCommand::Hold { event, cart, code } => {
-                self.event_context(*event)?.hold_with_code(command, cart, code)
+            TermsCommand::Hold { cart, code, .. } => {
+                self.event_context(found)?.hold_with_code(command, cart, code)
             }
-            TermsCommand::HoldAtDesk { event, seller, cart, code } => {
+            TermsCommand::HoldAtDesk { seller, cart, code, .. } => {
                 check_seller(command.principal)?;
-                self.event_context(*event)?.hold_at_desk(command, *seller, cart, code)
+                self.event_context(found)?.hold_at_desk(command, *seller, cart, code)
             }
             TermsCommand::ApplyPromotion { booking, code } => {
-                self.booking_context(*booking)?.apply_promotion(command.principal, *booking, code)
+                self.booking_context(found)?.apply_promotion(command.principal, *booking, code)
             }
-            TermsCommand::SetLimits { event, limits } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.set_limits(*limits))
+            TermsCommand::SetLimits { limits, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.set_limits(*limits))
             }
-            TermsCommand::SetFees { event, fees } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.set_fees(fees, &[]))
+            TermsCommand::SetFees { fees, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.set_fees(fees, &[]))
             }
-            TermsCommand::SetTaxes { event, taxes } => self
-                .event_context(*event)?
-                .change_terms_once(command, |it| it.set_taxes(taxes, &[])),
-            TermsCommand::SetWaivableFees { event, fees, waived } => self
-                .event_context(*event)?
+            TermsCommand::SetTaxes { taxes, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.set_taxes(taxes, &[]))
+            }
+            TermsCommand::SetWaivableFees { fees, waived, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.set_fees(fees, waived)),
-            TermsCommand::SetAdditionalTaxes { event, taxes, additional } => self
-                .event_context(*event)?
+            TermsCommand::SetAdditionalTaxes { taxes, additional, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.set_taxes(taxes, additional)),
-            TermsCommand::SetTicketTypes { event, types } => self
-                .event_context(*event)?
+            TermsCommand::SetTicketTypes { types, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.set_ticket_types(types)),
-            TermsCommand::SetCapacities { event, capacities } => self
-                .event_context(*event)?
+            TermsCommand::SetCapacities { capacities, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.set_capacities(capacities)),
-            TermsCommand::SetRefundPolicy { event, policy } => self
-                .event_context(*event)?
+            TermsCommand::SetRefundPolicy { policy, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.set_refund_policy(*policy)),
-            TermsCommand::Reprice { event, prices } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.reprice(prices))
+            TermsCommand::Reprice { prices, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.reprice(prices))
             }
-            TermsCommand::PutChannel { event, channel } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.put_channel(channel))
+            TermsCommand::PutChannel { channel, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.put_channel(channel))
             }
-            TermsCommand::KeepSeats { event, channel, seats } => self
-                .event_context(*event)?
+            TermsCommand::KeepSeats { channel, seats, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.allocate_seats(channel, seats)),
-            TermsCommand::FreeSeats { event, seats } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.free_seats(seats))
+            TermsCommand::FreeSeats { seats, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.free_seats(seats))
             }
-            TermsCommand::ReleaseChannel { event, channel } => self
-                .event_context(*event)?
+            TermsCommand::ReleaseChannel { channel, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.release_channel(channel)),
-            TermsCommand::AddCodes { event, channel, uses_max, codes } => self
-                .event_context(*event)?
+            TermsCommand::AddCodes { channel, uses_max, codes, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.add_codes(channel, *uses_max, codes)),
-            TermsCommand::RevokeCodes { event, codes } => {
-                self.event_context(*event)?.change_terms_once(command, |it| it.revoke_codes(codes))
+            TermsCommand::RevokeCodes { codes, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.revoke_codes(codes))
             }
-            TermsCommand::AddPromotion { event, promotion } => self
-                .event_context(*event)?
+            TermsCommand::AddPromotion { promotion, .. } => self
+                .event_context(found)?
                 .change_terms_once(command, |it| it.add_promotion(promotion)),
-            TermsCommand::ClosePromotion { event, code } => self
-                .event_context(*event)?
-                .change_terms_once(command, |it| it.close_promotion(code)),
+            TermsCommand::ClosePromotion { code, .. } => {
+                self.event_context(found)?.change_terms_once(command, |it| it.close_promotion(code))
+            }
         }
     }
 
-    fn dispatch_waiting_room(&mut self, command: &Command, queue: &QueueCommand) -> Answer {
-        let mut context = self.event_context(queue.event())?;
+    fn dispatch_waiting_room(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        queue: &QueueCommand,
+    ) -> Answer {
+        let mut context = self.event_context(found)?;
         match queue {
             QueueCommand::Open { rules, .. } => {
                 context.apply_once(command, |it| it.open_waiting_room(rules))
@@ -263,8 +276,13 @@ impl State {
         }
     }
 
-    fn dispatch_waitlist(&mut self, command: &Command, waitlist: &WaitlistCommand) -> Answer {
-        let mut context = self.event_context(waitlist.event())?;
+    fn dispatch_waitlist(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        waitlist: &WaitlistCommand,
+    ) -> Answer {
+        let mut context = self.event_context(found)?;
         match waitlist {
             WaitlistCommand::Set { rules, .. } => {
                 context.apply_once(command, |it| it.set_waitlist(*rules))
@@ -283,9 +301,14 @@ impl State {
         }
     }
 
-    fn dispatch_money(&mut self, command: &Command, money: &MoneyCommand) -> Answer {
+    fn dispatch_money(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        money: &MoneyCommand,
+    ) -> Answer {
         let (principal, key) = (command.principal, command.key);
-        let mut context = self.booking_context(money.booking())?;
+        let mut context = self.booking_context(found)?;
         match money {
             MoneyCommand::ConfirmDirect { booking, sale } => {
                 context.confirm_direct(principal, key, *booking, sale)
@@ -320,35 +343,39 @@ impl State {
         }
     }
 
-    fn dispatch_risk(&mut self, command: &Command, risk: &RiskCommand) -> Answer {
+    fn dispatch_risk(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        risk: &RiskCommand,
+    ) -> Answer {
         // Users can't review their own orders. Permission is checked first, so `NotAllowed` takes precedence over "not
         // found".
         let allowed = check_seller(command.principal);
         match risk {
-            RiskCommand::SetLimits { event, limits } => match self.event_context(*event) {
+            RiskCommand::SetLimits { limits, .. } => match self.event_context(found) {
                 Ok(mut context) => context
                     .apply_once(command, |it| allowed.and_then(|()| it.set_risk_limits(*limits))),
                 Err(not_found) => allowed.and(Err(not_found)),
             },
             RiskCommand::Note { booking, reasons, look } => {
                 allowed?;
-                self.booking_context(*booking)?.note_risk(*booking, reasons, *look)
+                self.booking_context(found)?.note_risk(*booking, reasons, *look)
             }
             RiskCommand::Judge { booking, fine } => {
                 allowed?;
-                self.booking_context(*booking)?.review_order(*booking, *fine)
+                self.booking_context(found)?.review_order(*booking, *fine)
             }
         }
     }
 
-    fn event_context(&mut self, id: EventId) -> Result<Context<'_>, Refusal> {
-        self.context(id).ok_or_else(|| Refusal::of(ErrorCode::EventNotFound))
+    fn event_context(&mut self, found: Option<Handle>) -> Result<Context<'_>, Refusal> {
+        self.context_at(found).ok_or_else(|| Refusal::of(ErrorCode::EventNotFound))
     }
 
-    /// Looks up the event that a booking's ID names. The rule finds the booking in it.
-    fn booking_context(&mut self, id: BookingId) -> Result<Context<'_>, Refusal> {
-        let context = self.event_of(id.locator()).and_then(|event| self.context(event));
-        context.ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
+    /// Returns the context of the event that a booking's ID names. The rule finds the booking in it.
+    fn booking_context(&mut self, found: Option<Handle>) -> Result<Context<'_>, Refusal> {
+        self.context_at(found).ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
     }
 }
 

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use rowlock_proto::ids::{EventId, SeatMapHash};
-use rowlock_types::{Command, Subject};
+use rowlock_types::Subject;
 
 use super::State;
+use super::events::Handle;
 use super::invariants::audit_event;
 use crate::codec::Error;
 use crate::events::event::Event;
@@ -16,20 +17,25 @@ use crate::events::seat_maps::StoredMap;
 use crate::record_key::{EventNo, RecordKey};
 
 impl State {
-    /// Returns the event that `command` is about, if that event is cold and must be loaded first.
-    pub fn cold_event_for_command(&self, command: &Command) -> Option<EventNo> {
-        self.cold_event_for_subject(command.kind.subject()?)
-    }
-
     /// Returns the event that `subject` is or belongs to, if that event is cold and must be loaded first.
     pub fn cold_event_for_subject(&self, subject: Subject) -> Option<EventNo> {
-        let id = match subject {
-            Subject::EventAlone(id) => return self.archived.get(&id).copied(),
-            Subject::Event(id) => id,
-            Subject::Booking(locator) => self.event_of(locator)?,
+        self.find_unless_cold(subject).err()
+    }
+
+    /// Finds the event that `subject` is or belongs to; `None` if there is no such event. Fails with the event's number
+    /// if it is cold and must be loaded first.
+    pub(super) fn find_unless_cold(&self, subject: Subject) -> Result<Option<Handle>, EventNo> {
+        let found = self.find(subject);
+        let archived = |id: EventId| self.archived.get(&id).copied();
+        let cold = match (found.and_then(|found| self.events.at(found)), subject) {
+            (Some(_), Subject::EventAlone(_)) => None,
+            (Some(event), Subject::Event(_) | Subject::Booking(_)) => {
+                event.residency.is_cold().then(|| event.no())
+            }
+            (None, Subject::Event(id) | Subject::EventAlone(id)) => archived(id),
+            (None, Subject::Booking(locator)) => self.event_of(locator).and_then(archived),
         };
-        let Some(event) = self.events.get(&id) else { return self.archived.get(&id).copied() };
-        event.residency.is_cold().then(|| event.no())
+        cold.map_or(Ok(found), Err)
     }
 
     /// Returns the estimated size of all seats and bookings in memory.
@@ -66,17 +72,10 @@ impl State {
         near.filter(|event| event.residency.is_cold()).map(Event::no).collect()
     }
 
-    /// Updates the memory estimates of the events of `keys`.
-    pub(crate) fn update_memory_estimates(&mut self, keys: &BTreeSet<RecordKey>) {
-        let events: BTreeSet<EventNo> = keys.iter().filter_map(|key| key.event()).collect();
-        for no in events {
-            self.update_memory_estimate(no);
-        }
-    }
-
-    fn update_memory_estimate(&mut self, no: EventNo) {
+    /// Updates the memory estimate of an event that has changed.
+    pub(super) fn update_memory_estimate(&mut self, no: EventNo) {
         let used = self.outbox.index;
-        let Some(event) = self.by_no.get(&no).and_then(|id| self.events.get_mut(id)) else {
+        let Some(event) = self.events.numbered_mut(no) else {
             return;
         };
         if event.residency.is_cold() {
@@ -95,7 +94,7 @@ impl State {
         if self.resident_bytes <= bytes_max && self.indexes.archived_here.is_empty() {
             return Vec::new();
         }
-        let dirty = self.dirty_events();
+        let dirty = self.outbox.dirty.events();
         let archived = self.indexes.archived_here.iter().filter_map(|id| self.events.get(id));
         let archived = archived.filter(|event| event.can_evict(&dirty)).map(|event| event.id);
         let archived: Vec<EventId> = archived.collect();
@@ -109,12 +108,7 @@ impl State {
     /// Evicts events whose sale is not about to start, until at most 80 % of `bytes_max` is in use. This leaves room to
     /// load events before their sale starts. The caller must meet the conditions of `evict_over`.
     pub fn make_room(&mut self, bytes_max: u64) -> Vec<Left> {
-        self.evict_idle(bytes_max - bytes_max / 5, &self.dirty_events(), false)
-    }
-
-    /// Returns the events that have a record that is not on disk yet.
-    fn dirty_events(&self) -> BTreeSet<EventNo> {
-        self.outbox.dirty.iter().filter_map(|key| key.event()).collect()
+        self.evict_idle(bytes_max - bytes_max / 5, &self.outbox.dirty.events(), false)
     }
 
     /// Evicts the least recently used events until at most `aim` bytes are in use. Events whose sale is about to start
@@ -142,14 +136,10 @@ impl State {
     /// Evicts the event's seats and bookings. The caller has checked that they are on disk.
     fn evict(&mut self, id: EventId) -> Option<Left> {
         let event = self.events.get(&id).filter(|event| !event.residency.is_cold())?;
-        let allocated =
-            event.allocated_now(&self.indexes.deadlines, self.outbox.clock, event.areas());
+        let allocated = event.allocated_now(self.outbox.clock, event.areas());
         let presale_ms = event.next_presale(self.outbox.clock.now_ms);
         let event = self.events.get_mut(&id)?;
-        assert!(
-            self.indexes.deadlines.of(id).next().is_none(),
-            "what ends by time stays in memory"
-        );
+        assert!(event.deadlines.first_ms().is_none(), "what ends by time stays in memory");
         let left = event.booking_count();
         self.indexes.booked.remove(&id);
         self.resident_bytes -= event.residency.bytes;
@@ -164,7 +154,7 @@ impl State {
 
     /// Removes an archived event from memory entirely, keeping only its ID and number.
     fn evict_archived(&mut self, id: EventId) {
-        let Some(event) = self.events.remove(&id) else { return };
+        let Some(event) = self.events.remove(id) else { return };
         let to_do = (event.lifecycle.due_ms, event.retention.due_ms);
         assert_eq!(to_do, (None, None), "of an event in the archive nothing is to be done");
         self.indexes.archived_here.remove(&id);
@@ -224,9 +214,14 @@ impl State {
     /// timed changes.
     pub fn install_cold_event(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
         let id = *self.by_no.get(&no).filter(|&&id| id == event.id).ok_or(Error::Orphan)?;
-        let resident = self.events.remove(&id);
+        let mut resident = self.events.remove(id);
         if resident.is_none() && self.archived.remove(&id).is_none() {
             return Err(Error::Orphan);
+        }
+        if let Some(resident) = &mut resident {
+            // The shard's indexes refer to these, so they must outlive the replacement.
+            (event.marks, event.deadlines) =
+                (take(&mut resident.marks), take(&mut resident.deadlines));
         }
         // On the event's first load, memory has no totals to compare the records with.
         let is_first =
@@ -241,7 +236,7 @@ impl State {
             event.retention.due_ms = resident.retention.due_ms;
             self.resident_bytes -= resident.residency.bytes;
         }
-        self.events.insert(id, event);
+        self.events.insert(event);
         self.index_event(no)?;
         self.update_memory_estimate(no);
         Ok(())
@@ -273,6 +268,6 @@ impl ColdEventReader {
         let event = self.state.event_being_loaded(self.no)?;
         event.rebuild_checked()?;
         let id = event.id;
-        self.state.events.remove(&id).ok_or(Error::Orphan)
+        self.state.events.remove(id).ok_or(Error::Orphan)
     }
 }

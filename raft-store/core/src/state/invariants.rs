@@ -22,7 +22,8 @@ use rowlock_types::{About, AreaCounts, EventState, SeatCounts};
 
 use super::State;
 use crate::events::deadlines::Deadline;
-use crate::events::event::{Event, KeyOwner, UserCounts};
+use crate::events::event::{Event, UserCounts};
+use crate::events::keys::{KeyEntry, KeyOwner};
 use crate::events::requests;
 use crate::events::terms::window::check_sale;
 use crate::payments;
@@ -60,7 +61,7 @@ impl State {
     /// Checks every invariant of the shard, except inside cold events. Returns an empty list if all hold.
     pub fn audit(&self) -> Vec<String> {
         let mut found = Vec::new();
-        for &event in self.events.keys() {
+        for event in self.events.ids() {
             found.extend(self.audit_one(event));
             found.truncate(VIOLATIONS_MAX);
         }
@@ -71,13 +72,13 @@ impl State {
 
     /// Returns the events that [`Self::audit_one`] can check.
     pub fn audited_events(&self) -> Vec<EventId> {
-        self.events.keys().copied().collect()
+        self.events.ids()
     }
 
     /// Checks one event. For a cold event, only checks that it has no holds.
     pub fn audit_one(&self, event: EventId) -> Vec<String> {
         let Some(event) = self.events.get(&event) else { return Vec::new() };
-        let kept: BTreeSet<Deadline> = self.indexes.deadlines.of(event.id).collect();
+        let kept: BTreeSet<Deadline> = event.held_deadlines().collect();
         if event.residency.is_cold() {
             let has_holds = format!("{}: cold, and has holds", event.id);
             return if kept.is_empty() { Vec::new() } else { vec![has_holds] };
@@ -115,10 +116,10 @@ impl State {
         if self.indexes.booked != booked.collect() {
             found.push("events with bookings in memory are noted wrong".to_owned());
         }
-        let lost =
-            self.indexes.deadlines.iter().filter(|due| !self.events.contains_key(&due.event));
-        found
-            .extend(lost.map(|due| format!("a deadline of {}: there is no such event", due.event)));
+        let first = |event: &Event| Some((event.held_deadlines().next()?.at_ms, event.id));
+        if *self.indexes.deadlines.earliest() != self.events.values().filter_map(first).collect() {
+            found.push("the index of earliest deadlines disagrees with the events".to_owned());
+        }
         for (no, id) in self.by_no.iter().filter(|(no, id)| self.archived.get(id) != Some(*no)) {
             if self.events.get(id).map(|event| (event.id.slot().number(), event.event_no))
                 != Some(*no)
@@ -142,7 +143,8 @@ impl State {
 
     /// Checks the derived lifecycle data.
     fn audit_lifecycles(&self, found: &mut Vec<String>) {
-        for (id, event) in &self.events {
+        for event in self.events.values() {
+            let id = &event.id;
             if event.lifecycle.late != event.late_sales() {
                 found.push(format!("{id}: late sales are not those of its bookings"));
             }
@@ -161,7 +163,8 @@ impl State {
     /// Checks that every pending cancellation can be carried out at its deadline.
     fn audit_grace_periods(&self, found: &mut Vec<String>) {
         let mut pending = BTreeSet::new();
-        for (&id, event) in &self.events {
+        for event in self.events.values() {
+            let id = event.id;
             let Some(grace) = event.grace_period else { continue };
             pending.insert((grace.deadline_ms, id));
             if grace.deadline_ms <= self.outbox.clock.now_ms {
@@ -179,7 +182,8 @@ impl State {
 
     /// Checks the derived data for garbage collection, channel closing and the archive.
     fn audit_retention(&self, found: &mut Vec<String>) {
-        for (id, event) in &self.events {
+        for event in self.events.values() {
+            let id = &event.id;
             let of = &event.retention;
             let is_counted =
                 event.residency.is_cold() || event.count_collectable() == (of.lapsed, of.refused);
@@ -212,7 +216,8 @@ impl State {
     fn audit_waitlist_schedule(&self, found: &mut Vec<String>) {
         let now_ms = self.outbox.clock.now_ms;
         let mut noted = 0;
-        for (id, event) in &self.events {
+        for event in self.events.values() {
+            let id = &event.id;
             let Some(list) = event.waitlist.as_deref() else { continue };
             noted += usize::from(list.due_at.is_some());
             if list.due_at.is_some_and(|at| !self.indexes.offers_due.contains(&(at, *id)))
@@ -220,8 +225,7 @@ impl State {
             {
                 found.push(format!("waitlist of {id}: its next offer is not scheduled"));
             }
-            let due = |deadline: &Deadline| deadline.at_ms <= now_ms;
-            let settled = !list.pending && !self.indexes.deadlines.of(*id).any(|it| due(&it));
+            let settled = !list.pending && event.due_holds(now_ms).next().is_none();
             if !settled || check_sale(event, now_ms, "").is_err() {
                 continue;
             }
@@ -347,7 +351,7 @@ fn audit_keys(event: &Event, found: &mut Vec<String>) {
     let mut of_users: BTreeMap<UserId, BTreeSet<BookingId>> = BTreeMap::new();
     for (seq, booking) in numbered {
         of_users.entry(booking.user).or_default().insert(booking.id);
-        let owner = event.by_key.get((booking.user, booking.key));
+        let owner = event.key_owner((booking.user, booking.key));
         if owner != Some(KeyOwner::Booking(seq)) {
             found.push(format!("booking {}: its key leads elsewhere", booking.id));
         }
@@ -358,11 +362,9 @@ fn audit_keys(event: &Event, found: &mut Vec<String>) {
             found.push(format!("{}: {user} does not lead to their bookings", event.id));
         }
     }
-    for (key, owner) in event.by_key.sorted() {
-        if let KeyOwner::Booking(seq) = owner
-            && event.booking(seq).is_none()
-        {
-            found.push(format!("{}: {key:?} leads to booking {seq}, which is gone", event.id));
+    for seq in event.by_key.sorted().into_keys().filter_map(KeyEntry::booking) {
+        if event.booking(seq).is_none() {
+            found.push(format!("{}: a key leads to booking {seq}, which is gone", event.id));
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The state of one shard: applies commands, answers queries, and converts itself to records and back.
 //!
-//! This is the top layer, and the only one that looks events up. [`State::apply`] carries out due cancellations, serves
+//! This is the top layer, and the only one that looks events up (`events.rs`). [`State::apply`] carries out due cancellations, serves
 //! the waitlists, dispatches the command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in
 //! `sweeps.rs`. Only in tests can an injected bug intercept a command (`fault_injection/`).
 
 pub(crate) mod dispatch;
+mod events;
 pub(crate) mod eviction;
 pub(crate) mod fault_injection;
 pub(crate) mod invariants;
@@ -18,8 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId, RequestKey};
 use rowlock_proto::version::ClusterVersion;
-use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply};
+use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply, Subject};
 
+use self::events::{Events, Handle};
 use crate::clock::Config;
 use crate::cluster::ClusterRecord;
 use crate::directory::Directory;
@@ -36,8 +38,8 @@ use crate::request::refuse;
 #[derive(Clone, Debug, Default)]
 pub struct State {
     outbox: Outbox,
-    events: BTreeMap<EventId, Event>,
-    /// Event IDs by slot and event number, which is how a booking's ID refers to its event.
+    events: Events,
+    /// Event IDs by slot and event number, which is how a booking's ID refers to its event. Archived events are included.
     by_no: BTreeMap<EventNo, EventId>,
     /// Events created so far in each slot.
     events_created: BTreeMap<u16, u32>,
@@ -75,26 +77,58 @@ impl State {
         self.outbox.clock.now_ms
     }
 
-    /// Applies one command of the entry at `index`, stamped `stamp_ms`. Can't fail.
+    /// Applies one command of the entry at `index`, stamped `stamp_ms`. Can't fail. The command's event must not be
+    /// cold.
     pub fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> Applied {
+        self.outbox.wants_answer = true;
+        let found = command.kind.subject().and_then(|subject| self.find(subject));
+        self.apply_to(found, stamp_ms, index, command)
+    }
+
+    /// Applies a command as [`Self::apply`] does, but builds its answer only if `wants_answer`. If the command's event
+    /// is cold, changes nothing and returns the event's number: load it, and call again.
+    pub fn apply_unless_cold(
+        &mut self,
+        stamp_ms: u64,
+        index: u64,
+        command: &Command,
+        wants_answer: bool,
+    ) -> Result<Option<Applied>, EventNo> {
+        let found = match command.kind.subject() {
+            Some(subject) => self.find_unless_cold(subject)?,
+            None => None,
+        };
+        self.outbox.wants_answer = wants_answer;
+        let applied = self.apply_to(found, stamp_ms, index, command);
+        Ok(wants_answer.then_some(applied))
+    }
+
+    /// Applies a command. `found` is the event of its subject.
+    fn apply_to(
+        &mut self,
+        found: Option<Handle>,
+        stamp_ms: u64,
+        index: u64,
+        command: &Command,
+    ) -> Applied {
         self.outbox.begin(stamp_ms, index, command);
         self.cancel_due_events();
-        let answer = self.intercept(command).unwrap_or_else(|| self.run(command));
+        let answer = self.intercept(found, command).unwrap_or_else(|| self.run(found, command));
         // Places that the command gave back go to the waitlist before the next command can take them.
         self.serve_waitlists();
         Applied { answer, first_index: self.outbox.first_index, revision: self.outbox.revision }
     }
 
-    fn run(&mut self, command: &Command) -> Answer {
+    fn run(&mut self, found: Option<Handle>, command: &Command) -> Answer {
         // Leaders keep such a command out of the log. If one is there anyway, it must still write nothing new.
         command.kind.check_version(self.version())?;
-        self.catch_up(command);
-        self.dispatch_and_store_key(command)
+        self.catch_up(found);
+        self.dispatch_and_store_key(found, command)
     }
 
     /// Does the work that is due by the clock and must come before a command.
-    fn catch_up(&mut self, command: &Command) {
-        self.close_channels_for(&command.kind);
+    fn catch_up(&mut self, found: Option<Handle>) {
+        self.close_channels_for(found);
         self.serve_waitlists();
     }
 
@@ -112,15 +146,33 @@ impl State {
 
     /// Takes the keys of the records that changed since the last call.
     pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
-        let dirty = self.outbox.dirty.take();
-        self.update_memory_estimates(&dirty);
-        dirty
+        let events = self.outbox.dirty.events();
+        let mut keys = self.outbox.dirty.take();
+        for no in events {
+            if let Some(event) = self.events.numbered_mut(no) {
+                event.marks.drain_into(no, &mut keys);
+            }
+            self.update_memory_estimate(no);
+        }
+        keys.into_iter().collect()
+    }
+
+    /// Finds the event that `subject` is or belongs to, if it is in memory.
+    fn find(&self, subject: Subject) -> Option<Handle> {
+        match subject {
+            Subject::Event(id) | Subject::EventAlone(id) => self.events.find(id),
+            Subject::Booking(locator) => self.events.find_no(event_no_of(locator)),
+        }
     }
 
     /// Looks an event up for the rules that change it.
     fn context(&mut self, id: EventId) -> Option<Context<'_>> {
+        self.context_at(self.events.find(id))
+    }
+
+    fn context_at(&mut self, found: Option<Handle>) -> Option<Context<'_>> {
         Some(Context {
-            event: self.events.get_mut(&id)?,
+            event: self.events.at_mut(found?)?,
             outbox: &mut self.outbox,
             indexes: &mut self.indexes,
             tills: &mut self.directory.tills,
@@ -129,7 +181,7 @@ impl State {
 
     /// Returns the ID of the event that a booking belongs to.
     pub fn event_of(&self, locator: BookingLocator) -> Option<EventId> {
-        self.by_no.get(&(locator.slot().number(), locator.event_no())).copied()
+        self.by_no.get(&event_no_of(locator)).copied()
     }
 
     fn create_event(&mut self, id: EventId, spec: &EventSpec) -> Answer {
@@ -154,10 +206,14 @@ impl State {
         let mut event = Event::new(id, event_no, spec.clone(), map.layout.clone());
         event.created_ms = self.outbox.clock.now_ms;
         self.by_no.insert((slot.number(), event_no), id);
-        self.events.insert(id, event);
+        self.events.insert(event);
         if let Some(mut context) = self.context(id) {
             context.event_changed();
         }
         Ok(Reply::Done)
     }
+}
+
+const fn event_no_of(locator: BookingLocator) -> EventNo {
+    (locator.slot().number(), locator.event_no())
 }

@@ -10,6 +10,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, Command, CommandKind};
 
 use super::State;
+use super::events::Handle;
 use crate::record_key::RecordKey;
 
 impl State {
@@ -18,9 +19,13 @@ impl State {
         self.request_keys.get(&subject).copied()
     }
 
-    pub(super) fn dispatch_and_store_key(&mut self, command: &Command) -> Answer {
+    pub(super) fn dispatch_and_store_key(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+    ) -> Answer {
         let (subject, revision) = (self.subject_of_key(&command.kind), self.revision());
-        let answer = self.dispatch(command);
+        let answer = self.dispatch(found, command);
         // A refusal or a repeat makes no change, and must not replace the key.
         if let Some(subject) = subject
             && self.revision() > revision

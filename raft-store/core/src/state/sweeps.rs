@@ -4,15 +4,19 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::ids::EventId;
 use rowlock_types::waitlist::OFFERS_MAX;
-use rowlock_types::{CommandKind, EXPIRE_MAX, EventState, Reply, Subject, TEND_MAX};
+use rowlock_types::{EXPIRE_MAX, EventState, Reply, TEND_MAX};
 
 use super::State;
+use super::events::Handle;
 use crate::events::deadlines::Deadline;
+use crate::events::event::Event;
 
 impl State {
     /// Returns the holds that are due at `now_ms`, oldest deadline first.
     pub(super) fn due_holds(&self, now_ms: u64) -> impl Iterator<Item = Deadline> {
-        self.indexes.deadlines.iter().take_while(move |deadline| deadline.at_ms <= now_ms)
+        let of =
+            move |id: EventId| self.events.get(&id).into_iter().flat_map(Event::held_deadlines);
+        self.indexes.deadlines.merged(of).take_while(move |deadline| deadline.at_ms <= now_ms)
     }
 
     /// Retires the oldest holds that are due at `now_ms`, at most `max`.
@@ -90,17 +94,12 @@ impl State {
     }
 
     /// Before a command: frees the places allocated to those channels of its event that have closed by now.
-    pub(super) fn close_channels_for(&mut self, kind: &CommandKind) {
+    pub(super) fn close_channels_for(&mut self, found: Option<Handle>) {
         // Usually nothing is due in any event.
         if first_due(&self.indexes.collecting, self.outbox.clock.now_ms).is_none() {
             return;
         }
-        let event = match kind.subject() {
-            Some(Subject::Event(event)) => Some(event),
-            Some(Subject::Booking(locator)) => self.event_of(locator),
-            Some(Subject::EventAlone(_)) | None => None,
-        };
-        if let Some(mut context) = event.and_then(|event| self.context(event)) {
+        if let Some(mut context) = self.context_at(found) {
             context.close_channels();
         }
     }

@@ -16,6 +16,7 @@ use crate::directory::user_lists::Row;
 use crate::events::door_log::Note;
 use crate::seats::booking::{Booking, Extras, Grant};
 use crate::seats::ledger::Money;
+use crate::seats::priced_seats::PricedSeats;
 
 /// Encodes a `&T`, or decodes a `T`, in its first layout. The caller stores the fields that the layout lacks.
 pub(super) struct V1<T>(pub(super) T);
@@ -95,17 +96,21 @@ layouts! {
 /// are in records of their own.
 impl Layout for Booking {
     fn write<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
-        (self.id, self.user, self.state(), self.granted_seats(), &self.prices).encode(encoder)?;
+        (self.id, self.user, self.state(), self.granted_seats(), self.prices()).encode(encoder)?;
         (self.key, self.fingerprint, self.index, self.created_ms, self.expires_ms)
             .encode(encoder)?;
         self.payment.encode(encoder)
     }
 
     fn read<D: Decoder<Context = ()>>(decoder: &mut D) -> Result<Self, DecodeError> {
-        let (id, user, state, seats, prices) = Decode::decode(decoder)?;
+        let (id, user, state) = Decode::decode(decoder)?;
+        let (seats, prices): (Vec<u32>, Vec<u64>) = Decode::decode(decoder)?;
+        if seats.len() != prices.len() {
+            return Err(DecodeError::Other("seats and prices differ in number"));
+        }
+        let seats = PricedSeats::new(&seats, prices);
         let (key, fingerprint, index, created_ms, expires_ms) = Decode::decode(decoder)?;
-        let grant =
-            Grant { id, user, seats, prices, key, fingerprint, index, created_ms, expires_ms };
+        let grant = Grant { id, user, seats, key, fingerprint, index, created_ms, expires_ms };
         Ok(Self::load(grant, state, Decode::decode(decoder)?))
     }
 }

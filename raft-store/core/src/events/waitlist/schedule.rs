@@ -54,7 +54,11 @@ impl Context<'_> {
         let now_ms = self.outbox.clock.now_ms;
         let at = self.event.next_serve_ms(now_ms);
         let Some(list) = self.event.waitlist.as_deref_mut() else { return };
-        self.indexes.deadlines.watch(self.event.id, list.has_waiting_entries());
+        self.indexes.deadlines.watch(
+            self.event.id,
+            &self.event.deadlines,
+            list.has_waiting_entries(),
+        );
         let before = std::mem::replace(&mut list.due_at, at);
         if before != at {
             before.map(|before| self.indexes.offers_due.remove(&(before, self.event.id)));

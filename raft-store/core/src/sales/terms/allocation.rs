@@ -11,7 +11,6 @@ use rowlock_types::AreaCounts;
 use rowlock_types::terms::KeptPlaces;
 
 use crate::clock::Clock;
-use crate::events::deadlines::Deadlines;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::events::terms::days::{Tickets, ticket_count_key};
@@ -127,12 +126,7 @@ impl<'a> Free<'a> {
 impl Event {
     /// Counts the free places that are not on general sale, as readers see them. `areas` must come from `areas_now`.
     /// Returns `None` if the event has no allocated seats, quotas or capacities.
-    pub(crate) fn allocated_now(
-        &self,
-        deadlines: &Deadlines,
-        clock: Clock,
-        areas: &[AreaCounts],
-    ) -> Option<KeptPlaces> {
+    pub(crate) fn allocated_now(&self, clock: Clock, areas: &[AreaCounts]) -> Option<KeptPlaces> {
         let Some(terms) = self.terms.as_deref() else { return self.allocated.as_deref().cloned() };
         if terms.allocated.is_empty() && !terms.has_quotas() && terms.capacities.is_empty() {
             return None;
@@ -144,14 +138,13 @@ impl Event {
                 return Some(KeptPlaces::default());
             }
         } else {
-            let due = deadlines
-                .due_of(self.id, clock.now_ms)
-                .filter_map(|deadline| self.booking(deadline.seq));
+            let due =
+                self.due_holds(clock.now_ms).filter_map(|deadline| self.booking(deadline.seq));
             due.for_each(|booking| free.count_as_free(self, booking));
         }
         let mut allocated = free.count_allocated(self, areas);
         if !terms.capacities.is_empty() {
-            let seats = self.counts_now(deadlines, clock).available;
+            let seats = self.counts_now(clock).available;
             add_places_over_capacity(&mut allocated, (self, &free.tickets), seats, areas);
         }
         Some(allocated)

@@ -346,9 +346,8 @@ impl Context<'_> {
         booking.clear_intent();
         self.event.count_booking(before, user, false);
         self.event.count_booking(after, user, true);
-        let at = self.event.no();
-        self.outbox.touch_terms(at, seq);
-        self.outbox.touch_booking(at, seq);
+        self.touch_terms(seq);
+        self.touch_booking(seq);
         let code = code.to_owned();
         let change = TermsChange::PromotionApplied { booking: id, code };
         self.outbox.note(ChangeKind::Terms { event: self.event.id, change });

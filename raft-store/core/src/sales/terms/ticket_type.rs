@@ -24,6 +24,7 @@ use crate::events::terms::Terms;
 use crate::record_key::RecordKey;
 use crate::request::{refuse, reject};
 use crate::seats::booking::{Place, Typed};
+use crate::seats::priced_seats::PricedSeats;
 
 /// Maximum number of ticket types of one event, old ones included: bookings store the number in a byte.
 const TYPES_MAX: usize = 200;
@@ -93,13 +94,13 @@ impl Event {
         seats: &[u32],
         areas: &[AreaLine],
         types: &[u8],
-    ) -> (Vec<u64>, Vec<AreaLine>) {
+    ) -> (PricedSeats, Vec<AreaLine>) {
         let mut types = types.iter().copied().chain(std::iter::repeat(0));
         let mut price = |place| {
             let no = types.next().unwrap_or(0);
             self.category(place).map_or(0, |category| self.price_for_type(category, no))
         };
-        let prices = seats.iter().map(|&seat| price(Place::Seat(seat))).collect();
+        let seated = PricedSeats::new(seats, seats.iter().map(|&seat| price(Place::Seat(seat))));
         let mut lines: Vec<AreaLine> = Vec::new();
         for &AreaLine { area, count, .. } in areas {
             for _ in 0..count {
@@ -110,7 +111,7 @@ impl Event {
                 }
             }
         }
-        (prices, lines)
+        (seated, lines)
     }
 
     /// Returns the type numbers of `count` places. `names` has one name for each place, or none at all; an empty name

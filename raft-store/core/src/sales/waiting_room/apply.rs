@@ -145,12 +145,13 @@ impl Context<'_> {
 
     fn position_answer(&self, user: UserId) -> Answer {
         let (clock, room) = (self.outbox.clock, self.event.waiting_room.as_deref());
-        match room.and_then(|room| {
-            room.position_view(self.event.id, user, clock.now_ms, clock.grace_ms())
-        }) {
-            Some(view) => Ok(Reply::Queue(QueueReply::Place(Box::new(view)))),
-            None => refuse(ErrorCode::QueueNotJoined),
-        }
+        self.outbox.answer(|| {
+            let view = room.and_then(|room| {
+                room.position_view(self.event.id, user, clock.now_ms, clock.grace_ms())
+            });
+            let view = view.ok_or_else(|| Refusal::of(ErrorCode::QueueNotJoined))?;
+            Ok(Reply::Queue(QueueReply::Place(Box::new(view))))
+        })
     }
 }
 

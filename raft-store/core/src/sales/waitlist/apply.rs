@@ -186,10 +186,10 @@ impl Context<'_> {
     }
 
     pub(crate) fn waiter_answer(&self, entry: u32) -> Answer {
-        match self.event.waiter_view(self.outbox.clock, entry) {
+        self.outbox.answer(|| match self.event.waiter_view(self.outbox.clock, entry) {
             Some(view) => Ok(Reply::Waiter(Box::new(view))),
             None => refuse(ErrorCode::WaitlistNotJoined),
-        }
+        })
     }
 }
 

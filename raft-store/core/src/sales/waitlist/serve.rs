@@ -6,12 +6,13 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_proto::shard::{hash64, mix64};
 use rowlock_types::waitlist::OFFERS_MAX;
-use rowlock_types::{Command, CommandKind, Refusal, Reply, WaitlistChange, WaitlistCommand};
+use rowlock_types::{Command, CommandKind, Refusal, WaitlistChange, WaitlistCommand};
 
 use super::wish;
 use super::wish::Fit;
 use crate::events::context::Context;
-use crate::events::event::{Event, KeyOwner};
+use crate::events::event::Event;
+use crate::events::keys::KeyOwner;
 use crate::events::terms::window::check_sale;
 use crate::events::waitlist::WaiterStatus;
 use crate::fault_injection::hooks;
@@ -104,9 +105,11 @@ impl Context<'_> {
             let kind = CommandKind::Waitlist(WaitlistCommand::Join { event: self.event.id, wish });
             let command = Command { principal: user, by: None, key, kind };
             let print = fingerprint(3, std::iter::once(entry.into()));
-            self.grant_hold(&command, print, (&fit.seats, &fit.areas, &fit.types), under)
+            let places = (&fit.seats[..], &fit.areas[..], &fit.types[..]);
+            let booking = self.create_hold(&command, print, places, under)?;
+            Ok((booking, self.event.find_booking(booking)?.expires_ms))
         });
-        let Ok(Reply::Booking(view)) = granted else {
+        let Ok((booking, until_ms)) = granted else {
             self.end_waiting(entry, WaiterStatus::PassedOver);
             self.outbox.note_waitlist(WaitlistChange::PassedOver {
                 event: self.event.id,
@@ -115,9 +118,7 @@ impl Context<'_> {
             });
             return;
         };
-        let booking = view.booking;
         self.end_waiting(entry, WaiterStatus::Offered(booking.locator().seq()));
-        let until_ms = view.expires_ms;
         self.outbox.note_waitlist(WaitlistChange::Offered {
             event: self.event.id,
             user,
@@ -137,6 +138,6 @@ fn offer_key(event: &Event, user: UserId, joined: RequestKey) -> RequestKey {
         RequestKey(u128::from(mix64(high)) << 64 | u128::from(mix64(low ^ !salt)))
     };
     let is_used =
-        |key: &RequestKey| matches!(event.by_key.get((user, *key)), Some(KeyOwner::Booking(_)));
+        |key: &RequestKey| matches!(event.key_owner((user, *key)), Some(KeyOwner::Booking(_)));
     (0..).map(key).find(|key| !is_used(key)).unwrap_or(joined)
 }

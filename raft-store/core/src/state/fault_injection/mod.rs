@@ -14,6 +14,7 @@ impl State {
     #[cfg(not(any(test, feature = "fault-injection")))]
     pub(super) const fn intercept(
         &mut self,
+        _: Option<super::events::Handle>,
         _: &rowlock_types::Command,
     ) -> Option<rowlock_types::Answer> {
         None
@@ -22,7 +23,7 @@ impl State {
     /// Restarts the full time of every hold, for `Bug::HoldsRenewed`.
     pub fn renew_holds(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
-        for deadline in self.indexes.deadlines.iter().collect::<Vec<_>>() {
+        for deadline in self.due_holds(u64::MAX).collect::<Vec<_>>() {
             let Some(mut context) = self.context(deadline.event) else { continue };
             let Some(booking) = context.event.booking(deadline.seq) else { continue };
             let ttl_ms = booking.expires_ms.saturating_sub(booking.created_ms);
@@ -32,7 +33,11 @@ impl State {
 
     /// Clears the index of idempotency keys, for `Bug::SnapshotKeysLost`.
     pub fn forget_keys(&mut self) {
-        self.events.values_mut().for_each(|event| event.by_key.clear());
+        for id in self.events.ids() {
+            if let Some(event) = self.events.get_mut(&id) {
+                event.by_key.clear();
+            }
+        }
     }
 }
 
@@ -40,8 +45,8 @@ impl State {
 fn set_expiry(context: &mut Context<'_>, seq: u32, expires_ms: u64) {
     let Some(booking) = context.event.booking(seq) else { return };
     let mut deadline = context.deadline_of(booking);
-    context.indexes.deadlines.remove(&deadline);
+    context.remove_deadline(deadline);
     deadline.at_ms = context.outbox.clock.due_at(expires_ms);
-    context.indexes.deadlines.insert(deadline);
+    context.add_deadline(deadline);
     context.change_booking(seq, |booking| booking.expires_ms = expires_ms);
 }

@@ -14,7 +14,7 @@ use crate::events::revenue::Revenue;
 use crate::payments::cancellation::{RefundLine, refund_lines};
 use crate::request::PAGE_MAX;
 use crate::seats::booking::Booking;
-use crate::state::State;
+use crate::state::{State, event_no_of};
 
 /// Limit of one user's bookings in one answer.
 const USER_BOOKINGS_MAX: usize = 200;
@@ -28,7 +28,7 @@ const DOORS_LISTED_MAX: usize = 1_000;
 impl State {
     /// Returns the booking with this ID, and its event. The random part of the ID must match too.
     fn find_booking(&self, id: BookingId) -> Option<(&Event, &Booking)> {
-        let event = self.events.get(&self.event_of(id.locator())?)?;
+        let event = self.events.numbered(event_no_of(id.locator()))?;
         Some((event, event.find_booking(id).ok()?))
     }
 
@@ -38,7 +38,7 @@ impl State {
     }
 
     pub fn booking_by_locator(&self, locator: BookingLocator) -> Option<BookingView> {
-        let event = self.events.get(&self.event_of(locator)?)?;
+        let event = self.events.numbered(event_no_of(locator))?;
         Some(event.view(self.outbox.clock, event.booking(locator.seq())?))
     }
 

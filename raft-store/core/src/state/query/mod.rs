@@ -28,10 +28,9 @@ pub mod seat_state {
 
 impl State {
     fn event_view(&self, event: &Event) -> EventView {
-        let (deadlines, clock) = (&self.indexes.deadlines, self.outbox.clock);
-        let (counts, areas) =
-            (event.counts_now(deadlines, clock), event.areas_now(deadlines, clock));
-        let kept = event.allocated_now(deadlines, clock, &areas);
+        let clock = self.outbox.clock;
+        let (counts, areas) = (event.counts_now(clock), event.areas_now(clock));
+        let kept = event.allocated_now(clock, &areas);
         let state = event.state_at(clock.now_ms);
         let in_areas = areas.iter().map(|area| u64::from(area.available())).sum::<u64>();
         let free = u64::from(counts.available) + in_areas;
@@ -71,17 +70,15 @@ impl State {
     /// Returns a page of events in ID order, and whether there are more. Omits archived events.
     pub fn events_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventView>, bool) {
         let limit = limit.min(PAGE_MAX);
-        let listed = |(_, event): &(&EventId, &Event)| !event.retention.is_archived();
-        let mut rest = self.events.range(after(from)).filter(listed);
-        let view = |(_, event): (&EventId, &Event)| self.event_view(event);
-        let page = rest.by_ref().take(limit).map(view).collect();
+        let mut rest = self.events.after(from).filter(|event| !event.retention.is_archived());
+        let page = rest.by_ref().take(limit).map(|event| self.event_view(event)).collect();
         (page, rest.next().is_some())
     }
 
     /// Returns a page of event IDs, archived events included, and whether there are more. Reads nothing from disk.
     pub fn event_ids_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventId>, bool) {
         let limit = limit.min(PAGE_MAX);
-        let here = self.events.range(after(from)).map(|(&id, _)| id).take(limit + 1);
+        let here = self.events.after(from).map(|event| event.id).take(limit + 1);
         let away = self.archived.range(after(from)).map(|(&id, _)| id).take(limit + 1);
         let mut ids: Vec<EventId> = here.chain(away).collect();
         ids.sort_unstable();

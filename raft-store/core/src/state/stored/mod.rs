@@ -10,7 +10,6 @@ pub(crate) mod waitlist;
 
 use std::collections::BTreeSet;
 
-use rowlock_proto::BookingState;
 use rowlock_types::BuyerRules;
 use rowlock_types::risk::RiskLimits;
 use rowlock_types::waiting_room::Phase;
@@ -30,7 +29,6 @@ use crate::codec::{
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
-use crate::events::deadlines::Deadline;
 use crate::events::door_log::DoorLog;
 use crate::events::event::{Event, REFUSALS_PER_BLOCK};
 use crate::events::imports::Imports;
@@ -44,7 +42,7 @@ use crate::seats::ownership::StoredSeats;
 
 impl State {
     pub(crate) fn event_at(&self, no: EventNo) -> Option<&Event> {
-        self.events.get(self.by_no.get(&no)?)
+        self.events.numbered(no)
     }
 
     pub(crate) fn whole_event_at(&self, no: EventNo) -> Option<&Event> {
@@ -371,8 +369,7 @@ impl State {
     }
 
     pub(crate) fn event_being_loaded(&mut self, no: EventNo) -> Result<&mut Event, Error> {
-        let id = self.by_no.get(&no).ok_or(Error::Orphan)?;
-        self.events.get_mut(id).ok_or(Error::Orphan)
+        self.events.numbered_mut(no).ok_or(Error::Orphan)
     }
 
     /// Returns the records of an event's seats that were loaded so far.
@@ -385,12 +382,15 @@ impl State {
         let map = self.venues.maps.get(&record.spec.map).and_then(|map| map.sealed.as_ref());
         let layout = map.ok_or(Error::Orphan)?.layout.clone();
         let mut event = Event::new(record.event, no.1, record.spec, layout);
+        if event.no() != no {
+            return Err(Error::Meaning);
+        }
         event.state = record.state;
         event.created_ms = record.created_ms;
         event.revision = record.revision;
         event.refusals_from = record.refusals_from;
         self.by_no.insert(no, event.id);
-        self.events.insert(event.id, event);
+        self.events.insert(event);
         Ok(())
     }
 
@@ -415,29 +415,16 @@ impl State {
 
     /// Completes a loaded state. Cold events are complete already.
     pub fn finish_load(&mut self) -> Result<(), Error> {
-        let mut whole = Vec::new();
-        for event in self.events.values_mut().filter(|event| !event.residency.is_cold()) {
-            event.rebuild_checked()?;
-            whole.push(event.no());
+        for id in self.events.ids() {
+            let mut context = self.context(id).ok_or(Error::Orphan)?;
+            if !context.event.residency.is_cold() {
+                context.event.rebuild_checked()?;
+                context.rebuild_deadlines();
+                let no = context.event.no();
+                self.index_event(no)?;
+            }
         }
-        let deadlines = self
-            .events
-            .values()
-            .flat_map(|event| {
-                (1..).zip(event.bookings().iter()).map(move |(seq, held)| (event, seq, held))
-            })
-            .filter(|(_, _, booking)| booking.state() == BookingState::Held)
-            .map(|(event, seq, booking)| Deadline {
-                at_ms: self.outbox.clock.due_at(booking.expires_ms),
-                event: event.id,
-                seq,
-            })
-            .collect();
-        self.indexes.deadlines = deadlines;
-        for no in whole {
-            self.index_event(no)?;
-        }
-        drop(self.outbox.dirty.take());
+        drop(self.take_dirty());
         self.outbox.changes.clear();
         Ok(())
     }

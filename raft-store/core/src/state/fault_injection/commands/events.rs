@@ -3,7 +3,6 @@
 use rowlock_types::{CommandKind, LifeCommand};
 
 use super::{Call, Entry};
-use crate::events::event::KeyOwner;
 use crate::events::retention::KEPT_MS;
 use crate::fault_injection::RuleBug;
 use crate::seats::booking::{Booking, is_lapsed};
@@ -19,11 +18,13 @@ pub(super) const BUGS: &[Entry] = &[
 ];
 
 fn keep_holds_on_cancellation(call: &mut Call<'_>) -> Option<()> {
-    let CommandKind::CancelEvent { event } = call.command.kind else { return None };
-    let hidden: Vec<_> = call.state.indexes.deadlines.of(event).collect();
-    hidden.iter().for_each(|deadline| call.state.indexes.deadlines.remove(deadline));
+    let CommandKind::CancelEvent { .. } = call.command.kind else { return None };
+    let mut context = call.context()?;
+    let hidden: Vec<_> = context.event.held_deadlines().collect();
+    hidden.iter().for_each(|&deadline| context.remove_deadline(deadline));
     call.run();
-    hidden.into_iter().for_each(|deadline| call.state.indexes.deadlines.insert(deadline));
+    let mut context = call.context()?;
+    hidden.into_iter().for_each(|deadline| context.add_deadline(deadline));
     Some(())
 }
 
@@ -83,8 +84,8 @@ fn keep_collected_keys(call: &mut Call<'_>) -> Option<()> {
     only_on_collect(call)?;
     let before = call.event()?.by_key.sorted();
     call.run()?;
-    for (key, owner) in before.into_iter().filter(|it| matches!(it.1, KeyOwner::Booking(_))) {
-        call.event()?.by_key.insert(key, owner);
+    for entry in before.into_keys().filter(|entry| entry.booking().is_some()) {
+        call.event()?.by_key.insert(entry, ());
     }
     Some(())
 }

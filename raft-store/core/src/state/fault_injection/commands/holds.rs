@@ -7,7 +7,7 @@ use rowlock_types::{Cart, Command, CommandKind, Reply, TermsCommand};
 
 use super::{Call, Entry};
 use crate::events::deadlines::Deadline;
-use crate::events::event::KeyOwner;
+use crate::events::keys::KeyOwner;
 use crate::fault_injection::RuleBug;
 use crate::sales::hold::seats_fingerprint;
 use crate::seats::booking::seat_count;
@@ -50,7 +50,7 @@ fn grant_only_free_seats(call: &mut Call<'_>) -> Option<()> {
     let command = call.command;
     let CommandKind::HoldSeats { event, seats } = &command.kind else { return None };
     let mut context = call.context()?;
-    if context.event.by_key.get((command.principal, command.key)).is_some() {
+    if context.event.key_owner((command.principal, command.key)).is_some() {
         return None;
     }
     context.retire_due_owners(seats);
@@ -69,12 +69,12 @@ fn grant_only_free_seats(call: &mut Call<'_>) -> Option<()> {
 
 fn forget_idempotency_key(call: &mut Call<'_>) -> Option<()> {
     let key = (hold_request(call.command)?.0, call.command.key);
-    let by_key = &mut call.event()?.by_key;
-    let owner = by_key.get(key).filter(|owner| matches!(owner, KeyOwner::Booking(_)))?;
-    by_key.remove(key);
+    let event = call.event()?;
+    let owner = event.key_owner(key).filter(|owner| matches!(owner, KeyOwner::Booking(_)))?;
+    event.remove_key(key, owner);
     call.run();
-    let by_key = &mut call.event()?.by_key;
-    by_key.insert(key, by_key.get(key).unwrap_or(owner));
+    let event = call.event()?;
+    event.put_key(key, event.key_owner(key).unwrap_or(owner));
     Some(())
 }
 
@@ -82,10 +82,11 @@ fn ignore_clock_bound(call: &mut Call<'_>) -> Option<()> {
     let grace_ms = Some(call.state.outbox.clock.grace_ms()).filter(|&it| it > 0)?;
     call.state.outbox.clock.config.clock_bound_ms = 0;
     // A state that was just loaded has deadlines that include the bound.
-    let deadlines = &mut call.state.indexes.deadlines;
-    for deadline in deadlines.iter().collect::<Vec<_>>() {
-        deadlines.remove(&deadline);
-        deadlines.insert(Deadline { at_ms: deadline.at_ms.saturating_sub(grace_ms), ..deadline });
+    for deadline in call.state.due_holds(u64::MAX).collect::<Vec<_>>() {
+        let mut context = call.state.context(deadline.event)?;
+        context.remove_deadline(deadline);
+        context
+            .add_deadline(Deadline { at_ms: deadline.at_ms.saturating_sub(grace_ms), ..deadline });
     }
     Some(())
 }

@@ -14,6 +14,7 @@ use crate::events::event::Event;
 use crate::fault_injection::{RuleBug, injected_rule_bug};
 use crate::seats::booking::Booking;
 use crate::state::State;
+use crate::state::events::Handle;
 
 /// A bug and its implementation. The implementation returns `None` as soon as it finds that the bug does not apply to
 /// the command.
@@ -31,11 +32,17 @@ const BEFORE_CATCH_UP: [RuleBug; 3] = [
 
 impl State {
     /// Lets the injected bug run the command. Returns `None` if the caller still has to run it.
-    pub(in crate::state) fn intercept(&mut self, command: &Command) -> Option<Answer> {
+    pub(in crate::state) fn intercept(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+    ) -> Option<Answer> {
         let bug = injected_rule_bug()?;
         let (_, implementation) = BUGS.into_iter().flatten().find(|(of, _)| *of == bug)?;
+        // Some bugs read the answer, and must do the same on every replica.
+        self.outbox.wants_answer = true;
         if !BEFORE_CATCH_UP.contains(&bug) {
-            self.catch_up(command);
+            self.catch_up(found);
         }
         let mut call = Call { state: self, command, answer: None };
         implementation(&mut call);
@@ -59,7 +66,8 @@ impl Call<'_> {
 
     /// Runs `command` instead of the intercepted one. The feed still names the principal and key of the original.
     fn run_instead(&mut self, command: &Command) -> Option<()> {
-        self.answer.insert(self.state.run(command)).is_ok().then_some(())
+        let found = command.kind.subject().and_then(|subject| self.state.find(subject));
+        self.answer.insert(self.state.run(found, command)).is_ok().then_some(())
     }
 
     /// Runs the command while one field of its event has another value.

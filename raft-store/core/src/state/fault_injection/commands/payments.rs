@@ -65,11 +65,11 @@ fn corrupt_booking(
 fn keep_deadline_in_payment(call: &mut Call<'_>) -> Option<()> {
     let CommandKind::BeginPayment { booking, .. } = call.command.kind else { return None };
     call.run()?;
-    let context = call.context()?;
+    let mut context = call.context()?;
     let booking = context.event.find_booking(booking).ok()?;
     if booking.state() == BookingState::Paying {
         let deadline = context.deadline_of(booking);
-        context.indexes.deadlines.insert(deadline);
+        context.add_deadline(deadline);
     }
     Some(())
 }

@@ -1,6 +1,7 @@
 //! A second replica that evicts its events to disk whenever it can, and sometimes crashes.
 //!
-//! It must behave exactly like the replica that keeps everything in memory.
+//! It must behave exactly like the replica that keeps everything in memory. Like a follower, it builds no answers for
+//! some entries, and must still answer retries of them.
 
 use rowlock_types::Applied;
 
@@ -39,11 +40,19 @@ impl EvictingReplica {
         assert_eq!(self.state.cold_events().iter().find(|&&cold| cold == no), None);
     }
 
-    fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> (Applied, Vec<Change>) {
-        if let Some(no) = self.state.cold_event_for_command(command) {
+    fn apply(
+        &mut self,
+        stamp_ms: u64,
+        index: u64,
+        command: &Command,
+    ) -> (Option<Applied>, Vec<Change>) {
+        let wants_answer = rowlock_proto::shard::mix64(index).is_multiple_of(2);
+        let applied = self.state.apply_unless_cold(stamp_ms, index, command, wants_answer);
+        let applied = applied.unwrap_or_else(|no| {
             self.reload(no);
-        }
-        let applied = self.state.apply(stamp_ms, index, command);
+            self.state.apply_unless_cold(stamp_ms, index, command, wants_answer).unwrap()
+        });
+        assert_eq!(applied.is_some(), wants_answer);
         (applied, self.state.take_changes())
     }
 
@@ -55,7 +64,7 @@ impl EvictingReplica {
     ) {
         let (own_applied, own_changes) = self.apply(stamp_ms, index, command);
         assert_eq!(
-            (&own_applied, &own_changes),
+            (own_applied.as_ref().unwrap_or(applied), &own_changes),
             (applied, changes),
             "a cold event answers differently"
         );

@@ -1,0 +1,105 @@
+//! The events of a shard that are in memory, whole or cold.
+//!
+//! A command finds its event by one hash lookup, of the event's ID or of its number, and keeps the [`Handle`].
+//!
+//! Invariants: the three indexes have one entry for each event. Handles and the order of the tables differ between
+//! replicas, so every iteration goes through `ordered`.
+
+use std::collections::BTreeMap;
+
+use rowlock_proto::ids::EventId;
+
+use crate::events::event::Event;
+use crate::record_key::EventNo;
+use crate::request::after;
+use crate::table::Table;
+
+/// The position of an event in [`Events`]. It is valid until an event is removed, which no command does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Handle(usize);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Events {
+    /// Events are large, so they are boxed: the slab then grows without moving them.
+    slab: Vec<Option<Box<Event>>>,
+    vacant: Vec<Handle>,
+    by_id: Table<EventId, Handle>,
+    by_no: Table<EventNo, Handle>,
+    ordered: BTreeMap<EventId, Handle>,
+}
+
+impl Events {
+    pub(super) fn len(&self) -> usize {
+        self.ordered.len()
+    }
+
+    pub(super) fn find(&self, id: EventId) -> Option<Handle> {
+        self.by_id.get(id)
+    }
+
+    pub(super) fn find_no(&self, no: EventNo) -> Option<Handle> {
+        self.by_no.get(no)
+    }
+
+    pub(super) fn at(&self, handle: Handle) -> Option<&Event> {
+        self.slab.get(handle.0)?.as_deref()
+    }
+
+    pub(super) fn at_mut(&mut self, handle: Handle) -> Option<&mut Event> {
+        self.slab.get_mut(handle.0)?.as_deref_mut()
+    }
+
+    pub(super) fn get(&self, id: &EventId) -> Option<&Event> {
+        self.at(self.find(*id)?)
+    }
+
+    pub(super) fn get_mut(&mut self, id: &EventId) -> Option<&mut Event> {
+        self.at_mut(self.find(*id)?)
+    }
+
+    pub(super) fn numbered(&self, no: EventNo) -> Option<&Event> {
+        self.at(self.find_no(no)?)
+    }
+
+    pub(super) fn numbered_mut(&mut self, no: EventNo) -> Option<&mut Event> {
+        self.at_mut(self.find_no(no)?)
+    }
+
+    /// Adds an event, in place of any with the same ID.
+    pub(super) fn insert(&mut self, event: Event) {
+        self.remove(event.id);
+        let handle = self.vacant.pop().unwrap_or(Handle(self.slab.len()));
+        self.by_id.insert(event.id, handle);
+        self.by_no.insert(event.no(), handle);
+        self.ordered.insert(event.id, handle);
+        let event = Some(Box::new(event));
+        match self.slab.get_mut(handle.0) {
+            Some(vacant) => *vacant = event,
+            None => self.slab.push(event),
+        }
+    }
+
+    pub(super) fn remove(&mut self, id: EventId) -> Option<Event> {
+        let handle = self.ordered.remove(&id)?;
+        let event = self.slab.get_mut(handle.0)?.take()?;
+        self.by_id.remove(id);
+        self.by_no.remove(event.no());
+        self.vacant.push(handle);
+        Some(*event)
+    }
+
+    /// Returns the IDs of all events, in order.
+    pub(super) fn ids(&self) -> Vec<EventId> {
+        self.ordered.keys().copied().collect()
+    }
+
+    /// Returns all events, in the order of their IDs.
+    pub(super) fn values(&self) -> impl Iterator<Item = &Event> {
+        self.after(None)
+    }
+
+    /// Returns the events after `from`, or all events, in the order of their IDs.
+    pub(super) fn after(&self, from: Option<EventId>) -> impl Iterator<Item = &Event> {
+        self.ordered.range(after(from)).filter_map(|(_, &handle)| self.at(handle))
+    }
+}
