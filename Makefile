@@ -36,6 +36,7 @@ bench:
 	$(FLAGS) cargo build --release --locked $(PROGRAMS) --bins
 	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server --examples
 	$(FLAGS) cargo build --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
+	$(FLAGS) cargo test --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)" --quiet
 	$(FLAGS) bash scripts/previous-release
 	bash scripts/bench $(BENCH)
 

@@ -1,4 +1,4 @@
-//! Ten thousand requests that are wrong in some way, over every route: none is answered with a failure of
+//! Thousands of requests that are wrong in some way, over every route: none is answered with a failure of
 //! the server's own, every refusal is a problem document, and what is refused changes nothing.
 
 use api_app::tokens::Role;
@@ -10,7 +10,9 @@ use crate::harness::Reply;
 use crate::route_cases::{RouteCase, route_cases};
 use crate::world::World;
 
-const REQUESTS: usize = 10_000;
+const REQUESTS: usize = 3_000;
+/// With `LONG=1`.
+const REQUESTS_LONG: usize = 10_000;
 const MEDIA_TYPE: &str = "application/problem+json";
 const SEED: u64 = 20_261_201;
 
@@ -279,11 +281,12 @@ fn complaint(bad: &Bad, reply: &Reply, changed: bool) -> Option<&'static str> {
 }
 
 #[tokio::test]
-async fn ten_thousand_bad_requests_break_nothing_and_change_nothing() {
+async fn bad_requests_break_nothing_and_change_nothing() {
+    let requests = if std::env::var_os("LONG").is_some() { REQUESTS_LONG } else { REQUESTS };
     let (mut dice, cases) = (Dice(SEED), route_cases());
     let (mut sent, mut refused, mut complaints) = (0, 0, Vec::new());
     let mut world = World::new().await;
-    while sent < REQUESTS {
+    while sent < requests {
         let case = dice.one(&cases);
         let bad = Bad::of(&mut dice, case, &world);
         let Some(request) = bad.request() else { continue };
@@ -305,5 +308,5 @@ async fn ten_thousand_bad_requests_break_nothing_and_change_nothing() {
         }
     }
     assert!(complaints.is_empty(), "{} of {sent}:\n{}", complaints.len(), complaints.join("\n"));
-    assert!(refused > REQUESTS / 2, "only {refused} of {sent} were refused");
+    assert!(refused > requests / 2, "only {refused} of {sent} were refused");
 }

@@ -14,12 +14,15 @@ pub(super) fn runner(cases: u32, seed: u64) -> TestRunner {
     })
 }
 
-/// Runs histories until `commands_min` commands were compared. A seed always gives the same histories.
+/// Runs histories until `commands_min` commands were compared, or a fifth of them without `LONG=1`. A seed always gives
+/// the same histories, of which the short run takes the first.
 pub(super) fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
+    let divisor = if std::env::var_os("LONG").is_some() { 1 } else { 5 };
+    let (cases, commands_min) = (CASES / divisor, commands_min / u64::from(divisor));
     let mut commands = 0;
     for round in 0.. {
         let counted = Cell::new(0);
-        let outcome = runner(CASES, seed + round).run(&history(), |history| {
+        let outcome = runner(cases, seed + round).run(&history(), |history| {
             counted.set(counted.get() + run(history, None).0);
             Ok(())
         });
@@ -39,12 +42,12 @@ const CASES: u32 = 500;
 const COMMANDS_MIN: u64 = 500_000;
 
 #[test]
-fn p1_p2_p4_p5_p6_p7_half_a_million_random_commands_match_the_model() {
+fn p1_p2_p4_p5_p6_p7_random_commands_match_the_model() {
     compare_histories(0x5eed, COMMANDS_MIN, history);
 }
 
 #[test]
-fn p1_p2_p4_p5_p6_p7_another_half_million_commands_match_the_model() {
+fn p1_p2_p4_p5_p6_p7_more_random_commands_match_the_model() {
     compare_histories(0xfeed_0000, COMMANDS_MIN, history);
 }
 
