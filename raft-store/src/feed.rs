@@ -116,10 +116,6 @@ impl Tail {
         Self { base: revision, revision, flushed: revision, ..Self::default() }
     }
 
-    pub(crate) const fn revision(&self) -> u64 {
-        self.revision
-    }
-
     /// Appends the changes of one entry.
     pub(crate) fn push(&mut self, changes: Vec<Change>) {
         let Some(last) = changes.last() else { return };
