@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use clap::builder::PossibleValuesParser;
 
 use crate::plan::{self, Design, Only, Part, Turn};
-use crate::proxy::Proxy;
+use crate::proxy::{self, Proxy};
 use crate::results::{Line, Measured, Run, Writer};
 use crate::servers::{self, PORTS, PROGRAMS, REPLICAS, Site};
 use crate::table;
@@ -191,7 +191,13 @@ fn memory_gib(name: &str) -> anyhow::Result<f64> {
 fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::Result<()> {
     let &Turn { part, round, design, .. } = turn;
     eprintln!("{part:?}, round {round}: {design}");
+    let before = proxy::delayed_connections();
     let servers = site.start(design, part == Part::Delayed)?;
+    if part == Part::Delayed {
+        let links = proxy::delayed_connections() - before;
+        anyhow::ensure!(links >= 2, "the proxy has recognised {links} connections of replicas");
+        eprintln!("  {links} connections between replicas are delayed");
+    }
     for (done, load) in turn.loads.iter().enumerate() {
         if part == Part::Millions && memory_gib("MemAvailable")? < MILLION_GIB {
             return results.note(format!(

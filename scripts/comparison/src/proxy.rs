@@ -9,6 +9,7 @@
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -19,6 +20,13 @@ const CHUNK_BYTES_MAX: usize = 256 * 1024;
 /// Chunks on their way in one direction. More make the sender wait.
 const CHUNKS_MAX: usize = 1_024;
 const PINGS: usize = 101;
+
+static DELAYED: AtomicUsize = AtomicUsize::new(0);
+
+/// Returns the number of connections that were opened by replicas so far.
+pub(crate) fn delayed_connections() -> usize {
+    DELAYED.load(Ordering::Relaxed)
+}
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Proxy {
@@ -53,6 +61,7 @@ impl Proxy {
     fn forward(self, caller: TcpStream, server: u16) -> io::Result<()> {
         let server = TcpStream::connect((Ipv4Addr::LOCALHOST, server))?;
         let delay = is_opened_by(&caller, self.replicas)?.then_some(self.delay);
+        DELAYED.fetch_add(usize::from(delay.is_some()), Ordering::Relaxed);
         join(caller, server, delay)
     }
 }
