@@ -164,7 +164,8 @@ mod tests {
         let closed = server.lock_idle().pop().unwrap();
         closed.peek(&mut [0]).await.unwrap();
         server.lock_idle().push(closed);
-        let ((), sent) = tokio::join!(serve(&[&CREATED[..20]]), server.send("x"));
+        let cut_off = [&CREATED[..20]];
+        let ((), sent) = tokio::join!(serve(&cut_off), server.send("x"));
         assert!(matches!(sent, Err(Error::Unanswered(_))));
         assert!(server.lock_idle().is_empty());
     }
