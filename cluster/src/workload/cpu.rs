@@ -16,6 +16,8 @@ const STEPS_BEFORE: u32 = 2;
 const STEPS_AFTER: u32 = 5;
 /// Servers are idle if they use at most this CPU time in a step. Heartbeats take a third of it.
 const IDLE: Duration = Duration::from_millis(30);
+/// Time after which twice as much counts as idle: a busy host makes heartbeats dearer than they were before the load.
+const STRICT_FOR: Duration = Duration::from_secs(5);
 /// Longest wait for idle servers before a load. Those that still work then are taken to work always.
 const SET_UP_MAX: Duration = Duration::from_secs(5);
 /// Longest wait for idle servers after a load.
@@ -96,6 +98,7 @@ async fn until_idle(
         let is_full = readings.len() == steps as usize;
         if let Some((since, before)) = readings.pop_front_if(|_| is_full) {
             let step = used.saturating_sub(before) / steps;
+            let idle = if since > STRICT_FOR { idle * 2 } else { idle };
             if step <= idle || since > wait_max {
                 return Ok(Waited { used, step, idle_after: (step <= idle).then_some(since) });
             }
