@@ -29,7 +29,8 @@ use crate::tools::{Tool, Tools};
 /// Below the range of ports that the system gives to outgoing connections: a port in that range could be taken while
 /// its node is down, even by a connection to itself.
 const PORT_MIN: u16 = 18_000;
-const PORT_MAX: u16 = 30_000;
+/// The ports of `scripts/compat/check` begin here, and it runs beside the tests.
+const PORT_MAX: u16 = 28_000;
 /// Log lines that are shown of a node that ended by itself.
 const TAIL_LINES: usize = 15;
 /// Longest time for a node to stop when asked to.
