@@ -55,8 +55,17 @@ pub fn start(base: &'static str, also: impl Layer<Registry> + Send + Sync) -> Le
         .with_ansi(std::io::stderr().is_terminal())
         // Otherwise a line that does not fit on a full disk would be reported on standard error, which panics.
         .log_internal_errors(false);
-    tracing_subscriber::registry().with(filter.and_then(also)).with(stderr).init();
+    tracing_subscriber::registry().with(filtered(also, filter)).with(stderr).init();
     level
+}
+
+/// The filter must be the outer layer of the two. `tracing-subscriber` would otherwise ignore its highest level, and ask
+/// it at each pass of a disabled call site instead of once.
+fn filtered(
+    layer: impl Layer<Registry>,
+    filter: reload::Layer<EnvFilter, Registry>,
+) -> impl Layer<Registry> {
+    layer.and_then(filter)
 }
 
 /// Of two directives for one target, the later one wins.
@@ -132,7 +141,9 @@ impl Level {
 
 #[cfg(test)]
 mod tests {
-    use tracing::enabled;
+    use tracing::level_filters::LevelFilter;
+    use tracing::{Subscriber, enabled};
+    use tracing_subscriber::layer::Identity;
 
     use super::*;
 
@@ -145,6 +156,13 @@ mod tests {
             enabled!(target: "rowlock_node::run", tracing::Level::DEBUG),
             enabled!(target: "h2::codec", tracing::Level::DEBUG),
         ]
+    }
+
+    #[test]
+    fn subscriber_knows_the_highest_level_of_its_filter() {
+        let (filter, _level) = Level::new("", Some("warn".to_owned()));
+        let subscriber = tracing_subscriber::registry().with(filtered(Identity::new(), filter));
+        assert_eq!(Subscriber::max_level_hint(&subscriber), Some(LevelFilter::WARN));
     }
 
     #[tokio::test(start_paused = true)]
