@@ -33,7 +33,7 @@ use crate::store::Error;
 
 const MIB: u64 = 1 << 20;
 const INTERVAL: Duration = Duration::from_millis(50);
-/// A flush begins a new log, which has no preallocated space until the next check.
+/// A flush begins a new log, which has no preallocated space until the next check. So the thread looks for one this often.
 const FLUSHING_INTERVAL: Duration = Duration::from_millis(5);
 /// Checks between two listings of the store's files, and between two releases of ballast for other files.
 const ROUNDS_PER_SECOND: u64 = 20;
@@ -321,6 +321,11 @@ impl Monitor {
         self.usage
     }
 
+    /// Returns true if RocksDB has begun a log since the files were listed.
+    fn has_new_log(&self) -> bool {
+        Files::list(&self.dir).is_ok_and(|files| files.logs.last() != self.files.logs.last())
+    }
+
     /// Logs the first unexpected error. A full disk is expected, and so is a file that RocksDB has just deleted.
     fn report(&mut self, result: io::Result<()>) {
         if let Err(error) = result
@@ -475,11 +480,17 @@ impl Reserve {
         let usage = Arc::new(Mutex::new(monitor.round()));
         let (stop, stopped) = mpsc::channel();
         let published = Arc::clone(&usage);
+        let mut waited = Duration::ZERO;
         let run = move || loop {
             let pause = if monitor.flush.is_some() { FLUSHING_INTERVAL } else { INTERVAL };
             if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
+            waited += pause;
+            if waited < INTERVAL && !monitor.has_new_log() {
+                continue;
+            }
+            waited = Duration::ZERO;
             let usage = monitor.round();
             *published.lock().unwrap_or_else(PoisonError::into_inner) = usage;
         };
