@@ -1,11 +1,15 @@
 //! RocksDB as the storage engine: one database per node, shared by all groups.
 
 use std::fmt;
+use std::fs::OpenOptions;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc;
 use std::thread::JoinHandle;
 
+use nix::fcntl::OFlag;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
     BottommostLevelCompaction, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB,
@@ -30,7 +34,8 @@ const RATE_RANGE: i64 = 20;
 const RATE_PERIOD_US: i64 = 4_000;
 /// RocksDB's default: a compaction goes before a flush in one period of ten.
 const RATE_FAIRNESS: i32 = 10;
-/// Table files go to the disk in pieces of this size. A sync of the log would otherwise wait behind a whole file.
+/// Without direct I/O, table files go to the disk in pieces of this size. A sync of the log would otherwise wait behind
+/// a whole file. With direct I/O, a piece is what the rate allows in one period, and at most 1 MiB.
 const TABLE_BYTES_PER_SYNC: u64 = 256 << 10;
 /// Full memtables of a column family at which writes stop. With four or more, RocksDB would delay writes one earlier.
 const WRITE_BUFFERS_MAX: i32 = 3;
@@ -43,6 +48,10 @@ const STATE_BASE_BYTES: u64 = 1 << 30;
 const OP_BYTES_MAX: usize = 12;
 const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
 const KEEP_LOGS: &str = "avoid_flush_during_recovery=true";
+/// A memtable remembers where it put the last row of each group, and starts there to search the place of the next.
+const HINT_BY_GROUP: &str = "memtable_insert_with_hint_prefix_extractor=fixed:4";
+/// Size and alignment of the write that tests for direct I/O.
+const PROBE_BYTES: usize = 4096;
 const LOG_FILES_KEPT: usize = 4;
 /// RocksDB's default.
 const LEVELS: usize = 7;
@@ -123,7 +132,17 @@ impl fmt::Debug for RocksEngine {
     }
 }
 
-fn options(setup: Setup) -> Result<Options, Error> {
+/// Returns true if a file in `dir` can be written with direct I/O. The test file has no name, so a crash leaves nothing
+/// behind. Any failure, such as a full disk, counts as no: buffered writes work everywhere.
+fn can_write_directly(dir: &Path) -> bool {
+    let zeros = [0_u8; 2 * PROBE_BYTES];
+    let start = zeros.as_ptr().addr().wrapping_neg() % PROBE_BYTES;
+    let flags = OFlag::O_TMPFILE | OFlag::O_DIRECT;
+    let file = OpenOptions::new().write(true).custom_flags(flags.bits()).open(dir);
+    file.and_then(|mut file| file.write_all(&zeros[start..start + PROBE_BYTES])).is_ok()
+}
+
+fn options(dir: &Path, setup: Setup) -> Result<Options, Error> {
     let Setup { recovery, open_files_max, keeps_logs, .. } = setup;
     let mut options = Options::default();
     options.create_if_missing(true);
@@ -145,6 +164,8 @@ fn options(setup: Setup) -> Result<Options, Error> {
     options.set_keep_log_file_num(LOG_FILES_KEPT);
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(i32::MAX));
     options.set_bytes_per_sync(TABLE_BYTES_PER_SYNC);
+    // Most of a buffered flush goes into allocating page cache, for rows that are rarely read again.
+    options.set_use_direct_io_for_flush_and_compaction(can_write_directly(dir));
     // Only the raised limits leave the memtables room to grow while a flush is slowed down.
     if setup.caller_flushes {
         let rate_max = TABLE_BYTES_PER_S_MIN * RATE_RANGE;
@@ -158,8 +179,12 @@ fn options(setup: Setup) -> Result<Options, Error> {
     Ok(options.get_options_from_string(NO_PREALLOCATION)?)
 }
 
-fn space_options(space: Space, write_buffer_bytes: usize) -> Options {
+fn space_options(space: Space, write_buffer_bytes: usize) -> Result<Options, Error> {
     let mut options = Options::default();
+    // Each group appends its rows in the order of their keys.
+    if matches!(space, Space::Log | Space::Feed) {
+        options = options.get_options_from_string(HINT_BY_GROUP)?;
+    }
     options.set_write_buffer_size(write_buffer_bytes);
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
     options.set_level_zero_file_num_compaction_trigger(LEVEL_0_FILES);
@@ -178,7 +203,7 @@ fn space_options(space: Space, write_buffer_bytes: usize) -> Options {
             options.set_compression_per_level(&levels);
         }
     }
-    options
+    Ok(options)
 }
 
 pub(super) fn handle(db: &DB, space: Space) -> &ColumnFamily {
@@ -223,12 +248,12 @@ impl RocksEngine {
         if setup.recovery == Recovery::Checked {
             wal::check(dir)?;
         }
-        let spaces = Space::ALL.map(|space| {
-            let bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
-            let options = space_options(space, bytes);
-            ColumnFamilyDescriptor::new(space.name(), options)
-        });
-        let options = options(setup)?;
+        let bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
+        let mut spaces = Vec::new();
+        for space in Space::ALL {
+            spaces.push(ColumnFamilyDescriptor::new(space.name(), space_options(space, bytes)?));
+        }
+        let options = options(dir, setup)?;
         let db = Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?);
         scrub::check_table_lengths(&db)?;
         Ok(Self { db, write_buffer_bytes: setup.write_buffer_bytes as u64 })
@@ -406,5 +431,18 @@ impl View for RocksView {
 
     fn rows(&mut self, space: Space, range: &KeyRange, bytes_max: usize) -> Result<Rows, Error> {
         self.request(|answer| ViewRequest::Rows(space, range.clone(), bytes_max, answer))?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::can_write_directly;
+
+    #[test]
+    fn probe_for_direct_io_leaves_no_file_and_takes_an_error_as_no() {
+        let dir = tempfile::tempdir().unwrap();
+        can_write_directly(dir.path());
+        assert!(!can_write_directly(&dir.path().join("missing")));
+        assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 }
