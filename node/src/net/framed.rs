@@ -11,6 +11,7 @@
 //!   that have arrived.
 //! - The other side is dead or cut off, with its socket open: pings get no answer, and the connection ends. Silence is
 //!   counted in ticks, so a pause of this process counts as only one.
+//! - A message takes long on a slow link, and the client's ping waits behind it: the server pings while it arrives.
 
 use std::future::poll_fn;
 use std::io;
@@ -40,7 +41,7 @@ const TICK: Duration = Duration::from_millis(250);
 pub(super) enum Side {
     /// Pings after each silent tick.
     Client,
-    /// Answers pings.
+    /// Answers pings, and pings after each tick in which a part of a message arrived.
     Server,
 }
 
@@ -200,14 +201,17 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
             let why = "the node does not answer pings";
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, why)));
         }
-        self.owes_ping |= self.side == Side::Client && silent_ticks > 0;
+        self.owes_ping |= match self.side {
+            Side::Client => silent_ticks > 0,
+            Side::Server => silent_ticks == 0 && !self.incoming.is_empty(),
+        };
         Poll::Ready(Ok(()))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use futures_util::stream;
+    use futures_util::{FutureExt as _, stream};
     use rowlock_proto::v1::Frame;
     use tokio::io::{AsyncWriteExt as _, DuplexStream, duplex};
 
@@ -252,6 +256,26 @@ mod tests {
             ended = client.next(&mut sources.0) => panic!("{ended:?}"),
             ended = server.next(&mut sources.1) => panic!("{ended:?}"),
             () = tokio::time::sleep(100 * TICK) => {}
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn connection_lasts_while_a_message_arrives_slowly() {
+        let (mut client, mut server) = pair();
+        let sent = message(20 * SOCKET_BYTES);
+        let mut source = stream::iter([sent.clone()]).chain(stream::pending());
+        // The server is polled once a tick, and then reads no more than the socket holds.
+        let receive = async {
+            loop {
+                tokio::time::sleep(TICK).await;
+                if let Some(received) = server.next(&mut stream::pending()).now_or_never() {
+                    break received;
+                }
+            }
+        };
+        tokio::select! {
+            ended = client.next(&mut source) => panic!("{ended:?}"),
+            received = receive => assert!(received.unwrap() == Some(sent)),
         }
     }
 
