@@ -13,6 +13,7 @@ use std::time::Duration;
 use rowlock_client::types::{BookingId, BookingState, Change, ChangeKind, EventId, UserId};
 use tokio::time::Instant;
 
+use super::holds::Holds;
 use super::rules::Signals;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -49,16 +50,6 @@ impl Hour {
         let is_full = self.address_by_user.len().max(self.unpaid.len()) >= ENTRIES_MAX;
         is_full || self.began.elapsed() >= HOUR
     }
-}
-
-/// Current holds, with their users and events.
-type Holds = HashMap<BookingId, (UserId, EventId)>;
-
-fn record_hold(holds: &mut Holds, booking: BookingId, user: UserId, event: EventId) {
-    if holds.len() >= ENTRIES_MAX {
-        holds.clear();
-    }
-    holds.insert(booking, (user, event));
 }
 
 #[derive(Debug)]
@@ -99,18 +90,17 @@ impl Tracker {
         u32::try_from(users.len()).unwrap_or(u32::MAX)
     }
 
-    /// Handles changes from the feed of a shard. Each hold misses the processor's caches, and under one lock those
-    /// misses overlap.
+    /// Handles changes from the feed of a shard.
     pub(crate) fn observe(&self, changes: &[Change]) {
         let holds = &mut *self.holds.lock().unwrap_or_else(PoisonError::into_inner);
         for change in changes {
             match &change.kind {
                 ChangeKind::SeatsHeld { event, booking, user, .. } => {
-                    record_hold(holds, *booking, *user, *event);
+                    holds.insert(*booking, *user, *event);
                 }
                 ChangeKind::PlacesChanged { event, booking, state: BookingState::Held, .. } => {
                     if let Some(user) = change.principal {
-                        record_hold(holds, *booking, user, *event);
+                        holds.insert(*booking, user, *event);
                     }
                 }
                 ChangeKind::SeatsSold { booking, .. } => {
@@ -138,7 +128,7 @@ impl Tracker {
             BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => true,
             BookingState::Released | BookingState::Expired => false,
         };
-        let Some((user, event)) = holds.remove(&booking) else { return };
+        let Some((user, event)) = holds.remove(booking) else { return };
         let mut hour = self.current_hour();
         if let Some(at) = hour.address_by_user.get(&user).copied() {
             let (unpaid_there, paid_there) = hour.holds_by_address.entry(at).or_default();
