@@ -139,17 +139,19 @@ pub async fn client(caller: Caller, source: Source, after: After, shared: Arc<Sh
         };
         let answered = Instant::now();
         let took_us = u64::try_from((answered - began).as_micros()).unwrap_or(u64::MAX);
-        shared.seen().worst.record(answered, took_us);
-        if shared.keeps_answers {
-            shared.seen().answers.push(answered);
+        {
+            let mut seen = shared.seen();
+            seen.worst.record(answered, took_us);
+            if shared.keeps_answers {
+                seen.answers.push(answered);
+            }
+            if matches!(held, Held::Yes(_)) {
+                seen.ok += 1;
+                seen.latency_us.saturating_record(took_us);
+            }
         }
         match held {
             Held::Yes(won) => {
-                {
-                    let mut seen = shared.seen();
-                    seen.ok += 1;
-                    seen.latency_us.saturating_record(took_us);
-                }
                 follow(&caller, after, &won, &shared).await;
                 if after != After::Release {
                     wanted.gone(&won.seats);
