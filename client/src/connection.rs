@@ -19,7 +19,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::Stream;
 use prost::Message as _;
-use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{batch, v1};
 use rowlock_tls::Tls;
 use tokio::sync::Notify;
@@ -31,6 +30,8 @@ use tonic::transport::{Channel, Endpoint};
 pub(crate) use calls::Attempt;
 pub use calls::Broken;
 use calls::Calls;
+
+use crate::feed_codec::{EncodedBatch, FeedCodec, WATCH};
 
 /// Shortest time between two searches for calls past their deadlines, each of which reads all calls.
 const EXPIRY_PAUSE: Duration = Duration::from_millis(4);
@@ -188,9 +189,16 @@ impl Connection {
         Ok(Self { open: Open(shared), channel })
     }
 
-    /// For calls that have a stream of their own.
-    pub(crate) fn client(&self) -> InventoryClient<Channel> {
-        InventoryClient::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
+    /// Opens a feed, which has a stream of its own.
+    pub(crate) async fn watch(
+        &self,
+        request: v1::WatchRequest,
+    ) -> Result<tonic::Streaming<EncodedBatch>, Status> {
+        let grpc = tonic::client::Grpc::new(self.channel.clone());
+        let mut grpc = grpc.max_decoding_message_size(MESSAGE_BYTES_MAX);
+        grpc.ready().await.map_err(|error| Status::from_error(error.into()))?;
+        let (request, path) = (tonic::Request::new(request), PathAndQuery::from_static(WATCH));
+        Ok(grpc.server_streaming(request, path, FeedCodec).await?.into_inner())
     }
 
     /// One attempt of a call.

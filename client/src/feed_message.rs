@@ -6,7 +6,9 @@ use std::sync::Arc;
 use prost::Message as _;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change::Kind;
+use tonic::Status;
 
+use crate::feed_codec::EncodedBatch;
 use crate::types::{Change, ChangeKind, RequestKey, UserId, WatchBatch};
 use crate::wire::{Unreadable, decode};
 
@@ -24,12 +26,16 @@ pub(crate) struct FeedMessage {
 }
 
 impl FeedMessage {
-    /// Converts a message. With `keeps_encoded`, each change has its bytes.
-    pub(crate) fn new(wire: v1::WatchBatch, keeps_encoded: bool) -> Self {
-        let v1::WatchBatch { changes: all, revision, log_time_ms } = wire;
-        let last = all.last().map(|change| change.revision);
+    /// Converts a message. With `keeps_encoded`, each change has its bytes. Fails if one is not valid protobuf.
+    pub(crate) fn new(wire: EncodedBatch, keeps_encoded: bool) -> Result<Self, Status> {
+        let EncodedBatch { changes: all, revision, log_time_ms } = wire;
+        let mut last = None;
         let (mut changes, mut unreadable) = (Vec::with_capacity(all.len()), Vec::new());
-        for change in all {
+        for bytes in all {
+            // Decoded in place: a change is too large to move.
+            let mut change = v1::Change::default();
+            change.merge(bytes).map_err(|error| Status::internal(error.to_string()))?;
+            last = Some(change.revision);
             let (revision, encoded) =
                 (change.revision, keeps_encoded.then(|| change.encode_to_vec()));
             match read(change, encoded) {
@@ -37,7 +43,7 @@ impl FeedMessage {
                 Err(error) => unreadable.push((revision, error)),
             }
         }
-        Self { changes, unreadable, last, revision, log_time_ms }
+        Ok(Self { changes, unreadable, last, revision, log_time_ms })
     }
 }
 

@@ -90,6 +90,7 @@ pub mod consumers;
 pub mod doors;
 mod error;
 pub mod exchange;
+mod feed_codec;
 mod feed_message;
 mod freshness;
 mod guests;

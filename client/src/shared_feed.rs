@@ -164,7 +164,7 @@ impl Follower {
             return kept;
         }
         let convert = |wire| FeedMessage::new(wire, feed.key.keeps_encoded);
-        let read = reading.next().await.map(|wire| wire.map(convert));
+        let read = reading.next().await.and_then(|wire| wire.map(convert).transpose());
         {
             let mut kept = lock(&feed.kept);
             match read {

@@ -16,12 +16,13 @@ pub use tonic::Status;
 
 pub use crate::connection::Broken;
 use crate::connection::{Attempt, Connection};
+use crate::feed_codec::EncodedBatch;
 
 /// Future that a [`Transport`] returns.
 pub type Carried<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Change feed of a shard from one node. It lasts as long as the node and the connection to it.
-pub struct Feed(Pin<Box<dyn Stream<Item = Result<v1::WatchBatch, Status>> + Send>>);
+pub struct Feed(Pin<Box<dyn Stream<Item = Result<EncodedBatch, Status>> + Send>>);
 
 impl Debug for Feed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -34,11 +35,11 @@ impl Feed {
     pub fn new(
         batches: impl Stream<Item = Result<v1::WatchBatch, Status>> + Send + 'static,
     ) -> Self {
-        Self(Box::pin(batches))
+        Self(Box::pin(batches.map_ok(EncodedBatch::of)))
     }
 
     /// Returns the next batch; `None`: the node ended the feed. Safe to cancel.
-    pub(crate) async fn next(&mut self) -> Result<Option<v1::WatchBatch>, Status> {
+    pub(crate) async fn next(&mut self) -> Result<Option<EncodedBatch>, Status> {
         self.0.try_next().await
     }
 }
@@ -91,7 +92,8 @@ impl Link {
     pub(crate) async fn watch(&self, request: v1::WatchRequest) -> Result<Feed, Status> {
         match self {
             Self::Stream(connection) => {
-                Ok(Feed::new(connection.client().watch(request).await?.into_inner()))
+                let batches = connection.watch(request).await?;
+                Ok(Feed(Box::pin(batches)))
             }
             Self::Carried(transport, addr) => transport.watch(addr, request).await,
         }

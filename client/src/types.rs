@@ -175,8 +175,25 @@ pub struct Booking {
     pub confirmed_ms: u64,
     /// Why the last attempt failed; empty if it did not.
     pub decline_reason: String,
-    #[wire(flatten)]
+    #[wire(flatten, from = booking_extras)]
     pub extras: BookingExtras,
+}
+
+/// Skips the conversion for a booking without extras, such as a plain hold: it costs as much for empty fields.
+#[inline]
+fn booking_extras(booking: rowlock_proto::v1::Booking) -> Result<BookingExtras, Malformed> {
+    // Without `..`, so that a new field can't be forgotten.
+    let is_plain = matches!(&booking, rowlock_proto::v1::Booking {
+        booking: _, event: _, user: _, state: _, seats: _, prices: _, total: _, currency: _,
+        created_ms: _, expires_ms: _, payment_deadline_ms: _, attempt: _, intent: _,
+        confirmed_ms: _, decline_reason: _, desk: _, ledger: _,
+        extended: false, discount: 0, fees: 0, charged: 0,
+        money: None, waiter: None, refund_policy: None, buyer: None, risk: None,
+        areas, gone, numbers, refunds, tickets, voids, promotion, channel, types, taxes,
+    } if areas.is_empty() && gone.is_empty() && numbers.is_empty() && refunds.is_empty()
+        && tickets.is_empty() && voids.is_empty() && promotion.is_empty() && channel.is_empty()
+        && types.is_empty() && taxes.is_empty());
+    if is_plain { Ok(BookingExtras::default()) } else { BookingExtras::from_wire(booking) }
 }
 
 /// Fields that only some bookings have. Places are numbered from 0: the seats of the grant in order, then the places
