@@ -52,12 +52,12 @@ impl Counts {
         }
     }
 
-    pub(crate) fn record_answer(&mut self, answer: &v1::Answer) {
-        match &answer.body {
-            Some(v1::answer::Body::Reply(_)) => self.done += 1,
-            Some(v1::answer::Body::Refusal(_)) => self.refused += 1,
-            Some(v1::answer::Body::Result(_) | v1::answer::Body::Retry(_)) | None => {}
-        }
+    pub(crate) const fn record_reply(&mut self) {
+        self.done += 1;
+    }
+
+    pub(crate) const fn record_refusal(&mut self) {
+        self.refused += 1;
     }
 }
 

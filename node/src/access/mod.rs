@@ -28,7 +28,7 @@ use rowlock_tls::{Expiry, Role, Tls};
 use crate::config::Config;
 
 pub(crate) use authorize::AuthorizeLayer;
-pub(crate) use command_audit::CommandAudit;
+pub(crate) use command_audit::{CommandAudit, Counts};
 pub(crate) use incoming::incoming;
 pub(crate) use removed::{disconnect_removed, is_removal_of};
 pub(crate) use rowlock_proto::log::AUDIT;

@@ -91,7 +91,7 @@ fn write_returned(returned: &SeatsReturned, out: &mut Writer<'_>) {
 }
 
 /// Appends protobuf fields, given their numbers.
-struct Writer<'a>(&'a mut Vec<u8>);
+pub(super) struct Writer<'a>(pub(super) &'a mut Vec<u8>);
 
 impl Writer<'_> {
     #[inline]
@@ -104,7 +104,7 @@ impl Writer<'_> {
     }
 
     #[inline]
-    fn number(&mut self, field: u64, value: impl Into<u64>) {
+    pub(super) fn number(&mut self, field: u64, value: impl Into<u64>) {
         let value = value.into();
         if value != 0 {
             self.varint((field << 3) | VARINT);
@@ -112,7 +112,16 @@ impl Writer<'_> {
         }
     }
 
-    fn state(&mut self, field: u64, state: BookingState) {
+    /// Writes an `optional` field, in which 0 differs from no value.
+    #[inline]
+    pub(super) fn optional(&mut self, field: u64, value: Option<u32>) {
+        if let Some(value) = value {
+            self.varint((field << 3) | VARINT);
+            self.varint(value.into());
+        }
+    }
+
+    pub(super) fn state(&mut self, field: u64, state: BookingState) {
         self.number(field, IntoWire::<i32>::into_wire(state).unsigned_abs());
     }
 
@@ -126,22 +135,22 @@ impl Writer<'_> {
     }
 
     #[inline]
-    fn id(&mut self, field: u64, id: u128) {
+    pub(super) fn id(&mut self, field: u64, id: u128) {
         self.bytes(field, &id.to_be_bytes());
     }
 
-    fn text(&mut self, field: u64, text: &str) {
+    pub(super) fn text(&mut self, field: u64, text: &str) {
         self.bytes(field, text.as_bytes());
     }
 
     /// Writes a packed repeated field.
-    fn numbers(&mut self, field: u64, values: &[u32]) {
+    pub(super) fn numbers<T: Copy + Into<u64>>(&mut self, field: u64, values: &[T]) {
         if !values.is_empty() {
             self.delimited(field, |out| values.iter().for_each(|&value| out.varint(value.into())));
         }
     }
 
-    fn message(&mut self, field: u64, body: impl FnOnce(&mut Self)) {
+    pub(super) fn message(&mut self, field: u64, body: impl FnOnce(&mut Self)) {
         self.delimited(field, body);
     }
 

@@ -1,7 +1,7 @@
 //! `Inventory.Exchange`: a client's stream of calls, and the stream of their answers.
 //!
 //! The generated server would hold whole batches of decoded calls and answers. Here each call is decoded just before
-//! it is queued, and each answer is encoded as soon as it is converted: see [`rowlock_proto::batch`].
+//! it is queued, and each answer is encoded on its own: see [`rowlock_proto::batch`] and [`super::answer_bytes`].
 //!
 //! A call that is not valid protobuf ends the stream. The calls before it are still answered.
 
@@ -18,6 +18,7 @@ use tonic::codegen::http;
 use tonic::server::{Grpc, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
+use super::answer_bytes::answer_bytes;
 use super::inventory::{BoxStream, Intake, Service};
 use super::reply;
 use crate::access::CommandAudit;
@@ -49,7 +50,13 @@ impl StreamingService<batch::Incoming> for Exchange {
         let (connection, answers) = connection();
         let audit = CommandAudit::of(&request);
         tokio::spawn(read_calls(self.0.clone(), request.into_inner(), connection, audit.clone()));
-        let writer = AnswerWriter { answers, ready: Vec::new(), map: self.0.map.clone(), audit };
+        let writer = AnswerWriter {
+            answers,
+            ready: Vec::new(),
+            fields: Vec::new(),
+            map: self.0.map.clone(),
+            audit,
+        };
         let batches = stream::unfold(writer, |mut writer| async move {
             let batch = writer.next_batch().await?;
             Some((Ok(batch), writer))
@@ -107,6 +114,8 @@ struct AnswerWriter {
     answers: Answers,
     /// Answers that did not fit the last message.
     ready: Vec<Answer>,
+    /// Buffer for the encoded fields of one answer.
+    fields: Vec<u8>,
     map: CurrentMap,
     audit: Option<Arc<CommandAudit>>,
 }
@@ -115,18 +124,23 @@ impl AnswerWriter {
     /// Returns the answers that are ready, in one message of a bounded size. The proposer runs on this thread, so all
     /// answers of an entry are ready at once.
     async fn next_batch(&mut self) -> Option<batch::Outgoing> {
-        let Self { answers, ready, map, audit } = self;
+        let Self { answers, ready, fields, map, audit } = self;
         if ready.is_empty() && answers.take(ready, ANSWERS_PER_BATCH_MAX).await == 0 {
             return None;
         }
         let map = map.borrow();
         let mut counts = audit.as_deref().map(CommandAudit::for_answers);
         Some(take_fitting(ready, |answer, batch| {
-            let answer = reply::answer(answer, &map);
             if let Some(counts) = &mut counts {
-                counts.record_answer(&answer);
+                reply::count(&answer, counts);
             }
-            batch.push(&answer, &[]);
+            fields.clear();
+            if answer_bytes(&answer, fields) {
+                // `()` is the message without fields.
+                batch.push(&(), fields.as_slice());
+            } else {
+                batch.push(&reply::answer(answer, &map), &[]);
+            }
         }))
     }
 }

@@ -228,10 +228,10 @@ impl Inventory for Service {
         Intake::new(self, Instant::now()).take(call, bytes, AnswerTo::One(sender));
         // A call is dropped without an answer only after a failure, and its outcome is unknown.
         let answer = answer.await.map_err(|_| Status::internal("the call was dropped"))?;
-        let answer = reply::answer(answer, &self.map.borrow());
         if let Some(audit) = &audit {
-            audit.for_answers().record_answer(&answer);
+            reply::count(&answer, &mut audit.for_answers());
         }
+        let answer = reply::answer(answer, &self.map.borrow());
         Ok(Response::new(answer))
     }
 

@@ -3,6 +3,7 @@
 //! Owns: decoding and checking calls, and encoding answers. Commands, changes and replies derive their conversions in
 //! `rowlock_types`. Must not: decide anything about inventory or Raft. Wire types stop here.
 
+mod answer_bytes;
 mod backup;
 mod change_bytes;
 mod cluster;

@@ -11,6 +11,7 @@ use rowlock_proto::wire::IntoWire;
 use rowlock_raft_store::feed;
 use tonic::Status;
 
+use crate::access::Counts;
 use crate::group::{Answer, Body, Found, NO_LEADER_RETRY_MS, Position, Retry};
 use crate::meta::Map;
 
@@ -28,7 +29,16 @@ pub(super) fn answer(answer: Answer, map: &Map) -> v1::Answer {
     v1::Answer { id: answer.id, at: answer.at.map(position), body: Some(body) }
 }
 
-fn position(at: Position) -> v1::Position {
+/// Counts an answer to an operator for the audit log.
+pub(super) const fn count(answer: &Answer, counts: &mut Counts) {
+    match &answer.body {
+        Body::Reply(_) => counts.record_reply(),
+        Body::Refusal(_) => counts.record_refusal(),
+        Body::Found(_) | Body::Retry(_) => {}
+    }
+}
+
+pub(super) fn position(at: Position) -> v1::Position {
     v1::Position {
         shard: at.shard.0,
         term: at.term,

@@ -68,19 +68,19 @@ fn every_change_encodes_to_its_golden_wire_bytes() {
 }
 
 /// Numbers of every encoded length, and 0, which is left out.
-fn number() -> impl Strategy<Value = u64> {
+pub(crate) fn number() -> impl Strategy<Value = u64> {
     prop_oneof![1 => Just(0), 4 => (any::<u64>(), 0..64_u32).prop_map(|(bits, shift)| bits >> shift)]
 }
 
-fn small_number() -> impl Strategy<Value = u32> {
+pub(crate) fn small_number() -> impl Strategy<Value = u32> {
     prop_oneof![1 => Just(0), 4 => (any::<u32>(), 0..32_u32).prop_map(|(bits, shift)| bits >> shift)]
 }
 
-fn id() -> impl Strategy<Value = u128> {
+pub(crate) fn id() -> impl Strategy<Value = u128> {
     prop_oneof![1 => Just(0), 4 => any::<u128>()]
 }
 
-fn returned() -> impl Strategy<Value = SeatsReturned> {
+pub(crate) fn returned() -> impl Strategy<Value = SeatsReturned> {
     use BookingState::*;
     let states = vec![Held, Paying, Confirmed, Released, Expired, RefundDue, Refunded, Capturing];
     let seats = prop_oneof![vec(small_number(), 0..3), vec(small_number(), 0..70)];
