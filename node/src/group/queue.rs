@@ -99,7 +99,14 @@ impl<T> State<T> {
             }
         }
         self.counted -= counted;
-        into.extend(self.calls.drain(..count));
+        if into.is_empty() && count == self.calls.len() {
+            // Calls are large, so the two buffers are exchanged instead of copying them.
+            let empty = VecDeque::from(std::mem::take(into));
+            *into = Vec::from(std::mem::replace(&mut self.calls, empty));
+            into.shrink_to(KEPT_CAPACITY);
+        } else {
+            into.extend(self.calls.drain(..count));
+        }
         if self.calls.is_empty() {
             self.calls.shrink_to(KEPT_CAPACITY);
         }
