@@ -5,6 +5,7 @@
 //! 1/`KEYS_MAX` of the window's commands, so a busy event is never missed.
 
 use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -28,13 +29,41 @@ pub(crate) struct Busiest(Mutex<Windows>);
 struct Windows {
     /// Start of `current`.
     began: Instant,
-    current: HashMap<Share, u32>,
-    previous: HashMap<Share, u32>,
+    current: Counts,
+    previous: Counts,
+}
+
+type Counts = HashMap<Share, u32, BuildHasherDefault<WordHasher>>;
+
+/// Hashes with one multiplication a word, since commands for many events need a look-up each. It needs no secret key:
+/// a map has at most [`KEYS_MAX`] keys, which bounds the cost of ids that were chosen to collide.
+#[derive(Default)]
+struct WordHasher(u64);
+
+impl Hasher for WordHasher {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        for chunk in bytes.chunks(8) {
+            let mut word = [0; 8];
+            word[..chunk.len()].copy_from_slice(chunk);
+            let product = (self.0 ^ u64::from_le_bytes(word)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            // The low bits choose the bucket, but only the high bits of a product depend on the whole word.
+            self.0 = product ^ (product >> 32);
+        }
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
 }
 
 impl Busiest {
     pub(crate) fn new(now: Instant) -> Self {
-        Self(Mutex::new(Windows { began: now, current: HashMap::new(), previous: HashMap::new() }))
+        Self(Mutex::new(Windows {
+            began: now,
+            current: Counts::default(),
+            previous: Counts::default(),
+        }))
     }
 
     /// Counts the commands of one entry.
@@ -72,7 +101,7 @@ impl Busiest {
         let Windows { began, current, previous } = &mut *windows;
         let age = now.duration_since(*began);
         if age >= 2 * WINDOW {
-            (*began, *current, *previous) = (now, HashMap::new(), HashMap::new());
+            (*began, *current, *previous) = (now, Counts::default(), Counts::default());
         } else if age >= WINDOW {
             *began += WINDOW;
             std::mem::swap(current, previous);
@@ -82,7 +111,7 @@ impl Busiest {
     }
 }
 
-fn add(counts: &mut HashMap<Share, u32>, share: Share, mut commands: u32) {
+fn add(counts: &mut Counts, share: Share, mut commands: u32) {
     // A pass takes back as many counts as it visits, so its cost is constant for each command counted before.
     while commands > 0 && counts.len() >= KEYS_MAX && !counts.contains_key(&share) {
         commands -= 1;
