@@ -4,6 +4,8 @@
 //! Loading a sold-out event takes some 20 ms. Apply would load it under the group's lock, and stall the calls for all
 //! other events. So the leader loads the event first, and then proposes or answers. If the event has been evicted again
 //! by then, apply loads it: eviction never changes an answer.
+//!
+//! Queries for the head of an audit chain wait here too, since they always use the disk.
 
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_types::Subject;
@@ -72,9 +74,14 @@ impl<T> ColdQueue<T> {
         });
         // If the group has halted, no call is diverted: each fails in its next step.
         for call in cold.unwrap_or_default() {
-            if let Err(retry) = self.waiting.put(call) {
-                self.retries.count(retry, 1);
-            }
+            self.put(call);
+        }
+    }
+
+    /// Queues a call that needs the disk. If the queue is full, the call is answered with a retry.
+    pub(super) fn put(&self, call: Call<T>) {
+        if let Err(retry) = self.waiting.put(call) {
+            self.retries.count(retry, 1);
         }
     }
 }

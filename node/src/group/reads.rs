@@ -165,7 +165,7 @@ fn audit_head(
     Ok((revision, clock_ms, found))
 }
 
-/// Answers queries from the applied state of this replica. Those whose event is on disk are answered a little later.
+/// Answers queries from the applied state of this replica. Those that need the disk are answered a little later.
 pub(super) fn answer_all(
     handle: &StateHandle,
     shard: ShardId,
@@ -175,7 +175,12 @@ pub(super) fn answer_all(
 ) {
     cold_queue.divert(calls);
     for call in calls.drain(..) {
-        answer(handle, shard, staleness, call);
+        // An audit head flushes the state, which would stall Raft on this thread.
+        if matches!(call.body, Query::AuditHead(_)) {
+            cold_queue.put(call);
+        } else {
+            answer(handle, shard, staleness, call);
+        }
     }
 }
 
