@@ -37,8 +37,12 @@ mod run;
 /// Rows of version 1 do not record the command that caused each change.
 const VERSION_1: u8 = 1;
 const VERSION: u8 = 2;
-/// Number of flushed changes that stay in memory.
+/// Limits of the number of flushed changes that stay in memory. Between them, [`TAIL_AGE_MAX_MS`] decides.
+const TAIL_CHANGES_MIN: u64 = 1_024;
 const TAIL_CHANGES_MAX: u64 = 16_384;
+/// A watcher that keeps up is less than this behind the newest change. Keeping older changes would only make new ones
+/// take fresh memory.
+const TAIL_AGE_MAX_MS: u64 = 1_000;
 /// Maximum number of changes in one row on disk.
 const ROW_CHANGES_MAX: usize = 1_024;
 /// Maximum number of changes that one read returns.
@@ -141,8 +145,15 @@ impl Tail {
     /// releasing the lock, since that takes time.
     pub(crate) fn flushed(&mut self, revision: u64) -> Vec<Arc<Run>> {
         self.flushed = revision;
-        let removable = revision.saturating_sub(TAIL_CHANGES_MAX);
-        let is_old = |run: &Arc<Run>| run.last().is_some_and(|last| last.revision <= removable);
+        let newest_ms = self.runs.back().and_then(|run| run.last()).map_or(0, |last| last.time_ms);
+        // The time of changes never goes back, so the old runs are at the front.
+        let is_old = |run: &Arc<Run>| {
+            run.last().is_some_and(|last| {
+                let is_recent = newest_ms.saturating_sub(last.time_ms) <= TAIL_AGE_MAX_MS;
+                let kept = if is_recent { TAIL_CHANGES_MAX } else { TAIL_CHANGES_MIN };
+                last.revision <= revision.saturating_sub(kept)
+            })
+        };
         let count = self.runs.partition_point(is_old);
         let old: Vec<_> = self.runs.drain(..count).collect();
         self.base = old.last().and_then(|run| run.last()).map_or(self.base, |last| last.revision);

@@ -49,7 +49,8 @@ fn tail_returns_the_changes_after_a_revision() {
 fn tail_drops_only_flushed_changes() {
     let mut tail = Tail::at(0);
     for first in (0..3 * TAIL_CHANGES_MAX).step_by(64) {
-        tail.push(changes(first + 1..=first + 64));
+        let burst = changes(first + 1..=first + 64).into_iter();
+        tail.push(burst.map(|change| Change { time_ms: 0, ..change }).collect());
     }
     assert!(tail.after(0, 1).is_some(), "nothing is flushed, so all is there");
     let last = 3 * TAIL_CHANGES_MAX;
@@ -61,6 +62,17 @@ fn tail_drops_only_flushed_changes() {
     assert!(tail.after(0, 1).is_none());
     assert_eq!(after(&tail, last, 9).unwrap(), [last + 1]);
     assert_eq!(tail.unflushed().len(), 1);
+}
+
+#[test]
+fn tail_keeps_few_old_changes() {
+    let (mut tail, last) = (Tail::at(0), 8 * TAIL_CHANGES_MIN);
+    for first in (0..last).step_by(64) {
+        tail.push(changes(first + 1..=first + 64));
+    }
+    tail.flushed(last / 2);
+    assert_eq!(tail.base, last / 2 - TAIL_CHANGES_MIN);
+    assert_eq!(tail.unflushed().len() as u64 * 64, last / 2);
 }
 
 #[test]

@@ -134,9 +134,13 @@ impl State {
 
     /// Takes the feed changes made since the last call, in revision order.
     pub fn take_changes(&mut self) -> Vec<Change> {
-        // Preallocate, since the next entry will probably make about as many changes.
-        let next = Vec::with_capacity(self.outbox.changes.len());
-        std::mem::replace(&mut self.outbox.changes, next)
+        // The feed keeps the list for seconds, so it gets one without spare room. The outbox reuses its own, which is
+        // in the cache and seldom has to grow.
+        const ROOM_MAX: usize = 1_024;
+        let mut changes = Vec::with_capacity(self.outbox.changes.len());
+        changes.append(&mut self.outbox.changes);
+        self.outbox.changes.shrink_to(ROOM_MAX);
+        changes
     }
 
     /// Returns the number of records that [`Self::take_dirty`] would return.
