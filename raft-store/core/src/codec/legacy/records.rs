@@ -121,8 +121,8 @@ impl LifecycleRecord {
 pub struct BlockOfBookings;
 
 impl BlockOfBookings {
-    pub fn encode(bookings: &[Booking]) -> Vec<u8> {
-        encode(bookings.iter().map(V1).collect::<Vec<_>>(), bookings.len() * 112 + 8)
+    pub fn encode(bookings: &[&Booking]) -> Vec<u8> {
+        encode(bookings.iter().copied().map(V1).collect::<Vec<_>>(), bookings.len() * 112 + 8)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<Booking>, Error> {

@@ -1,7 +1,5 @@
 //! A record as it was at one moment, which can be encoded without the state.
 
-use std::sync::Arc;
-
 use rowlock_types::BookingTerms;
 
 use super::money;
@@ -9,8 +7,8 @@ use crate::codec::{BlockOfBookings, BlockOfExtras, BlockOfSeats, BlockOfTerms};
 use crate::seats::bookings::Block;
 use crate::seats::owners::Owners;
 
-/// A record that later commands don't change. Encode or drop it soon: a command that changes a block of bookings has to
-/// copy that block while it is captured.
+/// A record that later commands don't change. Encode or drop it soon: a command that changes a captured booking has to
+/// copy it and its neighbours.
 #[derive(Debug)]
 pub struct Captured(Content);
 
@@ -39,8 +37,8 @@ impl Captured {
         Self(Content::Owners(owners))
     }
 
-    pub(super) fn bookings(block: &Block, part: Part) -> Self {
-        Self(Content::Bookings(Arc::clone(block), part))
+    pub(super) fn bookings(block: Block, part: Part) -> Self {
+        Self(Content::Bookings(block, part))
     }
 
     /// Returns the record's bytes; `None` if there is nothing to store, and the row should be deleted.
@@ -52,17 +50,21 @@ impl Captured {
                 numbers.extend(owners.range(0..owners.len()));
                 numbers.iter().any(|&owner| owner != 0).then(|| BlockOfSeats::encode(&numbers))
             }
-            Content::Bookings(block, Part::Bookings) => Some(BlockOfBookings::encode(&block)),
+            Content::Bookings(block, Part::Bookings) => {
+                Some(BlockOfBookings::encode(&block.bookings()))
+            }
             Content::Bookings(block, Part::Terms) => {
-                let terms = block.iter().map(|booking| booking.terms);
+                let bookings = block.bookings();
+                let terms = bookings.iter().map(|booking| booking.terms);
                 let has_any = terms.clone().any(|terms| terms != BookingTerms::default());
                 has_any.then(|| BlockOfTerms::encode(terms))
             }
             Content::Bookings(block, Part::Extras) => {
-                let extras = block.iter().map(|booking| booking.extras.as_deref());
+                let bookings = block.bookings();
+                let extras = bookings.iter().map(|booking| booking.extras.as_deref());
                 extras.clone().any(|extras| extras.is_some()).then(|| BlockOfExtras::encode(extras))
             }
-            Content::Bookings(block, Part::Money) => money::encode(&block),
+            Content::Bookings(block, Part::Money) => money::encode(&block.bookings()),
         }
     }
 }

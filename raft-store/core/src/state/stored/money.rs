@@ -6,7 +6,7 @@ use crate::seats::booking::Booking;
 use crate::state::State;
 
 /// Encodes the money of a block of bookings; `None` if none of them has any.
-pub(crate) fn encode(bookings: &[Booking]) -> Option<Vec<u8>> {
+pub(crate) fn encode(bookings: &[&Booking]) -> Option<Vec<u8>> {
     let money = bookings.iter().map(|booking| booking.money.as_deref());
     money.clone().any(|money| money.is_some()).then(|| BlockOfMoney::encode(money))
 }
