@@ -7,6 +7,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::time::Duration;
 
 use anyhow::Context as _;
 
@@ -18,6 +19,8 @@ pub(crate) const PROGRAMS: [&str; 3] = ["rowctl", "rowlock-node", "rowlock-api"]
 pub(crate) const REPLICAS: &[&str] = &["rowlock-node", "postgres"];
 /// Longest time for one command, beside the time that it measures.
 const OVERHEAD_S_MAX: u64 = 600;
+/// Two seconds after its start, an API server reads all bookings once, to find open payments. That is no cost of a hold.
+const START_UP: Duration = Duration::from_millis(2_500);
 
 // Ports, from the first.
 const NODES: [u16; 3] = [0, 1, 2];
@@ -107,6 +110,7 @@ impl Site {
             let mut start = self.rowctl(&programs.join("rowctl"));
             start.args(["playground", "--detach", "--shards", shards]);
             run(start.args(["--grpc-port", &port(NODES[0]), "--http-port", &port(API)]))?;
+            std::thread::sleep(START_UP);
         } else {
             fs::create_dir(self.data.join("peers"))?;
             pids = run(self.peers("start").args([port(PRIMARY), port(PRIMARY + front)]))?;
