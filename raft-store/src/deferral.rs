@@ -1,9 +1,9 @@
 //! Lets a follower acknowledge an append before it applies the previous entry.
 //!
 //! Under load, the commit of an entry arrives with the next entry. Nobody waits for a follower's apply, but the leader
-//! waits for its acknowledgement, and the two need the same thread. So apply waits until the acknowledgement is sent.
-//! That is also when it least delays the groups that this node leads: a sync has just ended, so whatever they have
-//! queued for the disk needs a whole sync more. Tasks that are ready at that moment still run first.
+//! waits for its acknowledgement, and the two need the same thread. So an apply that would outlast the sync waits until
+//! the acknowledgement is sent. That is also when it least delays the groups that this node leads: a sync has just
+//! ended, so whatever they have queued for the disk needs a whole sync more. Tasks that are ready then still run first.
 //!
 //! Only the time of an apply changes. Reads are judged by the applied index, so none becomes stale. The code handles
 //! these cases:

@@ -3,7 +3,7 @@
 //! Invariants:
 //! - Entries are applied in the order of the log, each once; an answer is given after its entry was
 //!   applied.
-//! - A follower acknowledges an append before it applies the previous entry (`deferral.rs`).
+//! - A follower acknowledges an append before it applies the previous entry, if that is large (`deferral.rs`).
 //! - Nothing is written here: the state is written behind (`group.rs`). Only commands on evicted events wait for the
 //!   disk (`residency.rs`), and an entry that reaches a cut is flushed at once (`cut.rs`).
 //! - A panic in apply halts this group alone. Its state is not written any more, the panic's message is kept, readers
@@ -43,6 +43,9 @@ use crate::{audit, failpoint, feed, raft_bytes, repair, residency, snapshot};
 
 /// Size limit of the entries applied under one lock. The last entry may exceed it.
 const APPLY_BYTES_MAX: usize = 1 << 20;
+/// Entries below this size, about 300 holds, are applied while the next append is synced, and delay no acknowledgement.
+/// Deferring them would move that work to the moment at which the leader needs the processor.
+const DEFERRED_BYTES_MIN: usize = 16 << 10;
 
 /// This group stopped at an entry that it could not apply. Its log is intact: `rowctl log show` shows the entry.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -436,8 +439,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 bytes = 0;
             }
         }
+        // The simulation's entries are all small, and it must defer too.
+        let is_large = bytes >= DEFERRED_BYTES_MIN || self.group.syncer.is_manual();
         // A caller that waits for its answer has a responder.
-        if some.iter().all(|(_, responder)| responder.is_none())
+        if is_large
+            && some.iter().all(|(_, responder)| responder.is_none())
             && let Some((first, last)) = some.first().zip(some.last())
         {
             let (first, last) = (first.0.log_id.index, last.0.log_id.index);
