@@ -11,8 +11,8 @@ pub(crate) const ROUNDS_PER_INTERVAL: u32 = 4;
 const ROUNDS_MAX: u32 = 5 * ROUNDS_PER_INTERVAL;
 /// Most records of a small flush.
 const SMALL_RECORDS_MAX: usize = 256;
-/// Size of the entries at which a small flush begins: about 600 holds.
-const SMALL_BYTES_MIN: usize = 32 << 10;
+/// Size of the entries at which a small flush begins: about 1,200 holds.
+const SMALL_BYTES_MIN: usize = 64 << 10;
 /// A small flush also waits for this many bytes of entries for each record: about 20 holds.
 const SMALL_BYTES_PER_RECORD: usize = 1 << 10;
 /// Size of the entries at which every flush begins. It bounds the batch, and the replay after a restart.

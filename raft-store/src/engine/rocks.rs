@@ -28,7 +28,7 @@ const URGENT_FACTOR: u64 = 4;
 /// With [`Setup::caller_flushes`], RocksDB flushes by itself only at this many times the usual limits.
 const BACKSTOP_FACTOR: u8 = 16;
 /// Table files are written at this rate. While that is the bottleneck, RocksDB raises it by 5 % every hundred periods.
-const TABLE_BYTES_PER_S_MIN: i64 = 100 << 20;
+const TABLE_BYTES_PER_S_MIN: i64 = 32 << 20;
 /// Ratio of the highest rate of RocksDB's auto-tuned limiter to its lowest.
 const RATE_RANGE: i64 = 20;
 const RATE_PERIOD_US: i64 = 4_000;
