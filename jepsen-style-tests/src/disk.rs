@@ -20,7 +20,8 @@ const IMAGE_BYTES: u64 = 2 << 30;
 const BALLAST: &str = "ballast";
 /// Pieces of ballast, from coarse to fine.
 const BALLAST_BYTES: [u64; 5] = [1 << 30, 64 << 20, 4 << 20, 256 << 10, 4 << 10];
-const PIECES_MAX: usize = 400;
+/// Most pieces of one size. A node releases its reserve bit by bit, so the finest might not end, on a disk that is full.
+const PIECES_MAX: usize = 100;
 /// `EXT4_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`: nothing more reaches the image. It goes
 /// through perl, which every Debian has, since this workspace writes no unsafe code.
 const SHUTDOWN: &str = "open(my $d, '<', $ARGV[0]) or die $!; \
@@ -107,24 +108,17 @@ impl Disk {
     /// Takes all space that is left, also what was freed since the last call.
     pub fn fill(&self) -> Result<(), Error> {
         self.check_image()?;
-        let mut piece = 0;
+        let paths = (1_u32..).map(|piece| self.folder.join(format!("{BALLAST}-{piece}")));
+        let mut unused = paths.filter(|path| !path.exists());
         for bytes in BALLAST_BYTES {
             // Each size fills the space that was too small for the one before.
-            while piece < PIECES_MAX {
-                piece += 1;
-                let path = self.folder.join(format!("{BALLAST}-{piece}"));
-                if path.exists() {
-                    continue;
-                }
+            for path in unused.by_ref().take(PIECES_MAX) {
                 let taken = command("fallocate", &["-l", &bytes.to_string(), &text(&path)]);
                 if taken.is_err() {
                     fs::remove_file(path).ok();
                     break;
                 }
             }
-        }
-        if piece >= PIECES_MAX {
-            return Err(Error::Tool(format!("{} could not be filled", self.folder.display())));
         }
         Ok(())
     }

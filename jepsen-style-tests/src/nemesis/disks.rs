@@ -131,8 +131,9 @@ async fn await_disk_low(
 /// The node must go on and raise its alarm, also after a start on the full disk, and recover by itself.
 pub(super) async fn fill(cluster: &mut Cluster, aim: &Aim) -> Result<Vec<u64>, Error> {
     let node = aim.at(0);
-    cluster.disk(node)?.fill()?;
     let survived = async {
+        // If this fails halfway, the space must be given back too.
+        cluster.disk(node)?.fill()?;
         if let Some(status) = cluster.ends(node, aim.lasts).await? {
             return Err(Error::Found(format!("node {node} ended on a full disk: {status}")));
         }
