@@ -11,17 +11,17 @@ use rowlock_raft_store::keys::Space;
 
 use crate::machine;
 
-const SEEDS_MAX: u64 = 100;
+const SEEDS_MAX: u64 = 300;
 /// Seeds that revealed the rarer faults, and are tried first. A change of the plans moves them: the search then goes on
 /// with the other seeds, and prints the one to write here.
 const FIRST_SEEDS: &[(&str, u64)] = &[
     ("empty disk under an old id", 3),
-    ("late listing taken", 6),
-    ("members forgotten with a snapshot", 3),
+    ("late listing taken", 31),
+    ("members forgotten with a snapshot", 4),
     ("overtaken attempt obeyed", 12),
-    ("read not confirmed", 49),
-    ("vote behind an append", 12),
-    ("vote not awaited", 7),
+    ("read not confirmed", 137),
+    ("vote behind an append", 17),
+    ("vote not awaited", 64),
 ];
 /// Last byte of the keys of a vote and of an applied record.
 const VOTE: u8 = 1;
@@ -60,13 +60,12 @@ fn found(name: &str, kinds: &[Kind], who: Who, bug: Option<Bug>, sabotage: Optio
             Who::Shoppers(count) => plan.shoppers = count,
             Who::Upgrade => plan = plan.with_upgrade(seed),
         }
-        // Without the injected fault there must be no violation.
-        assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
-        let plan = Plan { sabotage, ..plan };
         fault_injection::inject(bug);
-        let outcome = simulate(seed, &plan);
+        let outcome = simulate(seed, &Plan { sabotage, ..plan.clone() });
         fault_injection::inject(None);
         if let Some(violation) = outcome.violations.first() {
+            // Without the injected fault there must be no violation.
+            assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
             let what: String = violation.what.chars().take(120).collect();
             println!("| {name} | {seed} | {} | {what}", violation.check);
             return;
