@@ -201,7 +201,6 @@ async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
     let add = v1::ChangeRequest { change: Some(add), from: None };
     members.change(add.clone()).await.unwrap();
     place.logged(&["audit", "a node's call", "node/2", "Members/Change", "done"]);
-    place.logged(&["connection up", "node=2", "framed=true"]);
     assert!(place.answers_frames(&issued).await);
 
     // Without the CA at hand, the certificate stays valid, and the nodes refuse it all the same.

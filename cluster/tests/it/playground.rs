@@ -10,6 +10,7 @@ use rowlock_client::types::{EventState, ShardId};
 use rowlock_client::{Client, Config, load_test};
 use serde_json::Value;
 
+use crate::node::logged;
 use crate::{ports, require_servers, rowctl};
 
 /// Longest wait for anything that works, even on a slow and busy machine.
@@ -104,6 +105,7 @@ fn a_playground_sells_each_seat_once_and_outlives_a_killed_leader() {
     let start = ["playground", "--apis", "0", "--shards", "4", "--grpc-port", &port, "--detach"];
     let started = json(&start, data);
     assert_eq!(started["nodes"].as_array().unwrap().len(), 3);
+    logged(&data.join("node-1.log"), &["connection up", "node=2", "framed=true"]);
     let again = rowctl(&[&start[..], &["--data", data.to_str().unwrap()]].concat());
     assert_eq!(again.status.code(), Some(2));
 
