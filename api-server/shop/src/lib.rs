@@ -17,6 +17,7 @@ mod events;
 mod extractors;
 mod guest;
 mod hall;
+mod hold;
 mod invitation;
 mod language;
 mod my_tickets;
@@ -56,7 +57,7 @@ pub fn router(app: &App) -> Router<App> {
         .route("/", get(events::list))
         .route("/events/{eventId}", get(event::show))
         .route("/events/{eventId}/hall/{hash}", get(hall::show))
-        .route("/events/{eventId}/hold", get(redirects::to_parent).merge(post(event::hold)))
+        .route("/events/{eventId}/hold", get(redirects::to_parent).merge(post(hold::submit)))
         .route("/events/{eventId}/queue", get(waiting_room::show))
         .route(
             "/events/{eventId}/queue/enter",
