@@ -1,14 +1,17 @@
-//! Several taxes on one price, and fees that free places don't pay.
+//! Several taxes on one price, and fees that free places or sales at the desk don't pay.
 
+use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::terms_command::Kind as Ask;
-use rowlock_proto::{EventId, RequestKey, UserId, v1};
+use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
 
+use crate::calls::booking;
 use crate::client::Client;
 use crate::error::Error;
+use crate::principal::Principal;
 use crate::terms::{EventTerms, Fee, Tax};
-use crate::types::Answered;
+use crate::types::{Answered, Booking};
 use crate::wire::{FromWire, IntoWire, UNEXPECTED, decode};
 
 /// Options of an event's taxes and fees, as ascending indexes into them. Later releases add fields.
@@ -56,6 +59,19 @@ impl Client {
         }
         let ask = v1::SetWaivableFees { event: event.into_wire(), fees: fees.into_wire(), waived };
         self.set_terms(event, Ask::SetWaivableFees(ask), principal, key).await
+    }
+
+    /// Takes all fees off a live hold that was made at the desk; its taxes stay. The caller must have checked that
+    /// `seller` may sell. Safe to repeat. Needs cluster version 2.
+    pub async fn waive_fees(
+        &self,
+        id: BookingId,
+        seller: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<Booking>, Error> {
+        let ask = Ask::WaiveFees(v1::WaiveFees { booking: id.into_wire() });
+        let kind = Kind::Terms(v1::TermsCommand { kind: Some(ask) });
+        self.write(id.slot(), Principal::seller(seller), key, kind, booking).await
     }
 
     /// Like [`Client::terms`], with the options of the taxes and fees.

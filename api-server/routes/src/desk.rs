@@ -12,6 +12,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::types::{Booking, DirectSale, Event, EventMoney};
+use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -104,6 +105,8 @@ pub(crate) struct DeskBooking {
     access_code: Option<String>,
     /// The buyer. Once the booking is sold, the tickets are sent to the buyer's email address.
     buyer: Option<NewBuyer>,
+    /// If true, the booking pays none of the event's fees, also after an exchange; taxes stay. Needs cluster version 2.
+    without_fees: Option<bool>,
 }
 
 /// Hold places at the desk.
@@ -125,7 +128,8 @@ pub(crate) struct DeskBooking {
         (status = 409, description = "seat-taken, not-enough-seats, not-together, event-state-conflict, \
             sale-paused, sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, ticket-type-expired, \
             single-seat-left, seat-kept, \
-            capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first"),
+            capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first, \
+            upgrade-not-finalized"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
 pub(crate) async fn hold(
@@ -158,11 +162,30 @@ pub(crate) async fn hold(
             None => Err(refused),
         }
     };
-    let held = with_metrics(&app, &caller, event, attempt).await?;
+    let mut held = with_metrics(&app, &caller, event, attempt).await?;
+    if new.without_fees == Some(true) {
+        held.value = Box::pin(waive_fees(&app, &held.value)).await?;
+    }
     if let Some(buyer) = buyer {
         buyers::set_on_new_hold(&app, &held, buyer).await?;
     }
     Ok(hold_response(&app, &caller, &held, &layout, None))
+}
+
+/// Takes the fees off a new hold. If the answer is unknown, a repeat of the request finds the hold and comes here again.
+async fn waive_fees(app: &App, held: &Booking) -> Result<Booking, Problem> {
+    match app.inventory.waive_fees(held.id, held.user, key::request_key()).await {
+        Ok(waived) => Ok(waived.value),
+        // A cluster before its upgrade refuses, but there is nothing to take off.
+        Err(Error::Refused(_)) if held.extras.fees == 0 => Ok(held.clone()),
+        Err(error) => {
+            if matches!(error, Error::Refused(_)) {
+                // If the release fails, the hold expires by itself.
+                drop(app.inventory.release(held.id, held.user, key::request_key()).await);
+            }
+            Err(Problem::from(error).after_side_effect())
+        }
+    }
 }
 
 /// Sell a hold without a payment provider.

@@ -46,7 +46,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         | Kind::ExtendHold { .. }
         | Kind::SetBuyer { .. }
         | Kind::NoteAccountAddress { .. }
-        | Kind::Terms(Terms::ApplyPromotion { .. })
+        | Kind::Terms(Terms::ApplyPromotion { .. } | Terms::WaiveFees { .. })
         | Kind::Waitlist(Waitlist::Accept { .. } | Waitlist::Leave { .. } | Waitlist::Set { .. })
         // Refunds.
         | Kind::RefundPlaces { .. }

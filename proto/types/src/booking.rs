@@ -20,6 +20,8 @@ pub struct BookingTerms {
     /// True if the booking was held at the desk for a customer. Its user is then the clerk, so it does not count
     /// towards that user's limits.
     pub desk: bool,
+    /// True if the desk waived the fees. The version of the fees still names the booking's taxes.
+    pub no_fees: bool,
 }
 
 /// Places in one area without seats.

@@ -234,6 +234,7 @@ commands! {
         206 "set-taxes" 16 => SetTaxes { event, taxes },
         312 "set-additional-taxes" 30 => SetAdditionalTaxes { event, taxes, additional } since V2,
         313 "set-waivable-fees" 31 => SetWaivableFees { event, fees, waived } since V2,
+        314 "waive-fees" 32 => WaiveFees { booking } since V2,
         208 "set-capacities" 17 => SetCapacities { event, capacities },
     }
 

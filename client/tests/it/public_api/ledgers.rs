@@ -50,6 +50,7 @@ functions! { Client:
         it: &Client, event: EventId, fees: Vec<terms::Fee>, waived: Vec<u32>, principal: UserId,
         key: RequestKey,
     ) -> Answer<()>;
+    async waive_fees(it: &Client, id: BookingId, seller: UserId, key: RequestKey) -> Answer<Booking>;
     async terms_with_price_rules(
         it: &Client, event: EventId, after_code: u32, limit: u32,
     ) -> Answer<(terms::EventTerms, terms::PriceRules)>;

@@ -128,6 +128,10 @@ pub enum TermsCommand {
         booking: BookingId,
         code: String,
     },
+    /// Takes all fees off a live hold that was made at the desk. Only the cluster itself may send this command.
+    WaiveFees {
+        booking: BookingId,
+    },
     /// Holds places with an access code.
     #[wire(from = crate::wire::hold_with_code)]
     Hold {
@@ -336,14 +340,16 @@ impl TermsCommand {
             | Self::ClosePromotion { event, .. }
             | Self::Hold { event, .. }
             | Self::HoldAtDesk { event, .. } => Subject::Event(*event),
-            Self::ApplyPromotion { booking, .. } => Subject::Booking(booking.locator()),
+            Self::ApplyPromotion { booking, .. } | Self::WaiveFees { booking } => {
+                Subject::Booking(booking.locator())
+            }
         }
     }
 
     /// Refuses a command that is invalid regardless of the state.
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
-            Self::SetLimits { .. } => Ok(()),
+            Self::SetLimits { .. } | Self::WaiveFees { .. } => Ok(()),
             Self::SetFees { fees, .. } => check_fees(fees),
             Self::SetWaivableFees { fees, waived, .. } => {
                 check_indexes("waived fees", waived, fees.len())?;

@@ -199,6 +199,10 @@ impl State {
             TermsCommand::ApplyPromotion { booking, code } => {
                 self.booking_context(found)?.apply_promotion(command.principal, *booking, code)
             }
+            TermsCommand::WaiveFees { booking } => {
+                check_seller(command.principal)?;
+                self.booking_context(found)?.waive_fees(*booking)
+            }
             TermsCommand::SetLimits { limits, .. } => {
                 self.event_context(found)?.change_terms_once(command, |it| it.set_limits(*limits))
             }

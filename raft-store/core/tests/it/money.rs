@@ -222,6 +222,39 @@ fn waived_fees_spare_only_free_places() {
 }
 
 #[test]
+fn desk_hold_with_waived_fees_keeps_its_taxes_and_pays_no_fee_in_an_exchange() {
+    let mut office = Office::at_version_1([5_000, 2_000]);
+    office.set(TermsCommand::SetFees { event: EVENT, fees: vec![fee(FeeKind::PerPlace(150))] });
+    office.set(TermsCommand::SetTaxes { event: EVENT, taxes: vec![tax("VAT", 25_000, true)] });
+    let online = office.hold(&[1]).booking;
+    let hold = |seat| {
+        let cart = Box::new(Cart { seats: vec![seat], ..Cart::default() });
+        let code = String::new();
+        CommandKind::Terms(TermsCommand::HoldAtDesk { event: EVENT, seller: ANNA, cart, code })
+    };
+    let waive = |booking| CommandKind::Terms(TermsCommand::WaiveFees { booking });
+    office.id = booking(office.ask(SYSTEM, hold(0))).booking;
+    let id = office.id;
+    assert_eq!(refusal(office.ask(SYSTEM, waive(id))).0, ErrorCode::UpgradeNotFinalized);
+    office.upgrade();
+    assert_eq!(refusal(office.ask(ANNA, waive(id))).0, ErrorCode::NotAllowed);
+    assert_eq!(refusal(office.ask(SYSTEM, waive(online))).0, ErrorCode::Invalid);
+
+    let held = booking(office.ask(SYSTEM, waive(id)));
+    assert_eq!((held.total, held.fees), (5_000, 0));
+    assert_eq!(lines(&held.taxes), [("VAT", 5_000, 1_000)]);
+    let sale = |amount| sale(Tender::Card, amount);
+    office.money(MoneyCommand::ConfirmDirect { booking: id, sale: sale(5_000) }).unwrap();
+    assert_eq!(booking(office.ask(SYSTEM, waive(id))).total, 5_000);
+    assert_eq!(refusal(office.exchange(&[0], &[2, 4], None)), (ErrorCode::ExchangeDearer, 5_000));
+
+    // A sale that has paid its fee keeps it.
+    let paid = booking(office.ask(SYSTEM, hold(6))).booking;
+    office.money(MoneyCommand::ConfirmDirect { booking: paid, sale: sale(5_150) }).unwrap();
+    assert_eq!(refusal(office.ask(SYSTEM, waive(paid))).0, ErrorCode::BookingStateConflict);
+}
+
+#[test]
 fn exchange_within_a_category_keeps_the_price_of_a_sale_before_the_upgrade() {
     let mut office = Office::at_version_1([5_000, 2_000]);
     office.hold(&[0]);

@@ -346,33 +346,36 @@ impl TermsRecord {
 }
 
 /// The terms of the bookings in one block, omitting bookings with default terms. Version 2 appends the positions of the
-/// bookings that were held at the desk.
+/// bookings that were held at the desk, and version 3 of those whose fees were waived.
 #[derive(Debug)]
 pub struct BlockOfTerms;
 
 impl BlockOfTerms {
     pub fn encode(terms: impl Iterator<Item = BookingTerms>) -> Vec<u8> {
-        let (mut all, mut at_desk) = (Vec::new(), Vec::new());
+        let (mut all, mut at_desk, mut waived) = (Vec::new(), Vec::new(), Vec::new());
         for (position, terms) in (0_u8..).zip(terms) {
-            let BookingTerms { fees, channel, code, promotion, desk } = terms;
+            let BookingTerms { fees, channel, code, promotion, desk, no_fees } = terms;
             if terms != BookingTerms::default() {
                 all.push((position, fees, channel, code, promotion));
             }
             at_desk.extend(desk.then_some(position));
+            waived.extend(no_fees.then_some(position));
         }
-        Writer::new(all, 512).list(&at_desk).finish()
+        Writer::new(all, 512).list(&at_desk).list(&waived).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u8, BookingTerms)>, Error> {
-        let (all, lists) = Reader::new::<Vec<_>>(bytes, 2)?;
-        let at_desk: Vec<u8> = lists.last_list()?;
+        let (all, mut lists) = Reader::new::<Vec<_>>(bytes, 3)?;
+        let at_desk: Vec<u8> = lists.list()?;
+        let waived: Vec<u8> = lists.last_list()?;
         let terms = |(position, fees, channel, code, promotion)| {
-            let desk = at_desk.contains(&position);
-            (position, BookingTerms { fees, channel, code, promotion, desk })
+            let (desk, no_fees) = (at_desk.contains(&position), waived.contains(&position));
+            (position, BookingTerms { fees, channel, code, promotion, desk, no_fees })
         };
         let all: Vec<(u8, BookingTerms)> = all.into_iter().map(terms).collect();
         let known = all.iter().filter(|(_, terms)| terms.desk).map(|(position, _)| position);
-        if known.eq(&at_desk) { Ok(all) } else { Err(Error::Meaning) }
+        let without = all.iter().filter(|(_, terms)| terms.no_fees).map(|(position, _)| position);
+        if known.eq(&at_desk) && without.eq(&waived) { Ok(all) } else { Err(Error::Meaning) }
     }
 }
 

@@ -156,7 +156,7 @@ impl Tariff<'_> {
 
 impl Terms {
     pub(super) fn tariff(&self, under: BookingTerms, currency: [u8; 3]) -> Tariff<'_> {
-        let version = usize::from(under.fees).checked_sub(1);
+        let version = usize::from(under.fees).checked_sub(1).filter(|_| !under.no_fees);
         Tariff {
             promotion: self.promotion(under.promotion),
             fees: version.and_then(|version| self.fees.get(version)).map_or(&[][..], Vec::as_slice),

@@ -335,6 +335,27 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
+    /// Takes the fees off a desk hold. A repeat changes nothing, whatever became of the hold.
+    pub(crate) fn waive_fees(&mut self, id: BookingId) -> Answer {
+        let booking = self.event.find_booking(id)?;
+        if !booking.terms.desk {
+            return Err(invalid("only a hold that was made at the desk can have its fees waived"));
+        }
+        // Version 0 has no fees.
+        if booking.terms.no_fees || booking.terms.fees == 0 {
+            return self.booking_answer(id);
+        }
+        self.check_live_hold(booking)?;
+        let no = booking.terms.promotion;
+        let code = self.event.promotion_of(booking).map(|it| it.code.clone()).unwrap_or_default();
+        if let Some(booking) = self.event.booking_mut(id.locator().seq()) {
+            booking.terms.no_fees = true;
+        }
+        // The price changes as with a new promotion: a payment intent is void, and readers of the feed are told.
+        self.put_promotion(id, no, &code);
+        self.booking_answer(id)
+    }
+
     /// Prices the booking with promotion `no` from now on. Number 0 removes the promotion.
     fn put_promotion(&mut self, id: BookingId, no: u16, code: &str) {
         let seq = id.locator().seq();

@@ -377,6 +377,7 @@ fn terms(f: Fill) -> Named<TermsCommand> {
         AddPromotion { event: f.at(1), promotion } for promotion in promotions(f),
         ClosePromotion { event: f.at(1), code: f.at(2) },
         ApplyPromotion { booking: f.at(1), code: f.at(2) },
+        WaiveFees { booking: f.at(1) },
         // An empty code is invalid here: with ticket types, the log would read it as `HoldCart`.
         Hold {
             event: f.at(1), cart: Box::new(cart), code: Fill::Distinct.at(2)
