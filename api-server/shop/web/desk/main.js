@@ -4,7 +4,7 @@ import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import * as session from "../shared/session.js";
 import { t } from "../shared/texts.js";
-import { dialog, languages } from "../shared/ui.js";
+import { dialog, languages, mayLeave } from "../shared/ui.js";
 import { signInForm, takeToken } from "./sign-in.js";
 import { personName, who } from "./who.js";
 
@@ -40,7 +40,7 @@ const network = el("p.network", { role: "status", hidden: true });
 const main = el("main.page", { id: "main", tabindex: "-1" });
 const links = el("nav.places", { "aria-label": t("Desk") });
 const account = el("div.account");
-const search = el("input", { type: "search", name: "q", placeholder: t("Name, email or booking"), "aria-label": t("Find an order"), autocomplete: "off" });
+const search = el("input", { type: "search", name: "q", placeholder: t("Name, email or order"), "aria-label": t("Find an order"), autocomplete: "off" });
 const header = el(
   "header.top",
   el("a.brand", { href: "#/" }, el("img", { src: new URL("../shared/icon.svg", import.meta.url).href, alt: "", width: 26, height: 26 }), el("span", "Rowlock")),
@@ -72,8 +72,18 @@ function wanted() {
 }
 
 let shown = new AbortController();
+/** Address of the page that is shown. */
+let address = location.href;
+
+/** Follows a change of the address, unless the user wants to stay with their unsaved work. */
+async function go({ newURL }) {
+  // A page that reloads itself makes an event without an address.
+  if (!newURL || (await mayLeave())) return show();
+  history.pushState(null, "", address);
+}
 
 async function show() {
+  address = location.href;
   shown.abort();
   const { signal } = (shown = new AbortController());
   await takeToken();
@@ -121,6 +131,7 @@ const failed = (problem) =>
   );
 
 async function leave() {
+  if (!(await mayLeave())) return;
   await api.post("/auth/logout").catch(() => {});
   session.end();
   location.hash = "#/";
@@ -159,5 +170,5 @@ session.onChange(() => {
   if (now !== last && !asking) show();
   last = now;
 });
-addEventListener("hashchange", show);
+addEventListener("hashchange", go);
 show();

@@ -61,19 +61,32 @@ function wrong(input) {
 /**
  * A form. `send(values, form)` gets the values by field name, and may throw a problem: it is shown beside the field
  * that it names, or above the button. With a `draft`, typed values are kept until they are sent, even if the page is
- * closed.
+ * closed. With `guard`, the user is asked before leaving changes behind, which count as saved once `send` returns
+ * anything but false. With `sticky`, the button stays in view on a long page.
  */
-export function form({ send, action, draft, main = true, kind = "", cancel }, ...children) {
+export function form({ send, action, draft, main = true, kind = "", cancel, guard = false, sticky = false }, ...children) {
   const notice = el("div.notice.danger", { role: "alert", hidden: true });
   const button = el(`button${main ? ".main" : ""}${kind && `.${kind}`}`, { type: "submit" }, action);
-  const foot = el("div.line", button, cancel && el("button", { type: "button", onclick: cancel }, t("Cancel")));
-  const it = el("form.stack", { novalidate: true }, children, notice, foot);
+  const unsaved = guard && el("span.small.unsaved", { role: "status" });
+  const foot = el("div.line", button, cancel && el("button", { type: "button", onclick: cancel }, t("Cancel")), unsaved);
+  const it = el("form.stack", { novalidate: true }, children, sticky ? el("div.stack.tight.save-bar", notice, foot) : [notice, foot]);
   const inputs = () => [...it.elements].filter((input) => input.name);
   const clear = () => inputs().forEach((input) => complain(input, ""));
   const show = (text) => {
     fill(notice, text);
     notice.hidden = !text;
   };
+  const snapshot = () => JSON.stringify([...new FormData(it)].map(([name, value]) => [name, value.name ?? value]));
+  let saved = snapshot();
+  const showUnsaved = () => {
+    const text = snapshot() === saved ? "" : t("Unsaved changes");
+    if (guard && unsaved.textContent !== text) unsaved.textContent = text;
+  };
+  if (guard) {
+    guardUnsaved(it, () => snapshot() !== saved);
+    // A click may add or remove fields.
+    ["input", "change", "click"].forEach((type) => it.addEventListener(type, showUnsaved));
+  }
   it.addEventListener("input", ({ target }) => {
     if (target.getAttribute("aria-invalid") && !wrong(target)) complain(target, "");
     if (draft) keepDraft(draft, inputs());
@@ -88,7 +101,10 @@ export function form({ send, action, draft, main = true, kind = "", cancel }, ..
     if (bad.length > 0) return bad[0].focus();
     button.setAttribute("aria-busy", "true");
     try {
-      await send(Object.fromEntries(new FormData(it)), it);
+      const sent = snapshot();
+      if ((await send(Object.fromEntries(new FormData(it)), it)) === false) return;
+      saved = sent;
+      showUnsaved();
       if (draft) sessionStorage.removeItem(KEPT + draft);
     } catch (problem) {
       if (problem.status === undefined) console.error(problem);
@@ -107,6 +123,26 @@ export function form({ send, action, draft, main = true, kind = "", cancel }, ..
   if (draft) restoreDraft(draft, inputs());
   return it;
 }
+
+/** Parts of the page that may have unsaved work, with the function that says so. */
+const guarded = new Map();
+
+/** Has the user asked before they leave, for as long as `element` is on the page and `isUnsaved()` returns true. */
+export function guardUnsaved(element, isUnsaved) {
+  guarded.set(element, isUnsaved);
+}
+
+const hasUnsaved = () => [...guarded].some(([element, isUnsaved]) => element.isConnected && isUnsaved());
+
+/** Returns true if the page may be replaced: nothing is unsaved, or the user gives it up. */
+export async function mayLeave() {
+  const text = t("Your changes on this page aren't saved yet.");
+  if (hasUnsaved() && !(await ask(t("Leave without saving?"), text, { action: t("Discard changes"), danger: true, keep: t("Keep editing") }))) return false;
+  guarded.clear();
+  return true;
+}
+
+addEventListener("beforeunload", (event) => hasUnsaved() && event.preventDefault());
 
 const isSecret = (input) => input.type === "password" || input.type === "file";
 
