@@ -44,6 +44,7 @@ pub(crate) enum Query {
     HasSeatMap(SeatMapHash),
     Booking(BookingId),
     BookingByLocator(BookingLocator),
+    ReturnQuote(BookingId, Vec<u32>),
     Bookings {
         event: EventId,
         after_seq: u32,
@@ -228,6 +229,10 @@ pub(crate) enum Found {
     },
     Memberships(Vec<OrganisationId>),
     Receipts(Vec<Paper>),
+    ReturnQuote {
+        amount: u64,
+        fee: u64,
+    },
     BuyerRules(BuyerRules),
     Risk(Box<RiskView>),
     /// Each number with the position of its receipt in the booking.
@@ -259,7 +264,7 @@ impl Query {
             | Self::Terms { event, .. }
             | Self::Waiter { event, .. }
             | Self::Waiters { event, .. } => Some(Subject::Event(*event)),
-            Self::Booking(booking) | Self::Receipts(booking) => {
+            Self::Booking(booking) | Self::Receipts(booking) | Self::ReturnQuote(booking, _) => {
                 Some(Subject::Booking(booking.locator()))
             }
             Self::BookingByLocator(locator) => Some(Subject::Booking(*locator)),
@@ -338,6 +343,10 @@ impl Query {
             Self::BookingsById(ids) => {
                 let bookings = ids.iter().filter_map(|&id| state.booking(id)).collect();
                 Ok(Found::Bookings { bookings, more: false })
+            }
+            Self::ReturnQuote(id, places) => {
+                let (amount, fee) = state.quote_return(id, &places)?;
+                Ok(Found::ReturnQuote { amount, fee })
             }
             Self::Account(user) => Ok(Found::Account(state.account(user))),
             Self::Organisation(id) => {

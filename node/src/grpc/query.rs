@@ -75,6 +75,10 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
             }
             Query::Visits(field("event", wire.event)?, field("bookings", wire.bookings)?)
         }
+        Kind::QuoteReturn(wire) if wire.places.len() > PAGE_MAX as usize => {
+            return Err(malformed("too many places"));
+        }
+        Kind::QuoteReturn(wire) => Query::ReturnQuote(field("booking", wire.booking)?, wire.places),
         Kind::GetEventMoney(wire) => Query::Revenue(field("event", wire.event)?),
         Kind::ListImportedOrders(v1::ListImportedOrders { event, after_seq, until_seq }) => {
             Query::ImportedOrders { event: field("event", event)?, after_seq, until_seq }

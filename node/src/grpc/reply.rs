@@ -103,6 +103,7 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::QueuePlace(it) => Kind::QueuePlace(it.into_wire()),
         Found::BuyerRules(it) => Kind::BuyerRules(it.into_wire()),
         Found::Risk(it) => Kind::Risk(it.into_wire()),
+        Found::ReturnQuote { amount, fee } => Kind::ReturnQuote(v1::ReturnQuote { amount, fee }),
         Found::Stats(it) => Kind::Stats(it.into_wire()),
         Found::ClusterVersion(number) => Kind::ClusterVersion(number),
         Found::UserList(it) => Kind::UserList(it.into_wire()),

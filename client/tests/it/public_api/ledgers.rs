@@ -9,6 +9,7 @@ implements! {
     ledger::Payout: [Data, Copy];
     ledger::Share: [Data];
     refunds::BookingRefund: [Data, Default];
+    returns::ReturnQuote: [Data, Copy];
     terms::PriceRules: [Data, Default];
 }
 
@@ -23,6 +24,7 @@ public_fields! {
         places: Vec<u32>, seats: Vec<u32>, reason: String, block: bool, include_used: bool, amount: u64,
         paid: Option<(money::Tender, String)>,
     }
+    returns::ReturnQuote { amount: u64, fee: u64 }
     terms::PriceRules { additional_taxes: Vec<u32>, waived_fees: Vec<u32> }
 }
 
@@ -38,6 +40,7 @@ functions! { Client:
     async refund_booking(
         it: &Client, id: BookingId, order: refunds::BookingRefund, principal: Principal, key: RequestKey,
     ) -> Answer<RefundDecided>;
+    async quote_return(it: &Client, id: BookingId, places: &[u32]) -> Answer<returns::ReturnQuote>;
     async settle_at_desk(
         it: &Client, id: BookingId, refund: u32, paid: (money::Tender, String), principal: Principal,
         key: RequestKey,

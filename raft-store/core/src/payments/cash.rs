@@ -22,7 +22,7 @@ impl Event {
     }
 
     /// Returns the fee for returning `places` places of the booking, whose price is `price`.
-    pub(super) fn return_fee(
+    pub(crate) fn return_fee(
         &self,
         booking: &Booking,
         policy: RefundPolicy,

@@ -103,6 +103,15 @@ impl State {
         Some(booking.money.as_ref().map(|money| money.documents.clone()).unwrap_or_default())
     }
 
+    /// Returns the refund and the fee that a return of these places would come to. No places stand for all.
+    pub fn quote_return(&self, id: BookingId, places: &[u32]) -> Result<(u64, u64), ErrorCode> {
+        let (event, booking) = self.find_booking(id).ok_or(ErrorCode::BookingNotFound)?;
+        let policy = event.refund_policy_of(booking).ok_or(ErrorCode::NotReturnable)?;
+        let going = event.places_to_refund(booking, places, &[]).map_err(|it| it.code)?;
+        let fee = event.return_fee(booking, policy, going.price, going.numbers.len());
+        Ok((going.price - fee, fee))
+    }
+
     /// Returns an event's revenue totals.
     pub fn revenue(&self, id: EventId) -> Option<Revenue> {
         self.events.get(&id).map(|event| event.revenue)
