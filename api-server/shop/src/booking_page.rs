@@ -3,8 +3,6 @@
 use api_app::app::App;
 use api_app::auth::orders;
 use api_app::http::Caller;
-use api_app::layout::Layout;
-use api_app::receipts::{Subject, subjects};
 use api_app::seller::Seller;
 use api_app::{access, bill, find};
 use api_base::i18n::t;
@@ -13,14 +11,13 @@ use api_base::problem::Problem;
 use api_base::ticket_days::DaysByType;
 use api_base::time;
 use api_routes::booking_view::remaining_s;
-use api_routes::tickets::ticket_views;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{Booking, BookingState, Event, EventState};
+use rowlock_client::types::{Booking, BookingState, Event};
 
 use crate::template::{self, Notice};
 use crate::visitor::Visitor;
-use crate::{card_form, checkout, order_summary, returns};
+use crate::{card_form, checkout, order_page, order_summary, returns};
 
 pub(crate) async fn render(
     app: &App,
@@ -31,6 +28,9 @@ pub(crate) async fn render(
 ) -> Result<Response, Problem> {
     let found = access::own_order(app, id, caller).await?;
     let booking = &found.value.booking;
+    if booking.state.was_paid() {
+        return Box::pin(order_page::render(app, visitor, caller, &found.value, notice)).await;
+    }
     let event = app.inventory.event(booking.event).await?.value;
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
@@ -42,7 +42,6 @@ pub(crate) async fn render(
     let cards = (booking.total != 0)
         .then(|| app.provider.card_form(booking.total, &booking.currency))
         .flatten();
-    let receipts = || receipt_links(app, booking, &event);
     let (title, content) = match booking.state {
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
             let needs_buyer = caller.order.is_some() && orders::buyer_email(booking).is_none();
@@ -60,57 +59,21 @@ pub(crate) async fn render(
             };
             (t!("Checkout"), render_checkout(app, visitor, (booking, &event), (&order, &payment)))
         }
-        BookingState::Confirmed => {
-            let is_desk = caller.order.is_some() && orders::is_changed_at_desk(&found.value);
-            let returns =
-                (!is_desk).then(|| returns::return_form(visitor, booking, &event, &layout));
-            let content = html! {
-                (render_tickets(app, booking, &layout, &head))
-                section.card.narrow.stack {
-                    h2 { (t!("Your booking")) }
-                    (bill)
-                    (returns::refund_lines(booking))
-                    div.line { (receipts()) }
-                }
-                @if let Some(returns) = returns { (returns) }
-            };
-            (t!("Your tickets"), content)
-        }
         BookingState::Released => {
             (t!("Given back"), ended_card(t!("You gave these seats back."), &event))
         }
-        BookingState::Expired => {
+        // Paid orders have their own page, above.
+        BookingState::Expired
+        | BookingState::Confirmed
+        | BookingState::RefundDue
+        | BookingState::Refunded => {
             let text = t!("The time for these seats is over; nothing was charged.");
             (t!("Time is over"), ended_card(text, &event))
-        }
-        BookingState::RefundDue => {
-            let text = t!("The payment came too late and is given back.");
-            (t!("Refunded"), ended_card(text, &event))
-        }
-        BookingState::Refunded if event.state == EventState::Cancelled => {
-            (t!("Cancelled"), cancelled_card(booking, &event, &receipts()))
-        }
-        BookingState::Refunded => {
-            let content = html! {
-                (ended_card(t!("These tickets were refunded."), &event))
-                div.line.narrow { (receipts()) }
-            };
-            (t!("Refunded"), content)
         }
     };
     let content = html! {
         (template::optional_notice(notice))
         (content)
-        @if booking.state.was_paid() {
-            p.line.narrow.small {
-                @if booking.state == BookingState::Confirmed {
-                    a href={ "/bookings/" (booking.id) "/new-codes" } { (t!("Get new codes")) }
-                }
-                @if caller.order.is_some() {
-                    a href={ "/bookings/" (booking.id) "/data" } { (t!("Your data")) }
-                }
-            }
-        }
     };
     let mut page = template::page(visitor, Notice::status_of(notice), title, &content);
     visitor.update_hold_cookie(&mut page, booking);
@@ -176,77 +139,6 @@ fn promotion_form(visitor: &Visitor, booking: &Booking) -> Markup {
             }
         }
     }
-}
-
-/// Links to the receipt and the credit notes, if there are any.
-fn receipt_links(app: &App, booking: &Booking, event: &Event) -> Markup {
-    let text = |subject| match subject {
-        Subject::Sale => t!("Receipt (PDF)"),
-        Subject::Payment(_) => t!("Receipt for the difference (PDF)"),
-        Subject::Refund(_) => t!("Credit note (PDF)"),
-    };
-    html! {
-        @for subject in subjects(app, booking, event) {
-            a.button href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (text(subject)) }
-        }
-    }
-}
-
-fn render_tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Markup {
-    let path = format!("/bookings/{}", booking.id);
-    let views = ticket_views(app, booking, layout);
-    html! {
-        section.card.narrow.stack {
-            h1 { (t!("Your tickets")) }
-            p {
-                (t!("Thank you. Booking ")) strong.nowrap { (booking.id.reference()) } (t!(" is confirmed."))
-                @if let Some(email) = orders::buyer_email(booking) {
-                    " " (t!("The tickets are on their way to {0}, too.", email))
-                }
-            }
-            (head)
-            @if views.iter().any(|view| view.qr_code.is_some()) {
-                p.notice { (t!("Show these codes at the door, on your phone or on paper.")) }
-            }
-            div.line {
-                a.button href={ (path) "/tickets.pdf" } { (t!("Print (PDF)")) }
-                a.button href={ (path) "/tickets.pdf?paper=phone" } { (t!("Phone (PDF)")) }
-                a.button href={ (path) "/visit.ics" } { (t!("Add to calendar")) }
-            }
-        }
-        ul.plain.tickets {
-            @for view in &views {
-                li.ticket {
-                    @if let Some(code) = &view.qr_code {
-                        img src=(code) alt=(t!("Code of the ticket for {0}", view.seat.display_text())) width="220" height="220";
-                    }
-                    div {
-                        @if view.test { p.test { "TEST" } }
-                        p.strong { (view.seat.section) }
-                        @if !view.seat.row.is_empty() {
-                            p { (t!("Row {0} · Seat {1}", view.seat.row, view.seat.seat_number)) }
-                        }
-                        @if view.qr_code.is_some() {
-                            p { a href={ "/tickets/" (view.ticket_id) } { (t!("View ticket")) } }
-                        } @else {
-                            p { (t!("You passed this ticket on.")) }
-                        }
-                    }
-                }
-            }
-        }
-    }
-}
-
-fn cancelled_card(booking: &Booking, event: &Event, receipts: &Markup) -> Markup {
-    let content = html! {
-        p { (t!("This event was cancelled, and your tickets were refunded.")) }
-        div.line {
-            a.button href={ "/bookings/" (booking.id) "/visit.ics" } { (t!("Update your calendar")) }
-            (receipts)
-        }
-    };
-    template::card(&event.spec.name, &content)
 }
 
 fn ended_card(text: &str, event: &Event) -> Markup {

@@ -22,6 +22,7 @@ mod invitation;
 mod language;
 mod my_tickets;
 mod new_codes;
+mod order_page;
 mod order_summary;
 mod payment;
 mod payment_return;
