@@ -1,9 +1,12 @@
 //! Terms of sale of an event: limits, fees, taxes, ticket types, promotions, channels and refund policies.
 
 mod command;
+mod price;
+mod tax;
 mod view;
 
 pub use self::command::*;
+pub use self::price::{Price, Priced, Tariff, signed};
 pub use self::view::*;
 use crate::wire::{FromWire, IntoWire};
 

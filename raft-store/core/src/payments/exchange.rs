@@ -23,7 +23,7 @@ use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
-use rowlock_types::terms::TaxLine;
+use rowlock_types::terms::{TaxLine, signed};
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM,
     Tender, Ticket, duplicates, invalid,
@@ -32,7 +32,6 @@ use rowlock_types::{
 use super::NewRefund;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::terms::price::signed;
 use crate::request::{check_seller, fingerprint, refuse, reject};
 use crate::sales::buyers::Step;
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};

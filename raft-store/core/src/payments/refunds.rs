@@ -13,14 +13,13 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
-use rowlock_types::terms::TaxLine;
+use rowlock_types::terms::{Price, TaxLine};
 use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Tender};
 
 use super::NewRefund;
 use super::exchange::resolve_given_places;
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::events::terms::price::Price;
 use crate::request::{fingerprint, refuse, require};
 use crate::seats::booking::{Booking, Place, Places, RequestFingerprint};
 

@@ -24,7 +24,6 @@ pub(crate) mod limits;
 pub(crate) mod price;
 pub(crate) mod refund_policy;
 pub(crate) mod shares;
-pub(crate) mod tax;
 pub(crate) mod usage;
 pub(crate) mod window;
 

@@ -5,39 +5,11 @@
 use std::collections::BTreeMap;
 
 use rowlock_proto::BookingState;
-use rowlock_proto::currency::split;
 use rowlock_types::ledger::Share;
-use rowlock_types::terms::FeeKind;
+use rowlock_types::terms::Priced;
 
-use super::price::{Priced, Tariff, in_categories};
 use crate::events::event::Event;
 use crate::seats::booking::Booking;
-
-impl Tariff<'_> {
-    /// Returns the price of each place, less its discount, plus its part of the fees and of the taxes on top.
-    fn values(&self, places: &[Priced]) -> Vec<u64> {
-        let net = |&place: &Priced| place.1.saturating_sub(self.discount_on(&[place], places));
-        let nets: Vec<u64> = places.iter().map(net).collect();
-        let taxed = |(place, &net): (&Priced, &u64)| {
-            self.with_taxes_on_top(self.tax_set(|tax| tax.applies_to_place(place.0)), net)
-        };
-        let mut values: Vec<u64> = places.iter().zip(&nets).map(taxed).collect();
-        for (at, (fee, amount)) in (0..).zip(self.charged_fees(places)) {
-            let is_waived = self.rules.waived_fees.contains(&at);
-            let weight = |(&place, &net): (&Priced, &u64)| match fee.kind {
-                _ if in_categories(&[place], &fee.categories).is_empty() => 0,
-                FeeKind::PerPlace(_) | FeeKind::PerBooking(_) => u64::from(net > 0 || !is_waived),
-                FeeKind::Share(_) | FeeKind::RoundedShare(_) => net,
-            };
-            let weights: Vec<u64> = places.iter().zip(&nets).map(weight).collect();
-            let amount = self.with_taxes_on_top(self.tax_set(|it| it.applies_to_fee(fee)), amount);
-            for (value, part) in values.iter_mut().zip(split(amount, &weights)) {
-                *value = value.saturating_add(part);
-            }
-        }
-        values
-    }
-}
 
 impl Event {
     /// Returns the value of the places that a sold booking still has, and of those that were refunded.

@@ -13,10 +13,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rowlock_proto::currency::split;
-use rowlock_types::terms::{Discount, Tax, TaxLine, WHOLE_RATE, round_to_step};
 
-use super::Terms;
 use super::price::{Price, Priced, Tariff, signed, sum};
+use super::{Discount, Tax, TaxLine, WHOLE_RATE, round_to_step};
 
 /// A set of taxes: bit n stands for the tax at index n. An event has at most 16.
 type TaxSet = u32;
@@ -145,7 +144,7 @@ impl Price {
     }
 
     /// Reduces the taxes to the fraction `left / whole`, which is what remains of the price after refunds of an amount.
-    pub(super) fn scale_taxes(&mut self, left: u64, whole: u64) {
+    pub fn scale_taxes(&mut self, left: u64, whole: u64) {
         let scale = |amount: u64, by: u64, of: u64| match of {
             0 => 0,
             _ => round_to_step(u128::from(amount) * u128::from(by), of.into(), 1),
@@ -170,7 +169,7 @@ impl Price {
     }
 
     /// Returns the taxes on the places that are given up. `rest` is the price of the others.
-    pub(crate) fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
+    pub fn taxes_without(&self, rest: &Self) -> Vec<TaxLine> {
         let mut lines = self.taxes.clone();
         for left in &rest.taxes {
             match lines.iter_mut().find(|line| line.has_same_rate(left)) {
@@ -185,13 +184,5 @@ impl Price {
         }
         lines.retain(|line| (line.gross, line.tax) != (0, 0));
         lines
-    }
-}
-
-impl Terms {
-    /// Taxes of bookings under this version of the fees.
-    pub fn taxes_of(&self, version: u16) -> &[Tax] {
-        let set = self.taxes.iter().rev().find(|(from, _)| *from <= version);
-        set.map_or(&[], |(_, taxes)| taxes)
     }
 }
