@@ -46,6 +46,7 @@ mod passwords;
 pub mod payment;
 mod payment_state;
 pub mod personal_data;
+pub mod prices;
 pub mod proof_of_work;
 mod quorum;
 pub mod receipts;

@@ -76,6 +76,16 @@ impl<'a> Taxes<'a> {
         on_top.fold(price, u64::saturating_add)
     }
 
+    /// Returns the taxes that are added to some price, each with its rate.
+    pub(crate) fn added(self) -> Vec<String> {
+        let added =
+            (0..).zip(self.all).filter(|(at, tax)| !tax.included && !self.is_unreachable(*at));
+        let name = |tax: &Tax| format!("{} {} %", tax.name, decimal(&money::rate(tax.rate)));
+        let mut names: Vec<String> = added.map(|(_, tax)| name(tax)).collect();
+        names.dedup();
+        names
+    }
+
     pub fn has_any_on_top(self) -> bool {
         self.all.iter().any(|tax| !tax.included)
     }

@@ -45,6 +45,7 @@ mod organisations;
 mod payments;
 pub mod promotions;
 mod provider_webhooks;
+mod quotes;
 pub mod receipts;
 mod refund_policy;
 mod refunds;

@@ -31,6 +31,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::organisations::RESOURCE,
     crate::payments::RESOURCE,
     crate::promotions::RESOURCE,
+    crate::quotes::RESOURCE,
     crate::provider_webhooks::RESOURCE,
     crate::receipts::RESOURCE,
     crate::refund_policy::RESOURCE,

@@ -8,7 +8,9 @@ use api_app::http::caller::MaybeCaller;
 use api_app::http::{Caller, Json, Path, reply};
 use api_app::layout::Layout;
 use api_app::max_age::MaxAge;
+use api_app::prices::PriceList;
 use api_app::taxes::Taxes;
+use api_base::events::PriceRange;
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::ticket_days::remove_expired_types;
@@ -116,6 +118,10 @@ pub(crate) struct TicketTypeView {
     /// Price of a place in each category.
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
+    /// `prices` with all fees and added taxes. Only in `GET /events/{eventId}/prices`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<BTreeMap<String, f64>>)]
+    full_prices: Option<BTreeMap<String, Amount>>,
     max_per_booking: Option<u32>,
     /// True if the type is for companions of wheelchair users. A booking can have one such ticket for each of its
     /// wheelchair places.
@@ -152,6 +158,7 @@ impl TicketTypeView {
             condition: Some(it.condition.clone()).filter(|it| !it.is_empty()),
             percent,
             prices: prices_by_category(prices, &managed.layout, &managed.event.spec.currency),
+            full_prices: None,
             max_per_booking: optional_limit(it.per_booking_max),
             companion: it.companion,
             available: None,
@@ -219,6 +226,12 @@ struct PricesView {
     /// Price of a place in each category.
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
+    /// The price to show to buyers, for each category: the total of an order of one ticket of the first type that is
+    /// left, with all fees and added taxes. `GET /events/{eventId}/quote` has the total of several tickets.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    full_prices: BTreeMap<String, Amount>,
+    /// The lowest and the highest of `fullPrices`.
+    full_price_range: PriceRange,
     /// Ticket types of the event, or an empty list if it has none. The first is the default for places that name no
     /// type. Types whose last day is over are left out.
     ticket_types: Vec<TicketTypeView>,
@@ -234,7 +247,7 @@ struct PricesView {
 
 /// Get the prices of an event.
 ///
-/// Lists the prices by category and ticket type, with the fees and taxes.
+/// Lists the prices by category and ticket type, with the fees and taxes. Show buyers `fullPrices`, which include both.
 #[utoipa::path(get, path = "/events/{eventId}/prices", tag = "events",
     params(("eventId" = String, Path)),
     responses((status = 200, description = "What a new booking pays", body = PricesView),
@@ -255,11 +268,23 @@ pub(crate) async fn prices(
     let ((mut terms, price_rules), spec) = (found.value, &managed.event.spec);
     remove_expired_types(&mut terms, found.at.log_time_ms.max(time::now_ms()));
     let cash_step = cash_step(spec.currency.as_bytes(), &spec.time_zone);
+    let list = PriceList::of(&managed.event, &terms, &price_rules);
+    let full_prices = |name: &str| {
+        let all: Vec<u64> = (0..spec.prices.len()).map(|at| list.full_of(at, name)).collect();
+        prices_by_category(&all, &managed.layout, &spec.currency)
+    };
+    let mut ticket_types = TicketTypeView::list_of_terms(&terms, &managed);
+    for it in &mut ticket_types {
+        it.full_prices = Some(full_prices(&it.name));
+    }
+    let range = list.range(&managed.layout).unwrap_or_default();
     let view = PricesView {
         event_id: managed.event.id.to_string(),
         currency: spec.currency.clone(),
         prices: prices_by_category(&spec.prices, &managed.layout, &spec.currency),
-        ticket_types: TicketTypeView::list_of_terms(&terms, &managed),
+        full_prices: full_prices(""),
+        full_price_range: PriceRange::between(range, &spec.currency),
+        ticket_types,
         fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
         taxes,
         cash_step: (cash_step > 1).then(|| Amount::new(cash_step, &spec.currency)),

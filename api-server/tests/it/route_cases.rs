@@ -361,6 +361,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         ),
         case(PUT, "/events/{eventId}/capacities", Organiser, &[200], |_| json!({"capacities": []})),
         case(GET, "/events/{eventId}/prices", All, &[200], none),
+        case(GET, "/events/{eventId}/quote", All, &[200], none),
         case(
             PUT,
             "/events/{eventId}/refund-policy",

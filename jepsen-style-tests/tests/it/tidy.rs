@@ -39,6 +39,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "rowlock-api-server-app",
         &[
             "rowlock-proto",
+            "rowlock-types",
             "rowlock-client",
             "rowlock-api-server-base",
             "rowlock-api-server-payments",
