@@ -76,6 +76,7 @@
 //! - Every call ends by its deadline.
 
 pub mod accounts;
+pub mod attributes;
 pub mod audit;
 pub mod blocked;
 pub mod budgets;

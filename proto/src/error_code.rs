@@ -69,6 +69,8 @@ codes! {
     UpgradeNotFinalized = 18, "upgrade-not-finalized", 409, "The cluster's upgrade is not finalised";
     /// The shard's disks are almost full, and it takes nothing new. Nothing was decided.
     DiskLow = 20, "disk-low", 503, "The cluster is short of disk space";
+    /// A name belongs to somebody else: the condition of a change to attributes does not hold.
+    AlreadyExists = 21, "already-exists", 409, "The name is taken";
 
     // Venues, maps, events: 30 to 59.
     VenueNotFound = 30, "venue-not-found", 404, "There is no such venue";

@@ -260,6 +260,7 @@ macro_rules! tuples {
 tuples! {
     ApiKeyEntry { key: Bytes as A, grant: Option<v1::ApiKey> as B }
     AreaPlaces { area: u32 as A, count: u32 as B }
+    Attribute { key: String as A, value: String as B }
     CapacityUse { capacity: Option<v1::Capacity> as A, tickets: u32 as B }
     ChannelUse { channel: Option<v1::Channel> as A, places: u32 as B, kept: Vec<u32> as C }
     ClerkTill { clerk: Bytes as A, currency: String as B, sums: Option<v1::Till> as C }

@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::broadcasters::Broadcasters;
+use crate::caches::attributes::AttributeCache;
 use crate::caches::buyer_rules::BuyerRulesCache;
 use crate::caches::events::EventCache;
 use crate::caches::idempotency::IdempotencyCache;
@@ -139,6 +140,7 @@ pub struct Parts {
     pub provider: Arc<dyn Provider>,
     pub index: Index,
     pub events: EventCache,
+    pub(crate) attribute_cache: AttributeCache,
     pub expiry_tracker: ExpiryTracker,
     pub members: OrganisationCache,
     pub sessions: SessionCache,
@@ -227,6 +229,7 @@ impl App {
             provider,
             index,
             events: EventCache::default(),
+            attribute_cache: AttributeCache::default(),
             expiry_tracker: ExpiryTracker::default(),
             members: OrganisationCache::default(),
             sessions: SessionCache::default(),

@@ -20,6 +20,7 @@ pub mod access;
 pub mod accounts;
 pub mod api_keys;
 pub mod app;
+pub mod attributes;
 pub mod auth;
 pub mod bearer;
 pub mod bill;

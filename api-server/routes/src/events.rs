@@ -597,7 +597,7 @@ async fn reload_and_respond(
     let found = app.inventory.event_details(id).await?;
     let event = &found.value.event;
     app.events.refresh(event);
-    app.index.put(event.clone(), found.at.revision);
+    app.put_into_index(event.clone(), found.at.revision).await?;
     Ok(reply::json_at(status, found.at, &manager_view(app, &found, true).await?))
 }
 

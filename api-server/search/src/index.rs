@@ -15,6 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, Rw
 use anyhow::Context as _;
 use api_base::place_counts::{PlaceCounts, count_places};
 use api_base::time;
+use rowlock_client::attributes::Attributes;
 use rowlock_client::types::{Event, EventId, ShardId, VenueId};
 use tokio::sync::Notify;
 
@@ -152,7 +153,7 @@ impl Index {
     }
 
     /// Queues the event as it was at `revision` of its shard for the next commit, unless a newer version is known.
-    pub fn put(&self, event: Event, revision: u64) {
+    pub fn put(&self, event: Event, _attributes: &Attributes, revision: u64) {
         if self.enqueue(event, revision) {
             self.commit_needed.notify_one();
         }
@@ -174,9 +175,9 @@ impl Index {
     /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. Searches show the counts
     /// at once. A persistent index also rewrites the document, or its stored feed position could not advance, but that
     /// commit can wait.
-    pub fn update_counts(&self, event: Event, revision: u64) {
+    pub fn update_counts(&self, event: Event, attributes: &Attributes, revision: u64) {
         if !self.live_mut().update_counts(event.id, revision, count_places(&event)) {
-            self.put(event, revision);
+            self.put(event, attributes, revision);
         } else if self.is_persistent && self.enqueue(event, revision) {
             self.commit_wanted.notify_one();
         }

@@ -11,6 +11,7 @@ use rowlock_proto::{
     VenueId,
 };
 use rowlock_raft_store::audit;
+use rowlock_types::attributes::{Attributes, Holder};
 use rowlock_types::doors::{Attendance, TicketVisit};
 use rowlock_types::imports::{BarcodeHash, EarlierImport, ImportOutcome, ImportedTicket};
 use rowlock_types::money::Paper;
@@ -115,6 +116,7 @@ pub(crate) enum Query {
         owed_only: bool,
     },
     BuyerRules(EventId),
+    Attributes(Holder),
     Risk {
         event: EventId,
         after_seq: u32,
@@ -234,6 +236,7 @@ pub(crate) enum Found {
         fee: u64,
     },
     BuyerRules(BuyerRules),
+    Attributes(Attributes),
     Risk(Box<RiskView>),
     /// Each number with the position of its receipt in the booking.
     ReceiptNumbers(Vec<(u32, RunningNumber)>),
@@ -274,9 +277,11 @@ impl Query {
             },
             // These read only data that stays in memory when an event's seats are evicted.
             Self::Event(event)
+            | Self::Attributes(Holder::Event(event))
             | Self::Revenue(event)
             | Self::Queue(event)
             | Self::QueuePlace { event, .. } => Some(Subject::EventAlone(*event)),
+            Self::Attributes(holder) => holder.subject(),
             Self::Events { .. }
             | Self::EventIds { .. }
             | Self::SeatMap { .. }
@@ -405,6 +410,7 @@ impl Query {
                 let (lines, next_seq) = state.refunds_of(event, after_seq, limit, owed_only)?;
                 Ok(Found::Refunds { lines, next_seq })
             }
+            Self::Attributes(holder) => Ok(Found::Attributes(state.attributes(holder))),
             Self::BuyerRules(event) => {
                 Ok(Found::BuyerRules(state.buyer_rules(event).ok_or(ErrorCode::EventNotFound)?))
             }

@@ -123,6 +123,7 @@ pub(crate) fn decode(wire: v1::Query) -> Result<Query, Refusal> {
         }
         Kind::GetMemberships(wire) => Query::Memberships(field("user", wire.user)?),
         Kind::GetPapers(wire) => Query::Receipts(field("booking", wire.booking)?),
+        Kind::GetAttributes(wire) => Query::Attributes(field("holder", wire.holder)?),
         Kind::GetBuyerRules(wire) => Query::BuyerRules(field("event", wire.event)?),
         Kind::GetRisk(wire) => Query::Risk {
             event: field("event", wire.event)?,

@@ -101,6 +101,7 @@ fn found_reply(found: Found) -> v1::QueryReply {
         Found::Organisation(it) => Kind::Organisation(it.into_wire()),
         Found::Queue(it) => Kind::Queue(it.into_wire()),
         Found::QueuePlace(it) => Kind::QueuePlace(it.into_wire()),
+        Found::Attributes(it) => Kind::Attributes(it.into_wire()),
         Found::BuyerRules(it) => Kind::BuyerRules(it.into_wire()),
         Found::Risk(it) => Kind::Risk(it.into_wire()),
         Found::ReturnQuote { amount, fee } => Kind::ReturnQuote(v1::ReturnQuote { amount, fee }),

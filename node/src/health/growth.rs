@@ -68,6 +68,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         | Kind::UpdateEvent { .. }
         | Kind::PublishEvent { .. }
         | Kind::SetBuyerRules { .. }
+        | Kind::SetAttributes { .. }
         | Kind::CancelEvent { .. }
         | Kind::BlockSeats { .. }
         | Kind::UnblockSeats { .. }

@@ -12,6 +12,7 @@ use rowlock_proto::seat_map;
 use rowlock_proto::version::ClusterVersion;
 
 use crate::accounts::AccountCommand;
+use crate::attributes::{AttributePatch, Holder};
 use crate::booking::{Buyer, BuyerRules};
 use crate::consumers::ConsumerCommand;
 use crate::documents::{EventPatch, EventSpec, User, UserPatch, Venue};
@@ -231,6 +232,11 @@ pub enum CommandKind {
         event: EventId,
         orders: Vec<ImportedOrder>,
     },
+    /// Changes descriptive data, which no rule reads.
+    SetAttributes {
+        holder: Holder,
+        patch: Box<AttributePatch>,
+    },
     /// The waiting room of an event.
     Queue(QueueCommand),
     /// Lifecycle of events: pausing, ending and scheduled work.
@@ -401,6 +407,7 @@ impl CommandKind {
             | Self::NoteAccountAddress { booking, .. }
             | Self::SetBuyer { booking, .. } => Some(Subject::Booking(booking.locator())),
             Self::SetBuyerRules { event, .. } => Some(Subject::Event(*event)),
+            Self::SetAttributes { holder, .. } => holder.subject(),
             Self::Door(
                 DoorCommand::Void { booking, .. } | DoorCommand::CheckOut { booking, .. },
             ) => Some(Subject::Booking(booking.locator())),
@@ -549,6 +556,7 @@ impl CommandKind {
             Self::Risk(risk) => risk.check(),
             Self::SetBuyer { buyer, .. } => buyer.as_ref().map_or(Ok(()), |buyer| buyer.check()),
             Self::SetBuyerRules { .. } => Ok(()),
+            Self::SetAttributes { patch, .. } => patch.check(),
             Self::NoteAccountAddress { email, .. } => required("email", email),
             Self::Queue(queue) => queue.check(),
             Self::Door(command) => command.check(),

@@ -14,6 +14,7 @@
 #![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
 
 pub mod accounts;
+pub mod attributes;
 mod booking;
 pub mod budgets;
 mod change;

@@ -251,7 +251,7 @@ pub struct OrganisationView {
 // The order of the variants and of their fields is the stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum OrganisationChange {
-    /// The name, legal details, language, invitations, API keys or webhooks changed.
+    /// The name, legal details, language, attributes, invitations, API keys or webhooks changed.
     Changed { organisation: OrganisationId },
     /// A member's role was set. `None` means that the user is no longer a member.
     MemberSet { organisation: OrganisationId, user: UserId, role: Option<MemberRole> },

@@ -6,6 +6,7 @@ use rowlock_proto::wire::Error;
 pub(crate) use rowlock_proto::wire::{FromWire, IntoWire};
 use rowlock_proto::{ErrorCode, EventId, v1};
 
+use crate::attributes::Holder;
 use crate::consumers::Lease;
 use crate::organisations::Membership;
 use crate::webhooks::Progress;
@@ -148,6 +149,36 @@ impl IntoWire<v1::Event> for EventView {
             desk_ends_ms,
             can_reopen,
         }
+    }
+}
+
+/// The cases of the oneof are ids instead of messages.
+#[doc(hidden)]
+impl FromWire<Option<v1::AttributeHolder>> for Holder {
+    fn from_wire(wire: Option<v1::AttributeHolder>) -> Result<Self, Error> {
+        use v1::attribute_holder::Kind;
+        Ok(match wire.and_then(|holder| holder.kind).ok_or(Error::new("missing"))? {
+            Kind::Event(id) => Self::Event(field("event", id)?),
+            Kind::Venue(id) => Self::Venue(field("venue", id)?),
+            Kind::Organisation(id) => Self::Organisation(field("organisation", id)?),
+            Kind::Booking(id) => Self::Booking(field("booking", id)?),
+            Kind::Name(hash) => Self::Name(field("name", hash)?),
+        })
+    }
+}
+
+#[doc(hidden)]
+impl IntoWire<Option<v1::AttributeHolder>> for Holder {
+    fn into_wire(self) -> Option<v1::AttributeHolder> {
+        use v1::attribute_holder::Kind;
+        let kind = match self {
+            Self::Event(id) => Kind::Event(id.into_wire()),
+            Self::Venue(id) => Kind::Venue(id.into_wire()),
+            Self::Organisation(id) => Kind::Organisation(id.into_wire()),
+            Self::Booking(id) => Kind::Booking(id.into_wire()),
+            Self::Name(hash) => Kind::Name(hash.into_wire()),
+        };
+        Some(v1::AttributeHolder { kind: Some(kind) })
     }
 }
 

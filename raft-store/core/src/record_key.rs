@@ -45,6 +45,9 @@
 //! 43 slot:u16 no:u32 block:u32          0: rules for buyers; n: address notes on the nth 64 bookings
 //! 53 slot:u16 no:u32 block:u32          old barcodes of some of 64 bookings; absent: none was imported
 //! 56 day:u64 organisation:16 u64        a counter of a seller's daily budgets
+//! 57 slot:u16 no:u32                    its attributes; absent: none
+//! 58 slot:u16 no:u32 block:u32          attributes of some of 64 bookings; absent: none has any
+//! 59 kind:u8 id:16                      attributes of a venue (0), an organisation (1) or a name (2); absent: none
 //! ```
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
@@ -109,17 +112,23 @@ pub enum RecordKey {
     Imports(EventNo, u32),
     /// Day since 1970, seller, and the id of the counter.
     Budget(u64, OrganisationId, u64),
+    EventAttributes(EventNo),
+    BookingAttributes(EventNo, u32),
+    /// Kind and ID of a holder that belongs to no event.
+    Attributes(u8, u128),
 }
 
 /// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
 /// tag reads an event back.
-pub const EVENT_TAGS: [u8; 25] =
-    [4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 38, 40, 43, 53];
+pub const EVENT_TAGS: [u8; 27] = [
+    4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 25, 28, 29, 38, 40, 43, 53,
+    57, 58,
+];
 
-/// Tags of the records that are not in memory while an event is cold. These are all its records except `Event` and
-/// `Retention`.
+/// Tags of the records that are not in memory while an event is cold. These are all its records except `Event`,
+/// `Retention` and `EventAttributes`.
 pub const BODY_TAGS: &[u8] =
-    &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 38, 40, 43, 53];
+    &[5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 23, 28, 29, 38, 40, 43, 53, 58];
 
 /// Returns the key prefixes of an event's records, in the order of the keys.
 pub fn event_prefixes((slot, no): EventNo) -> impl Iterator<Item = [u8; 7]> {
@@ -146,6 +155,7 @@ impl RecordKey {
             | Self::ReceiptNumber(..)
             | Self::Till(..)
             | Self::Budget(..)
+            | Self::Attributes(..)
             | Self::Shift(..)
             | Self::RequestKey(_)
             | Self::UserList(..) => None,
@@ -173,6 +183,8 @@ impl RecordKey {
             | Self::Requests(no)
             | Self::Buyers(no, _)
             | Self::AddressNotes(no, _)
+            | Self::EventAttributes(no)
+            | Self::BookingAttributes(no, _)
             | Self::Risk(no, _) => Some(no),
         }
     }
@@ -203,6 +215,15 @@ impl RecordKey {
             Self::Risk(no, block) => {
                 event(&mut out, 40, no);
                 out.extend_from_slice(&block.to_be_bytes());
+            }
+            Self::EventAttributes(no) => event(&mut out, 57, no),
+            Self::BookingAttributes(no, block) => {
+                event(&mut out, 58, no);
+                out.extend_from_slice(&block.to_be_bytes());
+            }
+            Self::Attributes(kind, id) => {
+                out.extend([59, kind]);
+                out.extend_from_slice(&id.to_be_bytes());
             }
             Self::Organisation(organisation) => {
                 out.push(26);
@@ -339,7 +360,7 @@ impl RecordKey {
             2 => Self::Venue(VenueId::from_slice(rest)?),
             3 => Self::User(UserId::from_slice(rest)?),
             4 => Self::Event(event(rest)?),
-            5 | 6 | 9 | 13 | 14 | 15 | 17 | 18 | 19 | 21 | 29 | 40 | 43 | 53 => {
+            5 | 6 | 9 | 13 | 14 | 15 | 17 | 18 | 19 | 21 | 29 | 40 | 43 | 53 | 58 => {
                 let (no, block) = rest.split_first_chunk::<6>()?;
                 let (no, block) = (event(no)?, u32::from_be_bytes(block.try_into().ok()?));
                 match tag {
@@ -356,6 +377,7 @@ impl RecordKey {
                     43 => Self::AddressNotes(no, block),
                     40 => Self::Risk(no, block),
                     53 => Self::Imports(no, block),
+                    58 => Self::BookingAttributes(no, block),
                     _ => Self::Extras(no, block),
                 }
             }
@@ -375,6 +397,11 @@ impl RecordKey {
             27 => Self::Memberships(UserId::from_slice(rest)?),
             28 => Self::Requests(event(rest)?),
             38 => Self::GracePeriod(event(rest)?),
+            57 => Self::EventAttributes(event(rest)?),
+            59 => {
+                let (&kind, id) = rest.split_first()?;
+                Self::Attributes(kind, u128::from_be_bytes(id.try_into().ok()?))
+            }
             31 => {
                 let (seller, rest) = rest.split_first_chunk::<16>()?;
                 let (booking, place) = rest.split_first_chunk::<16>()?;
@@ -431,8 +458,9 @@ mod tests {
             }
         }
         assert!(EVENT_TAGS.is_sorted());
-        let apart = [RecordKey::Event(no), RecordKey::Retention(no)]
-            .map(|key| key.to_bytes().first().copied());
+        let apart =
+            [RecordKey::Event(no), RecordKey::Retention(no), RecordKey::EventAttributes(no)]
+                .map(|key| key.to_bytes().first().copied());
         let body = EVENT_TAGS.into_iter().filter(|tag| !apart.contains(&Some(*tag)));
         assert_eq!(body.collect::<Vec<u8>>(), BODY_TAGS);
         let listed = event_prefixes(no).zip(EVENT_TAGS);

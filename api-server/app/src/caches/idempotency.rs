@@ -27,6 +27,8 @@ use crate::http::idempotency::Request;
 const KEYS_MAX: usize = 65_536;
 /// Timeout for a feed to catch up with the state.
 const FEED_TIME_MAX: Duration = Duration::from_secs(3);
+/// Name of the command whose `VenuePut` changes never create a venue.
+const SET_ATTRIBUTES: &str = "set-attributes";
 /// Name of the command that creates an event. It distinguishes the creation from later `EventChanged` changes.
 const CREATE_EVENT: &str = "create-event";
 /// The first 32 bits of the key of a venue's edit. The feed tells an edit from a creation by nothing else.
@@ -65,6 +67,7 @@ impl IdempotencyCache {
             ChangeKind::TicketTransferred { booking, place, .. } => {
                 u8::try_from(*place).ok().map(|item| booking.ticket(item).0)
             }
+            ChangeKind::VenuePut { .. } if change.command == SET_ATTRIBUTES => return,
             ChangeKind::VenuePut { venue } if key.0 >> 96 != EDIT_KEY => Some(venue.0),
             ChangeKind::EventChanged { event, .. } if change.command == CREATE_EVENT => {
                 Some(event.0)

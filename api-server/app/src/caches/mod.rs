@@ -1,5 +1,6 @@
 //! Caches of the cluster's data. Each is bounded, and may be lost at any time.
 
+pub(crate) mod attributes;
 pub(crate) mod buyer_rules;
 pub(crate) mod events;
 pub mod idempotency;

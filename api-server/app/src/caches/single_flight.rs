@@ -6,6 +6,8 @@
 //! - The first read hangs: the others wait for `WAIT_MAX`, and then read for themselves.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
+use std::hash::Hash;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -16,42 +18,48 @@ use tokio_util::sync::CancellationToken;
 const WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// The reads in progress. A read's token is cancelled when it ends.
-#[derive(Debug, Default)]
-pub(super) struct SingleFlight(Mutex<HashMap<EventId, CancellationToken>>);
+#[derive(Debug)]
+pub(super) struct SingleFlight<K = EventId>(Mutex<HashMap<K, CancellationToken>>);
+
+impl<K> Default for SingleFlight<K> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
 
 /// Marks a read as in progress until it is dropped.
 #[derive(Debug)]
-pub(super) struct Flight<'a> {
-    all: &'a SingleFlight,
-    event: EventId,
+pub(super) struct Flight<'a, K: Copy + Debug + Eq + Hash> {
+    all: &'a SingleFlight<K>,
+    key: K,
 }
 
-impl SingleFlight {
-    /// Returns a `Flight` at once if no read of `event` is in progress, and otherwise waits for that read. Either way,
+impl<K: Copy + Debug + Eq + Hash> SingleFlight<K> {
+    /// Returns a `Flight` at once if no read of `key` is in progress, and otherwise waits for that read. Either way,
     /// the caller must then look into its cache again.
-    pub(super) async fn lead_or_wait(&self, event: EventId) -> Option<Flight<'_>> {
+    pub(super) async fn lead_or_wait(&self, key: K) -> Option<Flight<'_, K>> {
         let running = {
             let mut reads = self.lock();
-            let Some(running) = reads.get(&event) else {
-                reads.insert(event, CancellationToken::new());
-                return Some(Flight { all: self, event });
+            let Some(running) = reads.get(&key) else {
+                reads.insert(key, CancellationToken::new());
+                return Some(Flight { all: self, key });
             };
             running.clone()
         };
         if tokio::time::timeout(WAIT_MAX, running.cancelled()).await.is_err() {
-            tracing::debug!(%event, "waiting for another request's read timed out");
+            tracing::debug!(?key, "waiting for another request's read timed out");
         }
         None
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<EventId, CancellationToken>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<K, CancellationToken>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Drop for Flight<'_> {
+impl<K: Copy + Debug + Eq + Hash> Drop for Flight<'_, K> {
     fn drop(&mut self) {
-        let ended = self.all.lock().remove(&self.event);
+        let ended = self.all.lock().remove(&self.key);
         if let Some(ended) = ended {
             ended.cancel();
         }

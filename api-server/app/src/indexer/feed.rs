@@ -8,10 +8,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_base::place_counts::count_places;
-use futures_util::future::join_all;
-use rowlock_client::WatchError;
+use futures_util::future::{join_all, try_join_all};
+use rowlock_client::attributes::Attributes;
 use rowlock_client::terms::TermsChange;
-use rowlock_client::types::{BookingState, Change, ChangeKind, EventId, SeatsReturned, ShardId};
+use rowlock_client::types::{
+    BookingState, Change, ChangeKind, Event, EventId, SeatsReturned, ShardId,
+};
+use rowlock_client::{Answered, WatchError};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -81,12 +84,15 @@ async fn load_shard(
         // The feed resumes at the revision of the oldest page, so that it delivers every change that any page lacks.
         from = from.min(page.at.revision);
         after = page.value.items.last().map(|event| event.id);
-        for event in page.value.items {
+        // Attributes are read after their events, so that they are at least as new as the revision in the index.
+        let reads = page.value.items.iter().map(|event| app.replicas.attributes(event.id.into()));
+        let attributes = try_join_all(reads.collect::<Vec<_>>()).await?;
+        for (event, attributes) in page.value.items.into_iter().zip(attributes) {
             if count_places(&event).held > 0 {
                 reconciler.schedule_event_scan(event.id);
             }
             app.events.refresh(&event);
-            app.index.put(event, page.at.revision);
+            app.index.put(event, &attributes, page.at.revision);
         }
         if !page.value.more || after.is_none() {
             return Ok(from);
@@ -143,6 +149,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.buyer_rules.observe(&change.kind);
+                    app.attribute_cache.observe(&change.kind);
                     seen = seen.max(change.revision);
                 }
                 app.risk.tracker.observe(batch.changes());
@@ -289,17 +296,26 @@ fn seat_count(seats: &[u32]) -> u32 {
     u32::try_from(seats.len()).unwrap_or(u32::MAX)
 }
 
-/// Reads the events at once, so that the reads share messages, and the feed waits for only one round trip.
+/// Reads an event, and then its attributes.
+async fn read_event(
+    app: &App,
+    event: EventId,
+) -> Result<(Answered<Event>, Attributes), rowlock_client::Error> {
+    let found = app.replicas.event(event).await?;
+    Ok((found, app.replicas.attributes(event.into()).await?))
+}
+
+/// Reads the events at once, so that the reads share messages, and the feed waits for only two round trips.
 async fn reload_events(app: &App, events: &[EventId], pending: &mut Pending) {
-    let reads: Vec<_> = events.iter().map(|&event| app.replicas.event(event)).collect();
+    let reads: Vec<_> = events.iter().map(|&event| read_event(app, event)).collect();
     for (&event, read) in events.iter().zip(join_all(reads).await) {
         match read {
-            Ok(found) => {
+            Ok((found, attributes)) => {
                 app.events.refresh(&found.value);
                 if pending.is_edited(event) {
-                    app.index.put(found.value, found.at.revision);
+                    app.index.put(found.value, &attributes, found.at.revision);
                 } else {
-                    app.index.update_counts(found.value, found.at.revision);
+                    app.index.update_counts(found.value, &attributes, found.at.revision);
                 }
                 pending.mark_written(event);
             }

@@ -151,6 +151,7 @@ functions! { VenueId:
 open_enum! { ErrorCode:
     Malformed, Invalid, TooLarge, NotFound, NotSignedIn, NotAllowed, RateLimited, Overloaded,
     DiskLow,
+    AlreadyExists,
     Unavailable, UnknownOutcome, IdempotencyKeyReused, MethodNotAllowed, UnsupportedMediaType,
     Internal, CardNumberRefused, IdempotencyKeyInFlight, NotAcceptable, VenueNotFound,
     UpgradeNotFinalized,

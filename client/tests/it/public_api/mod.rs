@@ -15,6 +15,7 @@
 mod macros;
 
 mod attendance;
+mod attributes;
 mod budgets;
 mod buyers;
 mod calls;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{OrganisationId, RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;
+use rowlock_types::attributes::Attributes;
 use rowlock_types::budgets::Counter;
 use rowlock_types::risk::{RiskLimits, RiskNote};
 use rowlock_types::shifts::Till;
@@ -54,6 +55,9 @@ records! {
     BuyerRulesRecord: BuyerRules => BuyerRules, 4;
     /// Address notes of one block of bookings, by booking number.
     BlockOfAddressNotes: &[(u32, AddressNote)] => Vec<(u32, AddressNote)>, 256;
+    AttributesRecord: &Attributes => Attributes, 256;
+    /// Attributes of one block of bookings, by booking number.
+    BlockOfAttributes: &[(u32, &Attributes)] => Vec<(u32, Attributes)>, 1_024;
     /// Fraud thresholds of an event.
     RiskLimitsRecord: RiskLimits => RiskLimits, 12;
     /// A pending cancellation.

@@ -62,7 +62,7 @@ pub(crate) const fn note_block(seq: u32) -> u32 {
     block(seq) + 1
 }
 
-const fn bookings_of_block(block: u32) -> Range<u32> {
+pub(super) const fn bookings_of_block(block: u32) -> Range<u32> {
     let first = block.saturating_mul(BOOKINGS_PER_BLOCK).saturating_add(1);
     first..first.saturating_add(BOOKINGS_PER_BLOCK)
 }

@@ -15,9 +15,11 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_proto::shard::Slot;
+use rowlock_types::attributes::Attributes;
 use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts};
 
+use super::attributes::BookingAttributes;
 use super::buyers::Buyers;
 use super::deadlines::{Deadline, Deadlines};
 use super::door_log::DoorLog;
@@ -72,6 +74,9 @@ pub struct Event {
     pub(crate) loading: Option<Box<StoredSeats>>,
     /// Contact details of buyers who don't own their booking.
     pub buyers: Buyers,
+    /// Descriptive data, which no rule reads. It stays in memory while the event is cold, like `spec`.
+    pub attributes: Attributes,
+    pub(crate) booking_attributes: BookingAttributes,
     /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
     /// Remembered refusals, oldest first; `refusals_from` is the number of the first.
@@ -145,6 +150,8 @@ impl Event {
             loading: None,
             layout,
             buyers: Buyers::default(),
+            attributes: Attributes::default(),
+            booking_attributes: BookingAttributes::default(),
             risk: Risk::default(),
             refusals: VecDeque::new(),
             refusals_from: 0,

@@ -24,6 +24,7 @@ use rowlock_types::risk::RiskNote;
 use rowlock_types::waiting_room::Phase;
 use rowlock_types::{Buyer, Ticket};
 
+use super::attributes::BookingAttributes;
 use super::buyers::Buyers;
 use super::door_log::DoorLog;
 use super::event::{Event, Remembered, UserCounts};
@@ -95,6 +96,7 @@ impl Event {
             + self.requests.len() * size_of::<Answered>()
             + self.buyers.count() * BUYER_BYTES
             + self.risk.notes.len() * NOTE_BYTES
+            + self.booking_attributes.count() * 3 * ENTRY_BYTES
             + (self.blocked().seats.len() + self.blocked().places.len()) * ENTRY_BYTES
             + self.waitlist.as_ref().map_or(0, |list| list.entries.len() * WAITER_BYTES)
             + self
@@ -149,6 +151,7 @@ impl Event {
 pub struct Left {
     _seats: StoredSeats,
     _buyers: Buyers,
+    _booking_attributes: BookingAttributes,
     _risk: Risk,
     _refusals: VecDeque<Remembered>,
     _requests: Requests,
@@ -166,6 +169,7 @@ impl Event {
         Left {
             _seats: self.seats.evict(),
             _buyers: take(&mut self.buyers),
+            _booking_attributes: take(&mut self.booking_attributes),
             _risk: take(&mut self.risk),
             _refusals: take(&mut self.refusals),
             _requests: take(&mut self.requests),

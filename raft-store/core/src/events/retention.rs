@@ -221,6 +221,7 @@ impl Context<'_> {
                 self.event.collect_booking(seq);
                 let no = self.event.no();
                 self.put_buyer(seq, None);
+                self.drop_booking_attributes(seq);
                 self.put_address_note(seq, None);
                 if self.event.risk.notes.remove(&seq).is_some() {
                     self.outbox.touch(RecordKey::Risk(no, risk::block(seq)));

@@ -89,6 +89,9 @@ impl State {
             CommandKind::ImportOrders { orders, .. } => {
                 self.event_context(found)?.import_orders(command, orders)
             }
+            CommandKind::SetAttributes { holder, patch } => {
+                self.set_attributes(found, command, *holder, patch)
+            }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
             CommandKind::UpdateEvent { patch, .. } => {
                 self.event_context(found)?.apply_once(command, |it| it.update_event(patch))
@@ -373,12 +376,15 @@ impl State {
         }
     }
 
-    fn event_context(&mut self, found: Option<Handle>) -> Result<Context<'_>, Refusal> {
+    pub(super) fn event_context(&mut self, found: Option<Handle>) -> Result<Context<'_>, Refusal> {
         self.context_at(found).ok_or_else(|| Refusal::of(ErrorCode::EventNotFound))
     }
 
     /// Returns the context of the event that a booking's ID names. The rule finds the booking in it.
-    fn booking_context(&mut self, found: Option<Handle>) -> Result<Context<'_>, Refusal> {
+    pub(super) fn booking_context(
+        &mut self,
+        found: Option<Handle>,
+    ) -> Result<Context<'_>, Refusal> {
         self.context_at(found).ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
     }
 }

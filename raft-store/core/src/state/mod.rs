@@ -4,6 +4,7 @@
 //! the waitlists, dispatches the command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in
 //! `sweeps.rs`. Only in tests can an injected bug intercept a command (`fault_injection/`).
 
+mod attributes;
 pub(crate) mod dispatch;
 mod events;
 pub(crate) mod eviction;
@@ -19,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId, RequestKey};
 use rowlock_proto::version::ClusterVersion;
+use rowlock_types::attributes::Attributes;
 use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply, Subject};
 
 use self::events::{Events, Handle};
@@ -51,6 +53,8 @@ pub struct State {
     venues: Venues,
     /// Idempotency keys by the ID of a venue, an event or a ticket: see `request_keys.rs`.
     request_keys: BTreeMap<u128, RequestKey>,
+    /// Attributes of the holders that belong to no event, by their kind and ID: see `attributes.rs`. None is empty.
+    attributes: BTreeMap<(u8, u128), Attributes>,
     directory: Directory,
     consumers: Consumers,
     cluster: ClusterRecord,

@@ -9,6 +9,7 @@
 //! - `documents`: seat maps, venues and users
 //! - `imports`: orders that were sold in another system
 //! - `receipts`: receipts and their sequential numbers
+//! - `attributes`: descriptive data that no rule reads
 //! - `budgets`: daily counters of sellers
 //! - `risk`: fraud review of orders
 //! - `shifts`: tills and shifts at the desk
@@ -18,6 +19,7 @@
 //! - `recorded`: recorded logs, and the state that they lead to
 //! - `goldens`: the stored bytes of commands, changes and records, which never change
 
+mod attributes;
 mod best_available;
 mod budgets;
 mod documents;

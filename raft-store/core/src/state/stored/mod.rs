@@ -19,13 +19,13 @@ use self::captured::{Captured, Part};
 use self::waitlist::waitlist_keys;
 use super::State;
 use crate::codec::{
-    AccountRecord, BlockOfAddressNotes, BlockOfBarcodes, BlockOfBookings, BlockOfBuyers,
-    BlockOfExtras, BlockOfNotes, BlockOfRefusals, BlockOfRisk, BlockOfSeats, BlockOfTerms,
-    BlockedRecord, BudgetRecord, BuyerRulesRecord, ClusterRow, ConsumersRecord, Error, EventRecord,
-    GracePeriodRecord, LifecycleRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
-    ReceiptNumberRecord, RequestKeyRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord,
-    ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord,
-    VenueRecord, VersionRecord,
+    AccountRecord, AttributesRecord, BlockOfAddressNotes, BlockOfAttributes, BlockOfBarcodes,
+    BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals, BlockOfRisk,
+    BlockOfSeats, BlockOfTerms, BlockedRecord, BudgetRecord, BuyerRulesRecord, ClusterRow,
+    ConsumersRecord, Error, EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord,
+    MembershipsRecord, OrganisationRecord, ReceiptNumberRecord, RequestKeyRecord, RequestsRecord,
+    RetentionRecord, RiskLimitsRecord, ShardRecord, ShiftRecord, TermsRecord, TillRecord,
+    UserListRecord, UserRecord, UserRowRecord, VenueRecord, VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -164,6 +164,17 @@ impl State {
             RecordKey::AddressNotes(no, block) => {
                 let notes = self.whole_event_at(no)?.buyers.notes_of_block(block);
                 (!notes.is_empty()).then(|| BlockOfAddressNotes::encode(&notes))?
+            }
+            RecordKey::Attributes(kind, id) => {
+                AttributesRecord::encode(self.attributes.get(&(kind, id))?)
+            }
+            RecordKey::EventAttributes(no) => {
+                let attributes = &self.event_at(no)?.attributes;
+                (!attributes.is_empty()).then(|| AttributesRecord::encode(attributes))?
+            }
+            RecordKey::BookingAttributes(no, block) => {
+                let bookings = self.whole_event_at(no)?.booking_attributes.of_block(block);
+                (!bookings.is_empty()).then(|| BlockOfAttributes::encode(&bookings))?
             }
             RecordKey::Risk(no, LIMITS_BLOCK) => {
                 let limits = self.whole_event_at(no)?.risk.limits;
@@ -355,6 +366,17 @@ impl State {
                     event.buyers.put_note(seq, Some(note));
                 }
             }
+            RecordKey::Attributes(kind, id) => {
+                self.attributes.insert((kind, id), AttributesRecord::decode(bytes)?);
+            }
+            RecordKey::EventAttributes(no) => {
+                self.event_being_loaded(no)?.attributes = AttributesRecord::decode(bytes)?;
+            }
+            RecordKey::BookingAttributes(no, _) => {
+                self.event_being_loaded(no)?
+                    .booking_attributes
+                    .load(BlockOfAttributes::decode(bytes)?);
+            }
             RecordKey::Risk(no, LIMITS_BLOCK) => {
                 self.event_being_loaded(no)?.risk.limits = RiskLimitsRecord::decode(bytes)?;
             }
@@ -445,6 +467,7 @@ impl State {
         keys.extend(self.directory.organisations.keys().map(|&id| RecordKey::Organisation(id)));
         keys.extend(self.directory.memberships.keys().map(|&user| RecordKey::Memberships(user)));
         keys.extend(self.request_keys.keys().map(|&subject| RecordKey::RequestKey(subject)));
+        keys.extend(self.attributes.keys().map(|&(kind, id)| RecordKey::Attributes(kind, id)));
         for (&seller, series) in &self.directory.series {
             let receipts = series.receipts();
             keys.extend(receipts.map(|(id, place)| RecordKey::ReceiptNumber(seller, id, place)));
@@ -478,6 +501,9 @@ impl State {
             keys.insert(RecordKey::GracePeriod(no));
             keys.insert(RecordKey::Retention(no));
             keys.insert(RecordKey::Requests(no));
+            keys.insert(RecordKey::EventAttributes(no));
+            let described = event.booking_attributes.blocks();
+            keys.extend(described.map(|block| RecordKey::BookingAttributes(no, block)));
             keys.extend(waitlist_keys(event));
             keys.insert(RecordKey::Terms(no));
             keys.extend((0..bookings).map(|block| RecordKey::BookingTerms(no, block)));

@@ -3,6 +3,7 @@
 use rowlock_proto::OrganisationId;
 use rowlock_types::Tender;
 use rowlock_types::accounts::{ApiKey, Proof, Purpose};
+use rowlock_types::attributes::{AttributePatch, Holder};
 use rowlock_types::budgets::Charge;
 use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::lifecycle::DayMove;
@@ -41,6 +42,21 @@ pub(crate) fn commands() -> Named<Command> {
         let kinds = kinds(f).into_iter().map(|(form, kind)| (form, None, kind));
         kinds.chain([by_user]).map(command).collect()
     })
+}
+
+fn holders(f: Fill) -> Named<Holder> {
+    variants! { Holder:
+        "event" => Event(f.at(1)),
+        "venue" => Venue(f.at(1)),
+        "organisation" => Organisation(f.at(1)),
+        "booking" => Booking(f.at(1)),
+        "name" => Name(f.at(1)),
+    }
+}
+
+fn attribute_patch(f: Fill) -> Box<AttributePatch> {
+    let [key, value, other, expected]: [String; 4] = [f.at(2), f.at(3), f.at(4), f.at(5)];
+    Box::new(AttributePatch::default().set(&key, value).only_if(&other, Some(&expected)))
 }
 
 fn kinds(f: Fill) -> Named<CommandKind> {
@@ -93,6 +109,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         SetBuyerRules { event: f.at(1), rules },
         NoteAccountAddress { booking: f.at(1), email: f.at(2) },
         ImportOrders { event: f.at(1), orders: super::imports::sample(f) },
+        SetAttributes { holder, patch: attribute_patch(f) } for holder in holders(f),
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
         RaiseVersion { version: f.at(1) },
         Queue(command) for command in waiting_room(f),

@@ -95,7 +95,10 @@ impl EvictingReplica {
         let is_of_event = |key: RecordKey| key.event().is_some();
         for (row, bytes) in &self.disk {
             let key = RecordKey::from_bytes(row).unwrap();
-            let is_event_header = matches!(key, RecordKey::Event(_) | RecordKey::Retention(_));
+            let is_event_header = matches!(
+                key,
+                RecordKey::Event(_) | RecordKey::Retention(_) | RecordKey::EventAttributes(_)
+            );
             if !is_of_event(key) || is_event_header {
                 state.load_record(key, bytes).unwrap();
             }
