@@ -53,6 +53,8 @@ pub struct Share {
     pub kept: u64,
     /// Value of the places that were refunded.
     pub returned: u64,
+    /// Number of the places whose value is `returned`. Nodes of earlier releases say 0.
+    pub returned_places: u32,
 }
 
 impl Ledger {

@@ -39,4 +39,6 @@ pub struct Share {
     /// Value of the places that the booking still has, and of those that were refunded.
     pub kept: u64,
     pub returned: u64,
+    /// Number of the places whose value is `returned`.
+    pub returned_places: u32,
 }

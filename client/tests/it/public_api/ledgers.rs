@@ -20,6 +20,7 @@ public_fields! {
     }
     ledger::Payout { refund: u32, tender: money::Tender, amount: u64 }
     ledger::Share { category: u32, ticket_type: String, kept: u64, returned: u64 }
+    ledger::Share { returned_places: u32 }
     refunds::BookingRefund {
         places: Vec<u32>, seats: Vec<u32>, reason: String, block: bool, include_used: bool, amount: u64,
         paid: Option<(money::Tender, String)>,

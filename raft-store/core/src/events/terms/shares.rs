@@ -30,7 +30,7 @@ impl Event {
             if is_valid && !booking.is_gone(number) { &mut kept } else { &mut returned }.push(it);
         }
         let tariff = self.terms.as_deref().map(|it| it.tariff(booking.terms, self.spec.currency));
-        let mut shares: BTreeMap<(u8, u8), (u64, u64)> = BTreeMap::new();
+        let mut shares: BTreeMap<(u8, u8), (u64, u64, u32)> = BTreeMap::new();
         for (all, is_kept) in [(kept, true), (returned, false)] {
             let (types, places): (Vec<u8>, Vec<Priced>) = all.into_iter().unzip();
             let prices = || places.iter().map(|it| it.1).collect();
@@ -39,14 +39,17 @@ impl Event {
                 let sums = shares.entry((place.0.unwrap_or(0), no)).or_default();
                 let sum = if is_kept { &mut sums.0 } else { &mut sums.1 };
                 *sum = sum.saturating_add(value);
+                sums.2 += u32::from(!is_kept);
             }
         }
-        let share = |((category, no), (kept, returned)): ((u8, u8), (u64, u64))| Share {
-            category: category.into(),
-            ticket_type: self.type_name(no),
-            kept,
-            returned,
-        };
+        let share =
+            |((category, no), (kept, returned, count)): ((u8, u8), (u64, u64, u32))| Share {
+                category: category.into(),
+                ticket_type: self.type_name(no),
+                kept,
+                returned,
+                returned_places: count,
+            };
         shares.into_iter().map(share).collect()
     }
 }
