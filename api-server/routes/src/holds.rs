@@ -1,11 +1,15 @@
-//! Changes to a hold: extending it, and releasing some of its places.
+//! Changes to a hold: extending it, and exchanging or releasing its places.
 
 use api_app::access;
 use api_app::app::App;
+use api_app::buyers::{GuestPlaces, cart_size};
 use api_app::http::{Caller, IdempotencyKey, Json, Path};
+use api_base::places::place_count;
 use api_base::problem::Problem;
 use axum::extract::State;
 use axum::response::Response;
+use rowlock_client::key;
+use rowlock_client::types::{Booking, Cart, ExchangeOrder};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -84,6 +88,26 @@ pub(crate) async fn release(
     let places = validate_places(body.value.places)?;
     let left = app.inventory.release_places(id, &places, caller.user, request.key()).await?;
     booking_view::booking_response(&app, &caller, left).await
+}
+
+/// Exchanges the places `give` of the caller's hold, or all if it is empty, for those of the cart.
+pub async fn change(
+    app: &App,
+    caller: &Caller,
+    hold: &Booking,
+    give: Vec<u32>,
+    take: Cart,
+) -> Result<Booking, Problem> {
+    let (id, event, key) = (hold.id, hold.event, key::request_key());
+    let given = u32::try_from(give.len()).unwrap_or(u32::MAX);
+    let kept = if given == 0 { 0 } else { place_count(hold).saturating_sub(given) };
+    let places = kept.saturating_add(cart_size(&take));
+    let reserved = GuestPlaces::reserve(app, caller, (event, Some(id)), key, places).await?;
+    let order = ExchangeOrder { give, take, ..ExchangeOrder::default() };
+    let done = app.inventory.exchange_places(id, event, order, caller.user, key).await;
+    let done = done.map(|it| it.value.booking).map_err(|error| Problem::of_booking(error, hold));
+    reserved.settle(app, done.as_ref());
+    done
 }
 
 /// Validates the place numbers of a request and returns them sorted.

@@ -27,7 +27,7 @@ pub mod export;
 mod fields;
 mod fuzz;
 mod grace_period;
-mod holds;
+pub mod holds;
 mod imports;
 mod late_sales;
 mod lifecycle;

@@ -7,6 +7,7 @@
 //! CSRF token.
 
 mod account;
+mod alternative;
 mod booking;
 mod booking_page;
 mod card_form;
@@ -31,6 +32,7 @@ mod reader;
 mod receipt_address;
 mod redirects;
 mod reference;
+mod reservation;
 mod returns;
 mod seat_picker;
 mod selection;

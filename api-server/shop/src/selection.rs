@@ -11,15 +11,19 @@
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, IdempotencyKey};
-use api_base::places::{AreaId, PlaceKind};
+use api_app::max_age::MaxAge;
+use api_app::prices::PriceList;
+use api_base::places::{AreaId, BookedPlace, PlaceKind, places};
 use api_base::problem::Problem;
 use api_base::query::{Query, encode};
 use api_routes::{bookings, seat_ids};
+use maud::{Markup, html};
 use rowlock_client::Answered;
 use rowlock_client::types::{Booking, Cart, EventId};
-use rowlock_proto::SeatId;
+use rowlock_proto::{ErrorCode, SeatId};
 use sha2::{Digest, Sha256};
 
+use crate::template;
 use crate::visitor::{SubmittedForm, Visitor};
 
 /// Separates ticket type names in the URL. No such name can contain it.
@@ -32,7 +36,7 @@ pub(crate) struct Selection {
     pub(crate) seats: Vec<u32>,
     /// The selected standing places, as area index and number of places.
     pub(crate) areas: Vec<(u32, u32)>,
-    /// Names of the ticket types, one for each place. Empty if the visitor was not asked.
+    /// Names of the ticket types, one for each place. Empty stands for the usual type.
     pub(crate) types: Vec<String>,
     /// Access code, such as for a presale. Empty if there is none.
     pub(crate) code: String,
@@ -98,6 +102,55 @@ impl Selection {
         (selection, checked)
     }
 
+    /// Returns the selection of these places, each with its ticket type. Places of one area must follow one another, and
+    /// come after the seats.
+    pub(crate) fn of_places<'a>(all: impl Iterator<Item = (PlaceKind, &'a str)>) -> Self {
+        let mut selection = Self::default();
+        for (kind, ticket_type) in all {
+            match (kind, selection.areas.last_mut()) {
+                (PlaceKind::Seat(seat), _) => selection.seats.push(seat),
+                (PlaceKind::Area(area), Some((last, count))) if area == *last => *count += 1,
+                (PlaceKind::Area(area), _) => selection.areas.push((area, 1)),
+            }
+            selection.types.push(ticket_type.to_owned());
+        }
+        if selection.types.iter().all(String::is_empty) {
+            selection.types.clear();
+        }
+        selection
+    }
+
+    pub(crate) fn of_booking(booking: &Booking) -> Self {
+        Self::of_places(sorted_places(booking).iter().map(|it| (it.kind, it.ticket_type)))
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.seats.is_empty() && self.areas.is_empty()
+    }
+
+    pub(crate) fn cart(&self) -> Cart {
+        let (seats, areas, types) = (self.seats.clone(), self.areas.clone(), self.types.clone());
+        Cart { seats, areas, types, ..Cart::default() }
+    }
+
+    /// Renders a form with one button, which holds the selection.
+    pub(crate) fn form(&self, visitor: &Visitor, event: EventId, label: &str) -> Markup {
+        html! {
+            form method="post" action={ "/events/" (event) "/hold" } {
+                (template::form_token_field(visitor))
+                (template::nonce_field())
+                input type="hidden" name="code" value=(self.code);
+                @let seats: Vec<String> = self.seats.iter().map(u32::to_string).collect();
+                input type="hidden" name="seats" value=(seats.join("."));
+                @for &(area, count) in &self.areas {
+                    input type="hidden" name=(AreaId::new(event, area)) value=(count);
+                }
+                @for name in &self.types { input type="hidden" name="type" value=(name); }
+                button.main type="submit" { (label) }
+            }
+        }
+    }
+
     /// Returns the seats, then the places in areas.
     pub(crate) fn places(&self) -> impl Iterator<Item = PlaceKind> {
         let standing = self.areas.iter();
@@ -135,7 +188,7 @@ impl Selection {
         nonce: &str,
     ) -> String {
         let path = self.path(event);
-        if self.seats.is_empty() && self.areas.is_empty() {
+        if self.is_empty() {
             return path;
         }
         let proof = visitor.sign(app, &format!("{path} {nonce}"));
@@ -151,18 +204,68 @@ impl Selection {
         event: EventId,
         nonce: &str,
     ) -> Result<Answered<Booking>, Problem> {
-        let (seats, areas, types) = (self.seats.clone(), self.areas.clone(), self.types.clone());
-        if seats.is_empty() && areas.is_empty() {
+        let refusal = match self.hold_as_it_is(app, caller, event, nonce).await {
+            Err(problem) => problem,
+            held => return held,
+        };
+        let other = Box::pin(self.with_usual_types(app, event, refusal)).await?;
+        Box::pin(other.hold_as_it_is(app, caller, event, nonce)).await
+    }
+
+    /// Returns the selection with ticket types that are left, if its own were the reason for `refusal`. The buyer can
+    /// change them at the checkout. Otherwise returns the refusal.
+    pub(crate) async fn with_usual_types(
+        &self,
+        app: &App,
+        event: EventId,
+        refusal: Problem,
+    ) -> Result<Self, Problem> {
+        if !matches!(
+            refusal.code,
+            ErrorCode::TicketTypeLimit
+                | ErrorCode::TicketTypeUnknown
+                | ErrorCode::TicketTypeExpired
+                | ErrorCode::CapacityReached
+        ) {
+            return Err(refusal);
+        }
+        let cached = app.events.get(&app.inventory, event).await?;
+        let prices = PriceList::read(&MaxAge::CURRENT.reads(app, event), &cached).await?;
+        let types = prices.usual_types(self.places().take(seat_ids::SEATS_MAX).count());
+        if types.is_empty() {
+            return Err(refusal);
+        }
+        Ok(Self { types: types.into_iter().map(str::to_owned).collect(), ..self.clone() })
+    }
+
+    async fn hold_as_it_is(
+        &self,
+        app: &App,
+        caller: &Caller,
+        event: EventId,
+        nonce: &str,
+    ) -> Result<Answered<Booking>, Problem> {
+        let Self { seats, areas, types, .. } = self;
+        if self.is_empty() {
             seat_ids::parse_seat_ids(event, &[])?;
         }
         let code = Some(self.code.as_str()).filter(|code| !code.is_empty());
         let digest = format!("{seats:?} {areas:?} {types:?} {code:?}");
         let digest = hex::encode(&Sha256::digest(digest)[..8]);
-        let cart = Cart { seats, areas, types, ..Cart::default() };
         let key = IdempotencyKey(Some(format!("page-{nonce}-{digest}")));
         let request = key.request(&caller.subject, "POST /bookings");
-        bookings::hold(app, caller, event, cart, code, &request).await
+        bookings::hold(app, caller, event, self.cart(), code, &request).await
     }
+}
+
+/// Returns a booking's places in the order of the map, seats first. An exchange changes the booking's own order.
+pub(crate) fn sorted_places(booking: &Booking) -> Vec<BookedPlace<'_>> {
+    let mut all: Vec<_> = places(booking).collect();
+    all.sort_by_key(|place| match place.kind {
+        PlaceKind::Seat(seat) => (false, seat),
+        PlaceKind::Area(area) => (true, area),
+    });
+    all
 }
 
 /// Returns the path to redirect to after sign-in. If `next` has a selection to hold, this holds it

@@ -249,6 +249,12 @@ impl Visitor {
         Caller::guest(subject::user_id(&format!("guest {}", self.sign(app, nonce))))
     }
 
+    /// Returns this browser's token for a guest booking. It may no longer be valid.
+    pub(crate) fn order_token(&self, booking: BookingId) -> Option<&str> {
+        let mut tokens = self.tokens.iter().map(String::as_str);
+        tokens.find(|token| orders::booking_of_token(token) == Some(booking))
+    }
+
     /// Stores a guest booking's token in the browser's cookie, which also keeps the most recent other tokens.
     pub(crate) fn store_order_token(&self, response: &mut Response, token: &str) {
         let booking = orders::booking_of_token(token);
