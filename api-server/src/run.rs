@@ -11,6 +11,7 @@ use api_app::payment::after_restore;
 use api_app::payment::reconcile::Reconciler;
 use api_app::supervisor::supervise;
 use api_app::tokens::Tokens;
+use api_app::tokens::code_flow::CodeFlow;
 use api_app::tokens::oidc::Issuers;
 use api_app::traces::Traces;
 use api_app::visits::{self, Visits};
@@ -104,6 +105,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         let (issuers, audiences) = (&config.oidc_issuer, config.oidc_audience.clone());
         Some(Issuers::new(issuers, audiences, Arc::new(documents)).context("read --oidc-issuer")?)
     };
+    let code_flow = build_code_flow(&config)?;
     let wallet = build_google_wallet(&config, &public_url)?;
     let apple_wallet = build_apple_wallet(&config)?;
     let traces = build_traces(&config)?;
@@ -130,6 +132,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         public_url,
         link_prefix: links,
         issuers,
+        code_flow,
         wallet,
         apple_wallet,
         has_metrics_listener: config.metrics_listen.is_some(),
@@ -284,6 +287,19 @@ fn build_mailer(config: &Config) -> anyhow::Result<Arc<dyn Mailer>> {
         }
         None => Arc::new(NullMailer),
     })
+}
+
+/// Returns the client of the issuer at which users can sign in.
+fn build_code_flow(config: &Config) -> anyhow::Result<Option<CodeFlow>> {
+    let Some((issuer, id)) = config.oidc_sign_in_issuer.as_ref().zip(config.oidc_client_id.clone())
+    else {
+        return Ok(None);
+    };
+    let secret = config.oidc_client_secret_file.as_ref().map(std::fs::read_to_string).transpose();
+    let secret = secret.context("read --oidc-client-secret-file")?.map(|it| Secret::new(it.trim()));
+    let outbound = Outbound::new(true).context("read the machine's TLS roots")?;
+    let flow = CodeFlow::new(issuer, config.oidc_sign_in_name.clone(), id, secret, outbound);
+    Ok(Some(flow.context("read --oidc-sign-in-issuer")?))
 }
 
 /// Returns the generator of links that save tickets in Google Wallet.

@@ -163,12 +163,17 @@ fn session_seed(app: &App, request: &Request) -> [u8; 32] {
 }
 
 /// Deletes a user's personal data; their bookings stay, under an anonymous id.
-pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Problem> {
+pub async fn delete(app: &App, caller: &Caller, password: String) -> Result<(), Problem> {
+    let user = caller.user;
     // If the account is deleted already, this request is a retry: the response was lost, or the first attempt stopped
     // halfway.
     if !app.inventory.account(user).await?.value.deleted {
         let entry = app.inventory.user(user).await?.value;
-        check_password(app, &entry, password).await?;
+        if has_password(&entry.user) {
+            check_password(app, &entry, password).await?;
+        } else if !has_signed_in_recently(app, caller).await? {
+            return Err(sign_in_again_problem());
+        }
         organisations::leave_all(app, user).await?;
         let buyers = Box::pin(personal_data::delete_buyers_of_account(app, user)).await;
         buyers.map_err(Problem::after_side_effect)?;
@@ -183,6 +188,23 @@ pub async fn delete(app: &App, user: UserId, password: String) -> Result<(), Pro
 
 /// Time after signing in during which users aren't asked for their password again.
 const RECENT_SIGN_IN_MS: u64 = 10 * 60 * 1_000;
+
+/// Returns false for an account that a sign-in at an issuer has made, until its user sets a password by email.
+pub const fn has_password(user: &User) -> bool {
+    !user.password_hash.is_empty()
+}
+
+/// True if the caller's session is alive, and began a moment ago.
+pub async fn has_signed_in_recently(app: &App, caller: &Caller) -> Result<bool, Problem> {
+    let account = app.inventory.account(caller.user).await?;
+    let session = account.value.sessions.iter().find(|it| Some(it.session) == caller.session);
+    let age_ms = session.map(|it| account.at.log_time_ms.saturating_sub(it.started_ms));
+    Ok(age_ms.is_some_and(|age_ms| age_ms < RECENT_SIGN_IN_MS))
+}
+
+fn sign_in_again_problem() -> Problem {
+    Problem::new(ErrorCode::NotAllowed, "sign in again first, so that we know that it is you")
+}
 
 /// Requires the password again unless the user signed in recently. Call it before an action whose effect outlasts the
 /// session, since somebody else may be using the user's device.
@@ -201,11 +223,14 @@ pub async fn reauthenticate(
     if is_fresh && password.is_none() {
         return Ok(());
     }
+    let entry = app.inventory.user(caller.user).await?.value;
+    if !has_password(&entry.user) {
+        return if is_fresh { Ok(()) } else { Err(sign_in_again_problem()) };
+    }
     let Some(password) = password else {
         let what = "send your password too: what this makes lasts longer than your session";
         return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "password".into()));
     };
-    let entry = app.inventory.user(caller.user).await?.value;
     check_password(app, &entry, password).await
 }
 

@@ -42,6 +42,7 @@ use crate::proof_of_work::ProofOfWork;
 use crate::quorum::QuorumCheck;
 use crate::risk::Risk;
 use crate::tokens::Tokens;
+use crate::tokens::code_flow::CodeFlow;
 use crate::tokens::oidc::Issuers;
 use crate::traces::Traces;
 use crate::visits::Visits;
@@ -85,6 +86,8 @@ pub struct Options {
     pub link_prefix: String,
     /// Other issuers whose tokens are accepted.
     pub issuers: Option<Issuers>,
+    /// The issuer at which users can sign in.
+    pub code_flow: Option<CodeFlow>,
     /// Makes links that save tickets in Google Wallet.
     pub wallet: Option<Wallet>,
     /// Makes passes for Apple Wallet.
@@ -117,6 +120,7 @@ impl Default for Options {
             public_url,
             link_prefix: String::new(),
             issuers: None,
+            code_flow: None,
             wallet: None,
             apple_wallet: None,
             has_metrics_listener: false,
@@ -150,6 +154,7 @@ pub struct Parts {
     imports: Arc<Semaphore>,
     pub tokens: Tokens,
     pub issuers: Option<Issuers>,
+    pub code_flow: Option<CodeFlow>,
     pub tickets: Signer,
     pub wallet: Option<Wallet>,
     pub apple_wallet: Option<AppleWallet>,
@@ -238,6 +243,7 @@ impl App {
             )),
             tokens,
             issuers: options.issuers,
+            code_flow: options.code_flow,
             tickets,
             wallet: options.wallet,
             apple_wallet: options.apple_wallet,

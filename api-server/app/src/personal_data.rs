@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
 use crate::auth::orders;
+use crate::friends;
 use crate::supervisor::supervise;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -128,6 +129,9 @@ async fn expire_event(app: &App, id: EventId, before_ms: u64) -> Result<bool, Pr
     let (mut after, mut is_done) = (0, true);
     loop {
         let page = app.inventory.bookings(id, after, PAGE_ITEMS).await?.value;
+        for booking in &page.items {
+            Box::pin(friends::forget_all(app, booking)).await?;
+        }
         for booking in page.items.iter().filter(|booking| booking.extras.buyer.is_some()) {
             if booking.extras.refunds.iter().any(|refund| refund.reference.is_empty()) {
                 is_done = false;

@@ -5,6 +5,8 @@ use api_app::app::App;
 use api_app::auth::emails;
 use api_app::auth::sessions::{self, Session};
 use api_app::http::{Caller, IdempotencyKey, Json, reply};
+use api_app::issuer_accounts;
+use api_app::tokens::code_flow::Attempt;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use axum::extract::State;
@@ -20,6 +22,8 @@ use crate::values;
 endpoints![
     register,
     login,
+    start_at_issuer,
+    finish_at_issuer,
     refresh,
     logout,
     verify_email,
@@ -125,6 +129,79 @@ pub(crate) async fn login(
 ) -> Result<Response, Problem> {
     let Login { email, password } = body.value;
     let session = accounts::sign_in(&app, &email, password, &key).await?;
+    Ok(reply::json(StatusCode::OK, &TokenView::of(session)))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NewIssuerSignIn {
+    /// Your page to which the issuer sends the user back. It must be registered there for the shop's client.
+    redirect_uri: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = IssuerSignIn)]
+struct IssuerSignInView {
+    /// The issuer's name for users.
+    name: String,
+    /// Send the user's browser here.
+    authorization_url: String,
+    /// A secret. Keep it with that browser until the user is back.
+    attempt: String,
+}
+
+/// Start a sign-in with OpenID Connect.
+///
+/// This is the authorization code flow with PKCE, at the issuer that the operator has set up.
+#[utoipa::path(post, path = "/auth/oidc/start", tag = "accounts", request_body = NewIssuerSignIn,
+    responses((status = 200, description = "Where to send the user", body = IssuerSignInView),
+        (status = 404, description = "not-found: this server has no issuer for sign-in"),
+        (status = 422, description = "invalid"),
+        (status = 503, description = "unavailable: the issuer does not answer")))]
+pub(crate) async fn start_at_issuer(
+    State(app): State<App>,
+    body: Json<NewIssuerSignIn>,
+) -> Result<Response, Problem> {
+    let flow = issuer_accounts::code_flow(&app)?;
+    let attempt = Attempt::new(&app.tokens, &body.value.redirect_uri)?;
+    let authorization_url = flow.authorization_url(&attempt).await?;
+    let view =
+        IssuerSignInView { name: flow.name.clone(), authorization_url, attempt: attempt.seed };
+    Ok(reply::json(StatusCode::OK, &view))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct IssuerAnswer {
+    /// The same as at the start.
+    redirect_uri: String,
+    /// The secret from the start.
+    attempt: String,
+    /// This and `code` are the parameters with which the issuer sent the user back.
+    state: String,
+    code: String,
+}
+
+/// Finish a sign-in with OpenID Connect.
+///
+/// The first sign-in creates an account without a password. An existing account with the user's email address is used
+/// only if both it and the issuer have verified the address. A code works once: after a failure, start again.
+#[utoipa::path(post, path = "/auth/oidc/finish", tag = "accounts", request_body = IssuerAnswer,
+    responses((status = 200, description = "Tokens", body = TokenView),
+        (status = 401, description = "not-signed-in: the state, the code or the ID token is wrong"),
+        (status = 404, description = "not-found: this server has no issuer for sign-in"),
+        (status = 409, description = "email-taken, upgrade-not-finalized"),
+        (status = 422, description = "invalid: the issuer gave no email address"),
+        (status = 429, description = "rate-limited"),
+        (status = 503, description = "unavailable: the issuer does not answer")))]
+pub(crate) async fn finish_at_issuer(
+    State(app): State<App>,
+    body: Json<IssuerAnswer>,
+) -> Result<Response, Problem> {
+    let IssuerAnswer { redirect_uri, attempt, state, code } = body.value;
+    let attempt = Attempt::resume(&app.tokens, &redirect_uri, &attempt)?;
+    let session = issuer_accounts::sign_in(&app, &attempt, &state, &code).await?;
     Ok(reply::json(StatusCode::OK, &TokenView::of(session)))
 }
 

@@ -27,7 +27,7 @@ use crate::areas::{self, BookedAreaView};
 use crate::refund_policy::RefundPolicyView;
 use crate::risk_view::RiskView;
 use crate::taxes::TaxLineView;
-use crate::tickets::{TicketView, add_exits, ticket_views};
+use crate::tickets::{TicketView, add_exits, add_friends, ticket_views};
 use crate::user_view::PersonView;
 use crate::values;
 
@@ -380,6 +380,7 @@ pub(crate) async fn build_view(
     let mut view = view.with_ledger(app, &booking.value).await;
     if let Some(tickets) = &mut view.tickets {
         add_exits(app, &booking.value, tickets).await;
+        add_friends(app, &booking.value, tickets).await;
     }
     // Only sellers can see another user's booking, and they are also shown who bought it. A failure
     // to read the buyer's name is ignored, because the request itself has already succeeded.

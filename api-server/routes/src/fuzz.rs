@@ -9,13 +9,15 @@ use crate::{
     desk, doors, events, exchanges, holds, imports, lifecycle, messages, order_imports,
     organisation_keys, organisation_webhooks, organisations, payments, promotions, refund_policy,
     refunds, risk, scans, seat_ids, shifts, taxes, terms, three_d_secure, ticket_types, tickets,
-    users, venues, waiting_room, waitlist,
+    transfers, users, venues, waiting_room, waitlist,
 };
 
 /// One decoder for each type of request body.
 const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<api_keys::NewApiKey>,
     parses_as::<auth::PasswordResetRequest>,
+    parses_as::<auth::IssuerAnswer>,
+    parses_as::<auth::NewIssuerSignIn>,
     parses_as::<auth::Login>,
     parses_as::<auth::TokenRefresh>,
     parses_as::<auth::Register>,
@@ -75,6 +77,8 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<taxes::NewTaxes>,
     parses_as::<ticket_types::NewTicketTypes>,
     parses_as::<tickets::TicketTransfer>,
+    parses_as::<transfers::TicketRecipient>,
+    parses_as::<transfers::TransferRule>,
     parses_as::<users::AccountDeletion>,
     parses_as::<users::NewPassword>,
     parses_as::<users::UserChange>,

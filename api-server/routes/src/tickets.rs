@@ -1,10 +1,11 @@
 //! Tickets of confirmed bookings: views and transfers.
 
 use api_app::app::App;
+use api_app::http::idempotency::Request;
 use api_app::http::path::BASE;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::{Layout, SeatLabel};
-use api_app::{access, find};
+use api_app::{access, find, friends};
 use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::time;
@@ -14,7 +15,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::imports::IMPORTED;
-use rowlock_client::types::{Booking, BookingState, TicketId, UserId};
+use rowlock_client::types::{Booking, BookingState, Position, TicketId, UserId};
 use rowlock_client::{Answered, Error, Refusal, subject};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -43,7 +44,11 @@ pub struct TicketView {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ticket_type: Option<String>,
     #[schema(value_type = values::TicketStatus)]
-    status: &'static str,
+    pub status: &'static str,
+    /// The address without an account to which the buyer has sent the ticket, and from which they can take it back.
+    /// Only shown in a single booking.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sent_to: Option<String>,
     /// When the ticket was redeemed at a door. Not shown to a user who has transferred the ticket.
     #[serde(skip_serializing_if = "Option::is_none")]
     redeemed_at: Option<String>,
@@ -91,8 +96,17 @@ pub(crate) async fn add_exits(app: &App, booking: &Booking, tickets: &mut [Ticke
     }
 }
 
-/// Returns the tickets of a booking that were transferred to `viewer`.
-pub(crate) fn transferred_tickets(
+/// Adds the addresses to which the buyer has sent these tickets. A failed read leaves them out.
+pub async fn add_friends(app: &App, booking: &Booking, tickets: &mut [TicketView]) {
+    for ticket in tickets.iter_mut().filter(|ticket| ticket.status == "TRANSFERRED") {
+        let Some(place) = places(booking).find(|it| it.number == ticket.place) else { continue };
+        let friend = Box::pin(friends::sent_by(app, booking.user, booking, place)).await;
+        ticket.sent_to = friend.ok().flatten().map(|friend| friend.address);
+    }
+}
+
+/// Returns the tickets of a booking that `viewer` holds.
+pub fn transferred_tickets(
     app: &App,
     booking: &Booking,
     layout: &Layout,
@@ -124,6 +138,7 @@ pub(crate) fn ticket_view(
         ticket_type: ticket_type_name(place.ticket_type),
         status: status(booking, place, viewer),
         redeemed_at: redeemed.filter(|_| is_usable).map(|(at_ms, _)| time::rfc3339(*at_ms)),
+        sent_to: None,
         left_at: None,
         code: is_usable.then(|| app.tickets.code(&stub)),
         qr_code: is_usable.then(|| app.tickets.png_data_url(&stub)),
@@ -181,7 +196,7 @@ pub(crate) fn is_void_at_doors(booking: &Booking, place: u32) -> bool {
 }
 
 /// Returns the place of a ticket, if `user` holds it and it is valid.
-pub(crate) fn require_valid_ticket(
+pub fn require_valid_ticket(
     booking: &Booking,
     ticket: TicketId,
     user: UserId,
@@ -210,6 +225,10 @@ fn require_unused(booking: &Booking, place: BookedPlace<'_>) -> Result<(), Probl
     Err(Error::Refused(Refusal { code, seats, limit, detail, at: None }).into())
 }
 
+pub fn parse_id(id: &str) -> Result<TicketId, Problem> {
+    id.parse().map_err(|_| Problem::ticket_not_found())
+}
+
 /// Get one of my tickets.
 #[utoipa::path(get, path = "/tickets/{ticketId}", tag = "tickets", security(("bearer" = [])),
     params(("ticketId" = String, Path)),
@@ -220,7 +239,7 @@ pub(crate) async fn get(
     caller: Caller,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let ticket = parse_id(&id)?;
     let (found, holder) = access::ticket_with_holder(&app, ticket, &caller).await?;
     let layout = find::layout_of(&app, found.value.event).await?;
     let place = place_of(&found.value, ticket);
@@ -240,9 +259,9 @@ pub(crate) async fn get(
 #[serde(rename_all = "camelCase")]
 pub(crate) struct TicketTransfer {
     /// User id of the recipient. Either this or `email` is required.
-    user_id: Option<String>,
+    pub(crate) user_id: Option<String>,
     /// Verified email address of the recipient's account.
-    email: Option<String>,
+    pub(crate) email: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -255,12 +274,13 @@ struct TransferView {
 
 /// Transfer a ticket to another user.
 ///
-/// The ticket's old QR code stops working.
+/// The ticket's old QR code stops working. For a friend who may have no account, use `send` instead.
 #[utoipa::path(post, path = "/tickets/{ticketId}/transfer", tag = "tickets",
     security(("bearer" = [])), request_body = TicketTransfer,
     params(("ticketId" = String, Path),
         ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
     responses((status = 200, description = "The ticket has a new holder", body = TransferView),
+        (status = 403, description = "not-allowed: the organiser has turned transfers off"),
         (status = 404, description = "ticket-not-found, user-not-found"),
         (status = 409, description = "ticket-redeemed, ticket-void, ticket-replaced, \
             payment-not-captured"),
@@ -272,24 +292,47 @@ pub(crate) async fn transfer(
     Path(id): Path<String>,
     body: Json<TicketTransfer>,
 ) -> Result<Response, Problem> {
-    let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+    let ticket = parse_id(&id)?;
     let request = key.request(&caller.subject, &format!("POST /tickets/{ticket}/transfer"));
     app.recent_requests.check(&request, body.fingerprint)?;
-    let (found, acts_as) = access::ticket_with_holder(&app, ticket, &caller).await?;
+    let at = transfer_to_user(&app, &caller, ticket, &body.value, &request).await?;
+    let view = TransferView { ticket_id: ticket.to_string(), status: "TRANSFERRED" };
+    Ok(reply::json_at(StatusCode::OK, at, &view))
+}
+
+/// Returns the booking of a ticket, and the user in whose name the caller gives tickets of it away.
+pub(crate) async fn booking_with_sender(
+    app: &App,
+    ticket: TicketId,
+    caller: &Caller,
+) -> Result<(Answered<Booking>, UserId), Problem> {
+    let (found, acts_as) = access::ticket_with_holder(app, ticket, caller).await?;
     // Of the sellers, only the clerk who made a desk sale passes its tickets on. An imported order has no clerk.
     if acts_as != caller.user && acts_as != IMPORTED {
         return Err(Problem::ticket_not_found());
     }
-    let Answered { value: booking, at } = found;
+    Ok((found, acts_as))
+}
+
+pub(crate) async fn transfer_to_user(
+    app: &App,
+    caller: &Caller,
+    ticket: TicketId,
+    recipient: &TicketTransfer,
+    request: &Request,
+) -> Result<Position, Problem> {
+    let (Answered { value: booking, at }, acts_as) =
+        booking_with_sender(app, ticket, caller).await?;
     let place = place_of(&booking, ticket).ok_or_else(Problem::ticket_not_found)?;
     let (holder, version) = (place.holder(&booking), place.version());
     let holds = holder == acts_as;
     if holds {
         require_unused(&booking, place)?;
+        friends::require_transfers(app, booking.event).await?;
     }
     // Only the ticket's holder learns whether the recipient has an account. A holder can't probe
     // freely, because naming an existing account transfers the ticket.
-    let to = match find_recipient(&app, &body.value).await {
+    let to = match find_recipient(app, recipient).await {
         Err(problem) if !holds && problem.code() == ErrorCode::UserNotFound => {
             return Err(Problem::ticket_not_found());
         }
@@ -318,10 +361,7 @@ pub(crate) async fn transfer(
     };
     let place = place.number;
     let key = request.key();
-    let done = app.inventory.transfer_ticket(booking.id, place, version, to, acts_as, key);
-    let at = done.await?.at;
-    let view = TransferView { ticket_id: ticket.to_string(), status: "TRANSFERRED" };
-    Ok(reply::json_at(StatusCode::OK, at, &view))
+    Ok(app.inventory.transfer_ticket(booking.id, place, version, to, acts_as, key).await?.at)
 }
 
 async fn find_recipient(app: &App, to: &TicketTransfer) -> Result<UserId, Problem> {
@@ -351,7 +391,7 @@ async fn find_recipient(app: &App, to: &TicketTransfer) -> Result<UserId, Proble
 /// external identity provider have no account, so they count as existing if they have a booking.
 async fn existing_user(app: &App, user: UserId) -> Result<Option<UserId>, Problem> {
     match app.inventory.user(user).await {
-        Ok(_) => Ok(Some(user)),
+        Ok(found) => Ok(Some(user).filter(|_| !friends::is_friend(&found.value.user))),
         Err(Error::Refused(_)) => {
             let list = app.inventory.user_list(user, None, 0, 1).await?.value;
             Ok(Some(user).filter(|_| list.total > 0))

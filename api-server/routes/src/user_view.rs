@@ -1,6 +1,7 @@
 //! The API's views of a user, for the user and for others.
 
 use api_app::app::App;
+use api_app::friends;
 use api_base::time;
 use rowlock_client::Error;
 use rowlock_client::types::{Booking, User, UserEntry, UserId};
@@ -76,7 +77,8 @@ impl PersonView {
         let person = Self { user_id: user.to_string(), ..Self::default() };
         Ok(match app.inventory.user(user).await {
             Ok(found) => {
-                let User { email, first_name, last_name, phone, .. } = found.value.user;
+                let email = friends::address(&found.value.user).to_owned();
+                let User { first_name, last_name, phone, .. } = found.value.user;
                 let name = non_empty(format!("{first_name} {last_name}").trim());
                 let (first_name, last_name) = (Some(first_name), Some(last_name));
                 let account_phone = non_empty(&phone);

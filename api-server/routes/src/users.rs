@@ -181,6 +181,7 @@ pub(crate) async fn request_verification(
 
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct AccountDeletion {
+    /// Empty for an account without a password, whose user must have signed in at the issuer in the last ten minutes.
     password: String,
 }
 
@@ -199,6 +200,6 @@ pub(crate) async fn delete(
     caller: Caller,
     body: Json<AccountDeletion>,
 ) -> Result<Response, Problem> {
-    accounts::delete(&app, caller.user, body.value.password).await?;
+    accounts::delete(&app, &caller, body.value.password).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -103,7 +103,7 @@ pub(crate) async fn delete_account(
 ) -> Result<Response, Problem> {
     let mut visitor = form_data.visitor.clone();
     let Some(caller) = visitor.account.take() else { return Ok(redirect_to_sign_in("/account")) };
-    if let Err(problem) = accounts::delete(&app, caller.user, form_data.password()).await {
+    if let Err(problem) = accounts::delete(&app, &caller, form_data.password()).await {
         let notice = Notice::from(&problem);
         let page = account_page(&app, &form_data.visitor, caller.user, Some(&notice)).await;
         return page.or(Err(problem));

@@ -62,6 +62,19 @@ pub struct Config {
     /// Audience that those tokens must be for: the value of `aud`.
     #[arg(long, env = "ROWLOCK_API_OIDC_AUDIENCE", value_delimiter = ',')]
     pub oidc_audience: Vec<String>,
+    /// OpenID Connect issuer at which the shop's customers can sign in. Register /sign-in/oidc/callback of the shop
+    /// there as a redirect URI.
+    #[arg(long, env = "ROWLOCK_API_OIDC_SIGN_IN_ISSUER", requires = "oidc_client_id")]
+    pub oidc_sign_in_issuer: Option<String>,
+    /// Name of that issuer on the sign-in page. By default, its host.
+    #[arg(long, env = "ROWLOCK_API_OIDC_SIGN_IN_NAME", requires = "oidc_sign_in_issuer")]
+    pub oidc_sign_in_name: Option<String>,
+    /// The shop's client id at that issuer.
+    #[arg(long, env = "ROWLOCK_API_OIDC_CLIENT_ID", requires = "oidc_sign_in_issuer")]
+    pub oidc_client_id: Option<String>,
+    /// File with the client's secret. A public client has none.
+    #[arg(long, env = "ROWLOCK_API_OIDC_CLIENT_SECRET_FILE", requires = "oidc_sign_in_issuer")]
+    pub oidc_client_secret_file: Option<PathBuf>,
     /// File with the Ed25519 seed that signs tickets, in hexadecimal. If given more than once,
     /// the first signs and tickets signed by any of them are admitted, so that a key can be
     /// replaced.

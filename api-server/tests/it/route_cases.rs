@@ -80,7 +80,7 @@ impl RouteCase {
         let booking = match self.path {
             _ if ends("/refund") || ends("/download") || ends("/chargebacks") => &world.paid,
             _ if ends("/receipt.pdf") || ends("/receipts") || ends("/resend") => &world.paid,
-            _ if ends("/new-codes") => &world.paid,
+            _ if ends("/new-codes") || ends("/return-quote") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
             _ if ends("/settle") => &world.owed,
             _ if ends("/confirm-direct") => &world.free,
@@ -157,6 +157,21 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             All,
             &[200],
             |world| json!({"refreshToken": world.refresh_token}),
+        ),
+        // The server has no issuer for sign-in.
+        case(
+            POST,
+            "/auth/oidc/start",
+            All,
+            &[404],
+            |_| json!({"redirectUri": "https://app.example/"}),
+        ),
+        case(
+            POST,
+            "/auth/oidc/finish",
+            All,
+            &[404],
+            |_| json!({"redirectUri": "https://app.example/", "attempt": "a", "state": "b", "code": "c"}),
         ),
         case(POST, "/auth/logout", SignedIn, &[204], none),
         case(
@@ -508,6 +523,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |_| json!({"tender": "free"}),
         ),
         case(GET, "/bookings/{bookingId}/download", Owner, &[200], none),
+        case(GET, "/bookings/{bookingId}/return-quote", OwnerOrOrganiser, &[200, 409], none),
         case(POST, "/bookings/{bookingId}/new-codes", Owner, &[200], none),
         case(GET, "/bookings/{bookingId}/receipt.pdf", OwnerOrOrganiser, &[200], none),
         case(GET, "/bookings/{bookingId}/receipts", OwnerOrOrganiser, &[200], none),
@@ -555,6 +571,16 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(POST, "/tickets/{ticketId}/void", Organiser, &[200], |_| json!({"reason": "stolen"})),
         case(GET, "/tickets/{ticketId}/download", Owner, &[200], none),
         case(POST, "/tickets/{ticketId}/transfer", Owner, &[200], |_| json!({"userId": "zoe"})),
+        case(
+            POST,
+            "/tickets/{ticketId}/send",
+            Owner,
+            &[200],
+            |_| json!({"email": "ben@example.org"}),
+        ),
+        case(POST, "/tickets/{ticketId}/take-back", Owner, &[200], none),
+        case(GET, "/events/{eventId}/transfers", All, &[200], none),
+        case(PUT, "/events/{eventId}/transfers", Organiser, &[200], |_| json!({"allowed": false})),
         case(POST, "/tickets/{ticketId}/unredeem", Door, &[200], none),
         // Any caller with the secret can answer for the bank.
         case(

@@ -273,6 +273,18 @@ pub async fn send_tickets(app: &App, booking: &Order, by_staff: bool) -> Result<
     Ok(())
 }
 
+/// Tells a friend without an account that the sender has taken their ticket back.
+pub fn send_taken_back(app: &App, to: String, event: &str) {
+    let event = event.to_owned();
+    drop(send_in_background(app, move |app| async move {
+        let text = t!(
+            "The person who sent you a ticket for {0} has taken it back. Its code no longer works.\n",
+            event
+        );
+        send_email(&app, to, &t!("Your ticket was taken back: {0}", event), text).await
+    }));
+}
+
 /// Sends the links of all guest bookings with this address, if there are any.
 pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     require_mailer(app)?;

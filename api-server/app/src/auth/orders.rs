@@ -68,14 +68,14 @@ pub struct GuestAccess {
 
 impl GuestAccess {
     /// True if the token allows a request to this path of the API or the shop. A buyer at the desk can only read, get
-    /// new codes, and have their data deleted.
+    /// new codes, send tickets to friends, and have their data deleted.
     pub fn allows(&self, method: &Method, path: &str) -> bool {
         let action = path.rsplit('/').next().unwrap_or_default();
         !self.is_read_only
             || matches!(*method, Method::GET | Method::HEAD)
             || matches!(
                 (method.as_str(), action),
-                ("POST", "new-codes" | "forget") | ("DELETE", "buyer")
+                ("POST", "new-codes" | "send" | "take-back" | "forget") | ("DELETE", "buyer")
             )
     }
 }

@@ -133,6 +133,10 @@ impl Policy {
 
     /// Returns the policy of a route that has a limit of its own, beside the general ones.
     fn extra_for_route(method: &Method, route: &str) -> Option<Self> {
+        // Each of these calls the issuer.
+        if matches!(route, "/auth/oidc/finish" | "/sign-in/oidc/callback") {
+            return Some(Self::SignIn);
+        }
         if *method != Method::POST {
             return None;
         }

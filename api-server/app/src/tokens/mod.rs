@@ -4,6 +4,7 @@
 //! The first key signs, all of them verify, so that a key can be replaced while tokens of the old one are still valid.
 //! The public halves are published ([`Tokens::jwks`]).
 
+pub mod code_flow;
 pub mod oidc;
 mod passes;
 mod verified;

@@ -41,7 +41,7 @@ const KEYS_AGE_MAX: Duration = Duration::from_secs(10 * 60);
 /// Shortest time between two fetches, so that tokens with unknown keys can't cause a flood of requests to the issuer.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(30);
 const KEYS_MAX: usize = 64;
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(4);
+pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(4);
 const ISSUER_CHARS_MAX: usize = 128;
 
 /// Fetches documents of issuers.
@@ -91,6 +91,7 @@ struct Issuer {
 #[derive(Default)]
 struct Keys {
     by_kid: BTreeMap<String, (Option<Algorithm>, DecodingKey)>,
+    endpoints: Option<Endpoints>,
     read: Option<Instant>,
 }
 
@@ -112,6 +113,23 @@ impl std::fmt::Debug for Keys {
 struct Configuration {
     issuer: String,
     jwks_uri: String,
+}
+
+/// The part of an issuer's configuration that a sign-in needs (OpenID Connect Discovery 1.0, section 3).
+#[derive(Clone, Deserialize)]
+pub(super) struct Endpoints {
+    pub(super) authorization_endpoint: String,
+    pub(super) token_endpoint: String,
+    pub(super) userinfo_endpoint: Option<String>,
+    #[serde(default)]
+    pub(super) token_endpoint_auth_methods_supported: Vec<String>,
+}
+
+impl Endpoints {
+    fn are_allowed(&self) -> bool {
+        let required = [&self.authorization_endpoint, &self.token_endpoint];
+        required.into_iter().chain(&self.userinfo_endpoint).all(|url| is_allowed_url(url))
+    }
 }
 
 #[derive(Clone, Deserialize)]
@@ -146,14 +164,17 @@ pub struct Profile {
 
 impl Profile {
     /// Parses the profile claims. A claim of the wrong type is treated as missing, since the profile is optional.
-    fn of(claims: &Map<String, Value>) -> Self {
+    pub(super) fn of(claims: &Map<String, Value>) -> Self {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         Self {
             first_name: text("given_name").unwrap_or_default(),
             last_name: text("family_name").unwrap_or_default(),
             phone: text("phone_number").unwrap_or_default(),
             email: text("email"),
-            email_verified: claims.get("email_verified").and_then(Value::as_bool),
+            // Some issuers send "true" as a string.
+            email_verified: claims
+                .get("email_verified")
+                .and_then(|it| it.as_bool().or_else(|| it.as_str()?.parse().ok())),
         }
     }
 }
@@ -192,6 +213,19 @@ impl Issuers {
 
     /// Verifies a token of a trusted issuer, and returns its user.
     pub async fn verify(&self, token: &str) -> Result<ExternalUser, Invalid> {
+        Ok(self.verify_with_claims(token).await?.0)
+    }
+
+    /// Returns the endpoints of the first issuer; `None` if they can't be read.
+    pub(super) async fn endpoints(&self) -> Option<Endpoints> {
+        self.keys_with_refresh(self.trusted.first()?, None).await.endpoints.clone()
+    }
+
+    /// Like `verify`, and returns all claims too.
+    pub(super) async fn verify_with_claims(
+        &self,
+        token: &str,
+    ) -> Result<(ExternalUser, Map<String, Value>), Invalid> {
         if token.len() > TOKEN_CHARS_MAX {
             return Err(Invalid::Forged);
         }
@@ -202,7 +236,7 @@ impl Issuers {
         }
         let named: IssuerClaim = unverified_claims(token).ok_or(Invalid::Forged)?;
         let known = self.trusted.iter().find(|it| it.issuer == named.iss).ok_or(Invalid::Forged)?;
-        let keys = self.keys_with_refresh(known, kid).await;
+        let keys = self.keys_with_refresh(known, Some(kid)).await;
         let (only, key) = keys.find(kid).ok_or(Invalid::Forged)?;
         if only.is_some_and(|only| only != header.alg) {
             return Err(Invalid::Forged);
@@ -213,7 +247,7 @@ impl Issuers {
         validation.set_issuer(&[&known.issuer]);
         validation.set_audience(&self.audiences);
         validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
-        let Subject { sub, more } = match jsonwebtoken::decode(token, key, &validation) {
+        let Subject { sub, mut more } = match jsonwebtoken::decode(token, key, &validation) {
             Ok(data) => data.claims,
             Err(error) => {
                 return Err(match error.kind() {
@@ -226,15 +260,16 @@ impl Issuers {
         if sub.is_empty() || subject.len() > SUBJECT_CHARS_MAX {
             return Err(Invalid::Forged);
         }
-        Ok(ExternalUser { subject, profile: Profile::of(&more) })
+        more.insert("sub".to_owned(), sub.into());
+        Ok((ExternalUser { subject, profile: Profile::of(&more) }, more))
     }
 
     /// Returns the issuer's keys. Fetches them again if they are old or lack the key `kid`.
-    async fn keys_with_refresh(&self, known: &Issuer, kid: &str) -> Arc<Keys> {
+    async fn keys_with_refresh(&self, known: &Issuer, kid: Option<&str>) -> Arc<Keys> {
         let now = || Arc::clone(&known.keys.read().unwrap_or_else(PoisonError::into_inner));
         let good = |keys: &Keys| {
             let fresh = keys.read.is_some_and(|read| read.elapsed() < KEYS_AGE_MAX);
-            fresh && keys.find(kid).is_some()
+            fresh && kid.is_none_or(|kid| keys.find(kid).is_some())
         };
         if good(&now()) {
             return now();
@@ -269,6 +304,7 @@ impl Issuers {
         if !is_allowed_url(&configuration.jwks_uri) {
             return Err("jwks_uri is not an allowed URL".to_owned());
         }
+        let endpoints = serde_json::from_slice(&document).ok().filter(Endpoints::are_allowed);
         let document = self.documents.get(&configuration.jwks_uri).await?;
         let set: JwkSet = serde_json::from_slice(&document).map_err(|error| error.to_string())?;
         let mut by_kid = BTreeMap::new();
@@ -277,7 +313,7 @@ impl Issuers {
                 by_kid.insert(kid, key);
             }
         }
-        Ok(Keys { by_kid, read: Some(Instant::now()) })
+        Ok(Keys { by_kid, endpoints, read: Some(Instant::now()) })
     }
 }
 

@@ -1,0 +1,235 @@
+//! Sign-in at an OpenID Connect issuer, by the authorization code flow with PKCE (Core 1.0, section 3.1; RFC 7636).
+//!
+//! No server remembers an attempt. Its client keeps a random seed, from which every server derives the same `state`,
+//! `nonce` and code verifier. The code handles these attacks and failures:
+//! - A stranger makes a browser finish the stranger's own sign-in: the `state` does not fit that browser's seed.
+//! - A code leaks from a URL or a log: the issuer asks for the verifier, which needs the seed.
+//! - An ID token of another attempt or another client is slipped in: its `nonce`, `aud` or `azp` is wrong.
+//! - The issuer keeps the address out of the ID token: it is read from the UserInfo endpoint, for the same `sub` only.
+
+use std::sync::Arc;
+
+use api_base::outbound::{self, Outbound};
+use api_base::problem::Problem;
+use api_base::secret::Secret;
+use axum::http::{Request, header};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http_body_util::Full;
+use oauth2::basic::{
+    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse,
+    BasicTokenType,
+};
+use oauth2::{
+    AsyncHttpClient, AuthType, AuthUrl, AuthorizationCode, ClientId, ClientSecret, CsrfToken,
+    ExtraTokenFields, HttpRequest, HttpResponse, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl,
+    RequestTokenError, Scope, StandardRevocableToken, StandardTokenResponse, TokenResponse as _,
+    TokenUrl,
+};
+use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::Tokens;
+use super::oidc::{self, ANSWER_TIME_MAX, Endpoints, ExternalUser, Issuers, Profile};
+
+const SCOPES: [&str; 3] = ["openid", "email", "profile"];
+
+#[derive(Debug, Deserialize, Serialize)]
+struct IdToken {
+    id_token: String,
+}
+
+impl ExtraTokenFields for IdToken {}
+
+type Client = oauth2::Client<
+    BasicErrorResponse,
+    StandardTokenResponse<IdToken, BasicTokenType>,
+    BasicTokenIntrospectionResponse,
+    StandardRevocableToken,
+    BasicRevocationErrorResponse,
+>;
+
+#[derive(Debug)]
+struct Http(Outbound);
+
+impl<'c> AsyncHttpClient<'c> for Http {
+    type Error = outbound::Error;
+    type Future = BoxFuture<'c, Result<HttpResponse, outbound::Error>>;
+
+    fn call(&'c self, request: HttpRequest) -> Self::Future {
+        Box::pin(async move {
+            let request = request.map(|body| Full::new(Bytes::from(body)));
+            Ok(self.0.exchange(request, ANSWER_TIME_MAX).await?.map(Vec::from))
+        })
+    }
+}
+
+/// The secrets of one attempt to sign in.
+#[expect(missing_debug_implementations, reason = "the secrets must not be printed")]
+pub struct Attempt {
+    /// The secret that the client keeps until the issuer sends the user back.
+    pub seed: String,
+    state: String,
+    nonce: String,
+    verifier: String,
+    redirect_url: RedirectUrl,
+}
+
+impl Attempt {
+    /// Starts an attempt, after which the issuer sends the user to `redirect_url`.
+    pub fn new(tokens: &Tokens, redirect_url: &str) -> Result<Self, Problem> {
+        Self::resume(tokens, redirect_url, &hex::encode(rand::random::<[u8; 32]>()))
+    }
+
+    pub fn resume(tokens: &Tokens, redirect_url: &str, seed: &str) -> Result<Self, Problem> {
+        let parts = [seed.as_bytes(), redirect_url.as_bytes()];
+        let derive = |purpose| hex::encode(tokens.derive_secret(purpose, &parts));
+        Ok(Self {
+            seed: seed.to_owned(),
+            state: derive("oidc state"),
+            nonce: derive("oidc nonce"),
+            verifier: derive("oidc verifier"),
+            redirect_url: RedirectUrl::new(redirect_url.to_owned())
+                .map_err(|_| Problem::field("redirectUri", "is not an absolute URL"))?,
+        })
+    }
+}
+
+/// The issuer at which users can sign in, and this shop as its client.
+#[derive(Debug)]
+pub struct CodeFlow {
+    /// The issuer's name for users.
+    pub name: String,
+    issuer: Issuers,
+    client_id: String,
+    /// A public client has no secret, and relies on PKCE alone.
+    client_secret: Option<Secret>,
+    http: Http,
+}
+
+fn refused(reason: &str) -> Problem {
+    tracing::info!(reason, "a sign-in at the issuer was refused");
+    Problem::new(
+        ErrorCode::NotSignedIn,
+        "signing in did not work, or took too long; please try again",
+    )
+}
+
+fn unavailable(reason: &str) -> Problem {
+    tracing::warn!(reason, "the issuer for sign-in can't be used");
+    Problem::new(
+        ErrorCode::Unavailable,
+        "the sign-in service can't be reached; please try again later",
+    )
+}
+
+impl CodeFlow {
+    /// Without a `name`, users see the issuer's host.
+    pub fn new(
+        issuer: &str,
+        name: Option<String>,
+        client_id: String,
+        client_secret: Option<Secret>,
+        outbound: Outbound,
+    ) -> Result<Self, oidc::Error> {
+        let host = || issuer.split('/').nth(2).unwrap_or(issuer).to_owned();
+        let documents = Arc::new(outbound.clone());
+        Ok(Self {
+            name: name.unwrap_or_else(host),
+            issuer: Issuers::new(&[issuer.to_owned()], vec![client_id.clone()], documents)?,
+            client_id,
+            client_secret,
+            http: Http(outbound),
+        })
+    }
+
+    async fn endpoints(&self) -> Result<Endpoints, Problem> {
+        let endpoints = self.issuer.endpoints().await;
+        endpoints
+            .ok_or_else(|| unavailable("its configuration is missing, or has no https endpoints"))
+    }
+
+    fn client(&self, attempt: &Attempt) -> Client {
+        let client = Client::new(ClientId::new(self.client_id.clone()))
+            .set_redirect_uri(attempt.redirect_url.clone());
+        match &self.client_secret {
+            Some(secret) => client.set_client_secret(ClientSecret::new(secret.reveal().to_owned())),
+            None => client,
+        }
+    }
+
+    /// Returns the address of the issuer's page on which the user signs in.
+    pub async fn authorization_url(&self, attempt: &Attempt) -> Result<String, Problem> {
+        let url = AuthUrl::new(self.endpoints().await?.authorization_endpoint);
+        let url = url.map_err(|_| unavailable("authorization_endpoint is no URL"))?;
+        let verifier = PkceCodeVerifier::new(attempt.verifier.clone());
+        let client = self.client(attempt).set_auth_uri(url);
+        let (url, _) = client
+            .authorize_url(|| CsrfToken::new(attempt.state.clone()))
+            .add_scopes(SCOPES.map(|scope| Scope::new(scope.to_owned())))
+            .add_extra_param("nonce", attempt.nonce.as_str())
+            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
+            .url();
+        Ok(url.to_string())
+    }
+
+    /// Redeems the `code` with which the issuer sent the user back, and returns the user.
+    pub(crate) async fn finish(
+        &self,
+        attempt: &Attempt,
+        state: &str,
+        code: &str,
+    ) -> Result<ExternalUser, Problem> {
+        if attempt.seed.is_empty() || state != attempt.state {
+            return Err(refused("the state is that of another attempt"));
+        }
+        let endpoints = self.endpoints().await?;
+        let url = TokenUrl::new(endpoints.token_endpoint);
+        let url = url.map_err(|_| unavailable("token_endpoint is no URL"))?;
+        // HTTP Basic is the default, and some issuers refuse a request that tries both ways.
+        let methods = &endpoints.token_endpoint_auth_methods_supported;
+        let is_basic = methods.is_empty() || methods.iter().any(|it| it == "client_secret_basic");
+        let auth = if is_basic { AuthType::BasicAuth } else { AuthType::RequestBody };
+        let client = self.client(attempt).set_token_uri(url).set_auth_type(auth);
+        let answer = client
+            .exchange_code(AuthorizationCode::new(code.to_owned()))
+            .set_pkce_verifier(PkceCodeVerifier::new(attempt.verifier.clone()))
+            .request_async(&self.http)
+            .await;
+        let answer = answer.map_err(|error| match error {
+            RequestTokenError::ServerResponse(error) => refused(&error.to_string()),
+            RequestTokenError::Request(error) => unavailable(&error.to_string()),
+            RequestTokenError::Parse(..) | RequestTokenError::Other(_) => {
+                unavailable("the token endpoint's answer can't be read")
+            }
+        })?;
+        let verified = self.issuer.verify_with_claims(&answer.extra_fields().id_token).await;
+        let (mut user, claims) = verified.map_err(|invalid| refused(invalid.message()))?;
+        if claims.get("nonce").and_then(Value::as_str) != Some(attempt.nonce.as_str()) {
+            return Err(refused("the nonce is that of another attempt"));
+        }
+        if claims.get("azp").is_some_and(|party| party.as_str() != Some(self.client_id.as_str())) {
+            return Err(refused("the ID token was issued to another client"));
+        }
+        let is_complete = user.profile.email.is_some() && user.profile.email_verified.is_some();
+        if let Some(url) = endpoints.userinfo_endpoint.filter(|_| !is_complete)
+            && let Some(info) = self.user_info(&url, answer.access_token().secret()).await
+            && info.get("sub") == claims.get("sub")
+            && info.contains_key("email")
+        {
+            // The profile is replaced as a whole, so that `email_verified` is about the address beside it.
+            user.profile = Profile::of(&info);
+        }
+        Ok(user)
+    }
+
+    async fn user_info(&self, url: &str, access_token: &str) -> Option<Map<String, Value>> {
+        let request = Request::get(url)
+            .header(header::ACCEPT, "application/json")
+            .header(header::AUTHORIZATION, format!("Bearer {access_token}"));
+        let request = request.body(Full::default()).ok()?;
+        let (status, body) = self.http.0.send(request, ANSWER_TIME_MAX).await.ok()?;
+        serde_json::from_slice(&body).ok().filter(|_| status.is_success())
+    }
+}
