@@ -19,7 +19,6 @@ mod diagnosis;
 pub mod follow;
 pub mod import;
 pub mod integrity;
-pub mod location;
 pub mod majority;
 pub mod members;
 pub mod output;

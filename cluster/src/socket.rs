@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite, BufStream};
@@ -66,17 +65,10 @@ impl fmt::Display for Server {
     }
 }
 
-/// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.
-#[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
-pub(crate) fn install_provider() {
-    // An error means that it is installed already.
-    drop(ring::default_provider().install_default());
-}
-
 /// Begins an HTTP client. It trusts the authorities that this machine trusts, and unlike the default of `reqwest` it
 /// can be built on a machine that has none.
 pub fn http() -> reqwest::ClientBuilder {
-    install_provider();
+    rowlock_location::install_provider();
     let roots = rustls_native_certs::load_native_certs().certs.into_iter();
     let roots = roots.filter(|root| RootCertStore::empty().add(root.clone()).is_ok());
     reqwest::Client::builder()

@@ -26,6 +26,7 @@ use std::time::Duration;
 
 use rowlock_client::Client;
 use rowlock_client::types::{Change, ShardId};
+use rowlock_location::Location;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -33,7 +34,6 @@ use self::journal::Journal;
 use self::steps::Reader;
 use crate::archive::own;
 use crate::follow::{self, Work, follow};
-use crate::location::Location;
 
 /// One step of one booking, or of people in a waiting room. A booking with places of several price categories has a
 /// row for each. All numeric columns can be summed over rows.

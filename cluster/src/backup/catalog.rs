@@ -13,12 +13,12 @@ use futures_util::{StreamExt as _, stream};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use rowlock_location::Location;
 use serde::Serialize;
 
 use super::keys::Recipients;
 use super::log_archive::{self, Archive, Chain, Gap};
 use super::{MANIFEST, Manifest, SUMS, time};
-use crate::location::Location;
 
 /// Ending of the name of a directory while its backup is written.
 pub(super) const PARTIAL: &str = ".partial";

@@ -13,13 +13,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use jiff::Timestamp;
 use object_store::buffered::BufWriter;
+use rowlock_location::Location;
 use sha2::{Digest as _, Sha256};
 use tokio::io::AsyncWriteExt as _;
 
 use super::catalog::{self, Catalog};
 use super::keys::{Encoder, RecipientArgs, Recipients};
 use super::{MANIFEST, Manifest, SUMS, Shard, log_archive, stored_file_of};
-use crate::location::{self, Location};
 
 const COPY_BYTES: usize = 1 << 20;
 
@@ -58,12 +58,13 @@ impl Destination {
     pub async fn open(args: &Args) -> anyhow::Result<Self> {
         let recipients = Recipients::read(&args.recipients)?;
         let mut name = args.location.clone();
-        if args.add || location::url(&name).is_some() || holds_many(&name) {
+        if args.add || rowlock_location::url(&name).is_some() || holds_many(&name) {
             let all = Location::create(&name)?;
             Catalog::of_backups(&all).await?.check_encryption(&recipients)?;
             name.push(catalog::name_at(Timestamp::now()));
         }
-        let partial = location::url(&name).is_none().then(|| Partial::make(&name)).transpose()?;
+        let partial =
+            rowlock_location::url(&name).is_none().then(|| Partial::make(&name)).transpose()?;
         let files = Location::open(partial.as_ref().map_or(&name, |partial| &partial.0))?;
         Ok(Self { name, files, partial, recipients })
     }
@@ -141,7 +142,7 @@ impl Sink {
         self.hash.update(&stored);
         self.bytes += stored.len() as u64;
         let put = self.writer.put(stored.into()).await;
-        put.map_err(location::described).with_context(|| self.what.clone())
+        put.map_err(rowlock_location::described).with_context(|| self.what.clone())
     }
 }
 
@@ -153,7 +154,7 @@ impl Upload {
     pub async fn finish(self) -> anyhow::Result<Stored> {
         let Self { file, encoder, mut sink } = self;
         sink.write(encoder.finish()?).await?;
-        sink.writer.shutdown().await.map_err(location::described).context(sink.what)?;
+        sink.writer.shutdown().await.map_err(rowlock_location::described).context(sink.what)?;
         Ok(Stored { file, bytes: sink.bytes, sha256: hex::encode(sink.hash.finalize()) })
     }
 
@@ -190,7 +191,7 @@ impl Partial {
             );
         }
         // The backup contains the names, addresses and password hashes of all users.
-        location::make_private(&partial)?;
+        rowlock_location::make_private(&partial)?;
         Ok(Self(partial))
     }
 

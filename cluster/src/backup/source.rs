@@ -17,6 +17,7 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use rowlock_location::Location;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
@@ -26,7 +27,6 @@ use super::keys::Identities;
 use super::log_archive::{Archive, Segment};
 use super::time::{self, At, shown};
 use super::{MANIFEST, Manifest, SUMS, Shard, check, file_of};
-use crate::location::{self, Location};
 use crate::output::Output;
 use crate::playground::process;
 
@@ -83,7 +83,7 @@ pub fn is_single(place: &Path, args: &Args) -> bool {
             && !super::destination::holds_many(place)
     };
     let chooses = args.at.is_some() || args.from_cluster.is_some();
-    location::url(place).is_none() && (!place.is_dir() || (!chooses && is_plain()))
+    rowlock_location::url(place).is_none() && (!place.is_dir() || (!chooses && is_plain()))
 }
 
 /// Returns the state that `args` ask for.
@@ -281,7 +281,7 @@ pub async fn build(
 }
 
 fn private_dir(scratch: &Path) -> anyhow::Result<TempDir> {
-    location::make_private(scratch)?;
+    rowlock_location::make_private(scratch)?;
     let mut builder = tempfile::Builder::new();
     let made = builder.prefix("rowlock-restore-").permissions(Permissions::from_mode(0o700));
     made.tempdir_in(scratch).with_context(|| format!("make a directory in {}", scratch.display()))

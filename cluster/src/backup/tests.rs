@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use rowlock_location::Location;
 use rowlock_proto::v1;
 use tempfile::TempDir;
 
@@ -13,7 +14,6 @@ use super::log_archive::{Archive, Covered, FOLDER, Segment};
 use super::prune::{Plan, Policy};
 use super::time::{At, from_ms, to_ms};
 use super::*;
-use crate::location::Location;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::Context as _;
+use rowlock_location::Location;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -19,7 +20,6 @@ use crate::backup::create::{Plan, create};
 use crate::backup::destination::{self, Destination};
 use crate::backup::restore::{Restored, begin};
 use crate::backup::{Manifest, keys, mib, source, survivor};
-use crate::location::Location;
 use crate::output::{Output, table};
 
 #[derive(Clone, Debug, clap::Args)]

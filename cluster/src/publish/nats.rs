@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::event::MEDIA_TYPE;
 use super::{Access, DeadLetter, Event, Login, Protocol};
-use crate::socket::{self, Server};
+use crate::socket::Server;
 
 /// Default port of NATS.
 pub const PORT: u16 = 4222;
@@ -61,7 +61,7 @@ impl Protocol for Nats {
 
     async fn connect(&self, server: &Server) -> anyhow::Result<Connection> {
         // A server can demand TLS that no option asked for, and the library then uses the process's provider.
-        socket::install_provider();
+        rowlock_location::install_provider();
         let mut options = match &self.access.login {
             None => ConnectOptions::new(),
             Some(login @ Login::Password { user, .. }) => {

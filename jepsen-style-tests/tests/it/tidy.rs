@@ -14,6 +14,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("rowlock-proto", &["rowlock-derive"]),
     ("rowlock-features", &[]),
     ("rowlock-tls", &[]),
+    ("rowlock-location", &[]),
     ("rowlock-process", &["rowlock-proto"]),
     ("rowlock-types", &["rowlock-derive", "rowlock-proto"]),
     ("rowlock-core", &["rowlock-proto", "rowlock-types"]),
@@ -39,6 +40,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "rowlock-api-server-app",
         &[
             "rowlock-proto",
+            "rowlock-location",
             "rowlock-types",
             "rowlock-client",
             "rowlock-api-server-base",
@@ -89,6 +91,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "rowlock-proto",
             "rowlock-process",
+            "rowlock-location",
             "rowlock-client",
             "rowlock-api-server-base",
             "rowlock-api-server-payments",
@@ -99,7 +102,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "rowlock-api-server-shop",
         ],
     ),
-    ("rowlock-cluster", &["rowlock-proto", "rowlock-tls", "rowlock-client"]),
+    ("rowlock-cluster", &["rowlock-proto", "rowlock-tls", "rowlock-location", "rowlock-client"]),
     (
         "rowlock-jepsen",
         &[

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::future::{join_all, try_join_all};
 use jiff::Timestamp;
+use rowlock_location::Location;
 use rowlock_proto::v1;
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
@@ -26,7 +27,6 @@ use crate::admin;
 use crate::backup::catalog::Catalog;
 use crate::backup::keys::Recipients;
 use crate::backup::time;
-use crate::location::{self, Location};
 
 /// Time after which a node that does not answer is given up.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -113,7 +113,7 @@ impl Archiver {
         let map = admin::map(&endpoints).await?;
         let cluster = hex::encode(&map.cluster);
         if let Some(dir) = location.dir() {
-            location::make_private(&dir.join(super::FOLDER))?;
+            rowlock_location::make_private(&dir.join(super::FOLDER))?;
         }
         let mut catalog = Catalog::of_backups(&location).await?;
         catalog.archives.insert(cluster.clone(), Archive::read(&location, &cluster).await?);

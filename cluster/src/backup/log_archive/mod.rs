@@ -20,13 +20,13 @@ use std::fmt;
 use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 use prost::Message as _;
+use rowlock_location::Location;
 use rowlock_proto::v1;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::keys::{self, Identities, Recipients};
 use super::time;
-use crate::location::Location;
 
 pub const FOLDER: &str = "log-archive";
 const COVERED: &str = "covered";

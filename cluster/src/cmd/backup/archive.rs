@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use rowlock_location::Location;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::backup::keys::{RecipientArgs, Recipients};
 use crate::backup::log_archive::follow::{self, Archiver, Summary};
 use crate::backup::time::shown;
 use crate::cmd::Context;
-use crate::location::{self, Location};
 
 /// Time for the last entries after a signal.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ pub(super) struct Args {
 pub(super) async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let (endpoints, output) = (context.endpoints()?, context.output);
     if args.forget {
-        let location = location::name_of(&args.location)?;
+        let location = rowlock_location::name_of(&args.location)?;
         follow::forget(&endpoints, &location).await?;
         let text = format!("The nodes keep no entries for {location} any more.");
         output.show(&serde_json::json!({ "forgotten": location }), |_| text)?;

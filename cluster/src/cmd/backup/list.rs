@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use rowlock_location::Location;
 use serde::Serialize;
 
 use crate::backup::catalog::{Catalog, Window};
@@ -10,7 +11,6 @@ use crate::backup::log_archive::Gap;
 use crate::backup::mib;
 use crate::backup::time::shown;
 use crate::cmd::Context;
-use crate::location::Location;
 use crate::output::table;
 
 #[derive(Clone, Debug, clap::Args)]

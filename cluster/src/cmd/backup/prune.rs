@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use rowlock_location::Location;
 use serde::Serialize;
 
 use crate::backup::catalog::Catalog;
 use crate::backup::mib;
 use crate::backup::prune::{Plan, Policy, Summary};
 use crate::cmd::Context;
-use crate::location::Location;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rowlock_location::Location;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::analytics::{self, Exported, Plan};
 use crate::cmd::Context;
-use crate::location::Location;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -19,6 +19,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::aws::AmazonS3Builder;
 use object_store::buffered::BufWriter;
 use object_store::local::LocalFileSystem;
+use object_store::memory::InMemory;
 use object_store::path::Path as Key;
 use object_store::{ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
 
@@ -82,6 +83,12 @@ impl Location {
         let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
         let dir = Some(place.to_owned());
         Ok(Self { store, prefix: Key::default(), name: name_of(place)?, dir })
+    }
+
+    /// Returns an empty place in memory, for tests.
+    pub fn in_memory() -> Self {
+        let store = Arc::new(InMemory::new());
+        Self { store, prefix: Key::default(), name: "memory".to_owned(), dir: None }
     }
 
     /// Opens a place, and creates it if it is a directory.
@@ -154,7 +161,7 @@ impl Location {
         if let Some(token) = named("AWS_SESSION_TOKEN") {
             builder = builder.with_token(header_safe("AWS_SESSION_TOKEN", token)?);
         }
-        crate::socket::install_provider();
+        install_provider();
         let store = Arc::new(builder.build().map_err(described)?);
         Ok(Self { store, prefix, name: format!("{SCHEME}{path}"), dir: None })
     }
@@ -261,6 +268,13 @@ impl Location {
             }
         }
     }
+}
+
+/// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.
+#[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
+pub fn install_provider() {
+    // An error means that it is installed already.
+    drop(rustls::crypto::ring::default_provider().install_default());
 }
 
 /// `object_store` panics on a value that can't stand in an HTTP header.
