@@ -33,6 +33,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
 use rowlock_client::tls::{Files, Tls};
+use rowlock_location::Location;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -119,6 +120,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             "clients behind the proxy are not limited by address; set --trusted-proxies"
         );
     }
+    let pictures = config.pictures.as_deref().map(Location::create).transpose();
     let email_queue_dir = config.data.as_ref().filter(|_| mailer.is_configured());
     let options = Options {
         rate_limit: config.rate_limit.then_some(config.trusted_proxies),
@@ -130,6 +132,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         organiser_emails_max: config.organiser_emails_per_day,
         sms_sender,
         public_url,
+        other_hosts: config.other_hosts,
+        pictures: pictures.context("open --pictures")?,
         link_prefix: links,
         issuers,
         code_flow,

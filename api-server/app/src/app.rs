@@ -14,6 +14,7 @@ use api_documents::tickets::wallet::Wallet;
 use api_payments::provider::Provider;
 use api_search::index::Index;
 use rowlock_client::Client;
+use rowlock_location::Location;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -38,6 +39,7 @@ use crate::metrics::Metrics;
 use crate::overload::Overload;
 use crate::passwords::Passwords;
 use crate::payment_state::{PendingRefunds, PendingRestore, RunningPayments};
+use crate::pictures::Pictures;
 use crate::proof_of_work::ProofOfWork;
 use crate::quorum::QuorumCheck;
 use crate::risk::Risk;
@@ -82,6 +84,10 @@ pub struct Options {
     /// The SMS sender; `None` if this server sends no SMS.
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
+    /// Further host names of the installation, which no organisation can take.
+    pub other_hosts: Vec<String>,
+    /// Store of uploaded pictures; with `None`, uploads are refused.
+    pub pictures: Option<Location>,
     /// Prefix of the links in responses, for shops that are hosted elsewhere. If it is empty, links are plain paths.
     pub link_prefix: String,
     /// Other issuers whose tokens are accepted.
@@ -118,6 +124,8 @@ impl Default for Options {
             organiser_emails_max: email_budget::SELLER_EMAILS_MAX,
             sms_sender: None,
             public_url,
+            other_hosts: Vec::new(),
+            pictures: Some(Location::in_memory()),
             link_prefix: String::new(),
             issuers: None,
             code_flow: None,
@@ -184,6 +192,8 @@ pub struct Parts {
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     /// Base address of links in emails, without a slash at its end.
     pub public_url: String,
+    pub(crate) other_hosts: Vec<String>,
+    pub pictures: Pictures,
     link_prefix: String,
     /// One permit for each email that is being written and queued.
     pub email_permits: Arc<Semaphore>,
@@ -268,6 +278,8 @@ impl App {
             mailer: options.mailer,
             sms_sender: options.sms_sender,
             public_url: options.public_url,
+            other_hosts: options.other_hosts,
+            pictures: Pictures::new(options.pictures),
             link_prefix: options.link_prefix,
             imports: Arc::new(Semaphore::new(IMPORTS_MAX)),
             email_permits: Arc::new(Semaphore::new(EMAILS_MAX)),

@@ -27,6 +27,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<blocked::PlacesToBlock>,
     parses_as::<blocked::SeatsToBlock>,
     parses_as::<bookings::NewBooking>,
+    parses_as::<api_app::brand::Change>,
     parses_as::<buyers::BookingLinksRequest>,
     parses_as::<buyers::NewBuyer>,
     parses_as::<cancellations::NewCancellation>,

@@ -9,6 +9,7 @@ mod best_available;
 mod blocked;
 pub mod booking_view;
 pub mod bookings;
+mod brands;
 pub mod buyers;
 mod cancellations;
 mod capacities;

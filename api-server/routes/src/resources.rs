@@ -7,6 +7,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::auth::RESOURCE,
     crate::blocked::RESOURCE,
     crate::bookings::RESOURCE,
+    crate::brands::RESOURCE,
     crate::buyers::RESOURCE,
     crate::cancellations::RESOURCE,
     crate::capacities::RESOURCE,

@@ -23,11 +23,14 @@ mod invitation;
 mod language;
 mod my_tickets;
 mod new_codes;
+mod notices;
 mod order_page;
 mod order_summary;
+mod organiser;
 mod payment;
 mod payment_return;
 mod personal_data;
+pub mod pictures;
 mod reader;
 mod receipt_address;
 mod redirects;
@@ -36,7 +39,9 @@ mod reservation;
 mod returns;
 mod seat_picker;
 mod selection;
+mod storefront;
 mod template;
+mod theme;
 mod three_d_secure;
 mod ticket_types;
 mod visitor;
@@ -145,6 +150,14 @@ pub fn router(app: &App) -> Router<App> {
             "/sandbox/challenges/{paymentId}",
             get(three_d_secure::show).merge(post(three_d_secure::answer)),
         )
+        .route("/o/{organisation}", get(events::list))
+        .route("/o/{organisation}/privacy", get(notices::privacy))
+        .route("/o/{organisation}/withdrawal", get(notices::withdrawal))
+        .route("/o/{organisation}/accessibility", get(notices::accessibility))
+        .route("/privacy", get(notices::privacy))
+        .route("/withdrawal", get(notices::withdrawal))
+        .route("/accessibility", get(notices::accessibility))
+        .route("/preview", post(organiser::start_preview))
         .route("/reference", get(reference::show))
         .route("/language/{language}", get(language::choose))
         .route("/sign-in", get(account::sign_in_form).merge(post(account::sign_in)))

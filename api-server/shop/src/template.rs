@@ -1,15 +1,21 @@
 //! The page template: head, header and footer, and components that many pages share.
 
+use api_app::brand::Brand;
+use api_app::pictures::{Picture, Poster};
 use api_base::i18n::{self, Language, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::time;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use rowlock_client::types::Event;
 
 use crate::visitor::{FORM_TOKEN, Visitor};
-use crate::web;
+use crate::{theme, web};
+
+/// Longest description in a link preview.
+const DESCRIPTION_CHARS_MAX: usize = 200;
 
 /// A countdown shorter than this many seconds shows its end time without the date.
 const SOON_S: u64 = 12 * 60 * 60;
@@ -44,54 +50,218 @@ impl Notice {
     }
 }
 
-/// Renders the HTML document. `here` is the path to return to after a change of language.
-fn render_document(
-    title: &str,
-    next: Option<Refresh<'_>>,
-    header: &Markup,
-    here: Option<&str>,
-    content: &Markup,
-) -> Markup {
-    let links = web::Links::current();
-    html! {
-        (DOCTYPE)
-        html lang=(Language::current().tag()) {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (title) " · Rowlock" }
-                link rel="stylesheet" href=(links.to("shared/rowlock.css"));
-                link rel="stylesheet" href=(links.to("shop/shop.css"));
-                link rel="icon" type="image/svg+xml" href=(links.to("shared/icon.svg"));
-                script type="module" src=(links.to("shop/page.js")) {}
-                // The browser refreshes by itself only if scripts are off. Otherwise the script
-                // checks for changes before it reloads.
-                @if let Some(Refresh { path, after_s }) = next {
-                    noscript { meta http-equiv="refresh" content={ (after_s) ";url=" (path) }; }
+/// The summary that messengers and search engines show of a link.
+#[derive(Debug)]
+struct Preview {
+    description: String,
+    /// Path of the page, without the query.
+    path: String,
+    poster: Option<Poster>,
+}
+
+/// A page's frame: all but its content.
+#[derive(Debug, Default)]
+pub(crate) struct Page<'a> {
+    title: &'a str,
+    styles: Vec<&'static str>,
+    scripts: Vec<&'static str>,
+    next: Option<Refresh<'a>>,
+    clock: Option<Markup>,
+    preview: Option<Preview>,
+}
+
+impl<'a> Page<'a> {
+    pub(crate) fn new(title: &'a str) -> Self {
+        Self { title, ..Self::default() }
+    }
+
+    /// Adds a style sheet of `web/`.
+    pub(crate) fn style(mut self, file: &'static str) -> Self {
+        self.styles.push(file);
+        self
+    }
+
+    /// Adds a module of `web/`.
+    pub(crate) fn script(mut self, file: &'static str) -> Self {
+        self.scripts.push(file);
+        self
+    }
+
+    pub(crate) fn refresh(self, next: Option<Refresh<'a>>) -> Self {
+        Self { next, ..self }
+    }
+
+    /// Shows the page's own clock in the header, instead of the link to the reservation.
+    pub(crate) fn clock(self, clock: Markup) -> Self {
+        Self { clock: Some(clock), ..self }
+    }
+
+    pub(crate) fn preview_of(self, event: &Event) -> Self {
+        let spec = &event.spec;
+        let date = time::display_at_venue(spec.date_ms, &spec.time_zone);
+        let description =
+            format!("{date} · {}, {}. {}", spec.venue_name, spec.city, spec.description);
+        let (path, poster) = (format!("/events/{}", event.id), Poster::of(&spec.image_url));
+        Self { preview: Some(Preview { description, path, poster }), ..self }
+    }
+
+    pub(crate) fn render(
+        mut self,
+        visitor: &Visitor,
+        status: StatusCode,
+        content: &Markup,
+    ) -> Response {
+        let brand = &visitor.brand;
+        let path = visitor.here.split('?').next();
+        if visitor.storefront.is_some()
+            && path.is_some_and(|it| it == "/" || it == brand.home_path())
+        {
+            let description =
+                if brand.about.is_empty() { t!("Tickets for our events") } else { &brand.about };
+            let path = if brand.host.is_empty() { brand.home_path() } else { "/".to_owned() };
+            self.preview =
+                Some(Preview { description: description.to_owned(), path, poster: None });
+        }
+        let held = visitor.held.map(|(booking, _)| format!("/bookings/{booking}"));
+        let held = held.filter(|held| self.clock.is_none() && path != Some(held.as_str()));
+        let left_s = held.as_ref().and(visitor.held_until_ms);
+        let left_s = left_s.map(|until_ms| until_ms.saturating_sub(time::now_ms()) / 1_000);
+        if left_s.is_some() {
+            self.scripts.push("shop/reserved.js");
+        }
+        let header = html! {
+            @if let Some(clock) = &self.clock { div.held { (clock) } }
+            @if let Some(held) = held {
+                a.held href=(held) {
+                    (t!("Reserved"))
+                    @if let Some(left_s) = left_s {
+                        " " strong.number data-left=(left_s) { (left_s / 60) ":" (format!("{:02}", left_s % 60)) }
+                    }
                 }
             }
-            body {
-                a.skip href="#main" { (t!("Skip to content")) }
-                header.top {
-                    a.brand href="/" {
-                        img src=(links.to("shared/icon.svg")) alt="" width="26" height="26";
-                        span { "Rowlock" }
+            nav aria-label=(t!("Account")) {
+                a href="/bookings" { (t!("My tickets")) }
+                @if visitor.account.is_some() {
+                    a href="/account" { (t!("Account")) }
+                    form method="post" action="/sign-out" {
+                        (form_token_field(visitor))
+                        button.text type="submit" { (t!("Sign out")) }
                     }
-                    nav aria-label=(t!("Account")) { (header) }
+                } @else {
+                    a href={ "/sign-in?next=" (encode(&visitor.here)) } { (t!("Sign in")) }
                 }
-                main.page #main data-next=[next.map(|next| next.path)] data-after=[next.map(|next| next.after_s)] {
-                    (content)
+            }
+        };
+        let document = self.document(Some(visitor), &header, content);
+        visitor.with_csrf_cookie((status, document).into_response())
+    }
+
+    fn document(&self, visitor: Option<&Visitor>, header: &Markup, content: &Markup) -> Markup {
+        let (links, plain) = (web::Links::current(), Brand::plain(""));
+        let brand = visitor.map_or(&plain, |visitor| &visitor.brand);
+        let own_icon = brand.organisation.is_none().then(|| links.to("shared/icon.svg"));
+        let (next, colours) = (self.next, theme::css(brand));
+        html! {
+            (DOCTYPE)
+            html lang=(Language::current().tag()) {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (self.title) @if self.title != brand.name { " · " (brand.name) } }
+                    @if let Some(preview) = &self.preview { (preview.render(self.title, brand)) }
+                    @for file in ["shared/rowlock.css", "shop/shop.css"].iter().chain(&self.styles) {
+                        link rel="stylesheet" href=(links.to(file));
+                    }
+                    @if !colours.is_empty() { style { (PreEscaped(&colours)) } }
+                    @if let Some(colour) = brand.header_colour { meta name="theme-color" content=(colour); }
+                    link rel="icon" href=(own_icon.clone().unwrap_or_else(|| theme::icon(brand)));
+                    @for file in ["shop/page.js"].iter().chain(&self.scripts) {
+                        script type="module" src=(links.to(file)) {}
+                    }
+                    // The browser refreshes by itself only if scripts are off. Otherwise the script
+                    // checks for changes before it reloads.
+                    @if let Some(Refresh { path, after_s }) = next {
+                        noscript { meta http-equiv="refresh" content={ (after_s) ";url=" (path) }; }
+                    }
                 }
-                footer.foot {
-                    @if let Some(here) = here {
-                        @for language in Language::ALL.into_iter().filter(|it| *it != Language::current()) {
-                            a href={ "/language/" (language.tag()) "?next=" (encode(here)) }
-                                lang=(language.tag()) hreflang=(language.tag()) rel="nofollow" { (language.name()) }
+                body {
+                    a.skip href="#main" { (t!("Skip to content")) }
+                    header.top {
+                        a.brand href=(visitor.map_or_else(|| "/".to_owned(), Visitor::home)) {
+                            @if let Some(icon) = &own_icon { img src=(icon) alt="" width="26" height="26"; }
+                            @if let Some(logo) = &brand.logo {
+                                img.logo src=(logo.path()) alt="" width=(logo.width) height=(logo.height);
+                            }
+                            // A wide logo has the name in it.
+                            span.unseen[brand.logo.as_ref().is_some_and(|it| it.width > 2 * it.height)] { (brand.name) }
                         }
+                        (header)
                     }
-                    a href="/find-booking" { (t!("Find your booking")) }
-                    a href="/reference" { (t!("Developers")) }
+                    main.page #main data-next=[next.map(|next| next.path)] data-after=[next.map(|next| next.after_s)] {
+                        (content)
+                    }
+                    (footer(visitor, brand))
                 }
+            }
+        }
+    }
+}
+
+impl Preview {
+    fn render(&self, title: &str, brand: &Brand) -> Markup {
+        let words = self.description.split_whitespace().collect::<Vec<_>>().join(" ");
+        let description = match words.char_indices().nth(DESCRIPTION_CHARS_MAX) {
+            Some((end, _)) => format!("{}…", &words[..end]),
+            None => words,
+        };
+        let url = format!("{}{}", brand.base_url, self.path);
+        let uploaded = |it: &Picture| {
+            (format!("{}{}", brand.base_url, it.path()), Some((it.width, it.height)))
+        };
+        let image = match &self.poster {
+            Some(Poster::Uploaded(picture)) => Some(uploaded(picture)),
+            Some(Poster::Elsewhere(url)) => Some((url.clone(), None)),
+            None => brand.logo.as_ref().map(uploaded),
+        };
+        html! {
+            meta name="description" content=(description);
+            link rel="canonical" href=(url);
+            meta property="og:type" content="website";
+            meta property="og:site_name" content=(brand.name);
+            meta property="og:title" content=(title);
+            meta property="og:description" content=(description);
+            meta property="og:url" content=(url);
+            @if let Some((image, size)) = image {
+                meta property="og:image" content=(image);
+                @if let Some((width, height)) = size {
+                    meta property="og:image:width" content=(width);
+                    meta property="og:image:height" content=(height);
+                }
+            }
+            meta name="twitter:card" content=(if self.poster.is_some() { "summary_large_image" } else { "summary" });
+        }
+    }
+}
+
+fn footer(visitor: Option<&Visitor>, brand: &Brand) -> Markup {
+    use api_app::brand::Notice::{Accessibility, Privacy, Withdrawal};
+    let at_host = visitor.and_then(|visitor| visitor.at_host);
+    html! {
+        footer.foot {
+            @if let Some(visitor) = visitor {
+                @for language in Language::ALL.into_iter().filter(|it| *it != Language::current()) {
+                    a href={ "/language/" (language.tag()) "?next=" (encode(&visitor.here)) }
+                        lang=(language.tag()) hreflang=(language.tag()) rel="nofollow" { (language.name()) }
+                }
+            }
+            a href="/find-booking" { (t!("Find your order")) }
+            @for notice in [Privacy, Withdrawal, Accessibility] {
+                a href=(brand.notice_path(notice)) { (notice.title()) }
+            }
+            @if brand.organisation.is_none() {
+                a href="/reference" { (t!("Developers")) }
+            } @else if at_host.is_none() {
+                a href="/" { (t!("All events")) }
             }
         }
     }
@@ -104,7 +274,7 @@ pub(crate) fn page(
     title: &str,
     content: &Markup,
 ) -> Response {
-    refreshing_page(visitor, status, title, None, content)
+    Page::new(title).render(visitor, status, content)
 }
 
 /// Like `page`, but the browser loads `next` after a delay.
@@ -115,27 +285,7 @@ pub(crate) fn refreshing_page(
     next: Option<Refresh<'_>>,
     content: &Markup,
 ) -> Response {
-    let held = visitor.held.map(|(booking, _)| format!("/bookings/{booking}"));
-    let held = held.filter(|held| *held != visitor.here);
-    let account = html! {
-        @if let Some(held) = held { a.held href=(held) { (t!("Your seats")) } }
-        @match &visitor.account {
-            Some(_) => {
-                a href="/bookings" { (t!("My tickets")) }
-                form method="post" action="/sign-out" {
-                    (form_token_field(visitor))
-                    button.text type="submit" { (t!("Sign out")) }
-                }
-            }
-            None => {
-                @let next = encode(&visitor.here);
-                a href={ "/sign-in?next=" (next) } { (t!("Sign in")) }
-                a href={ "/register?next=" (next) } { (t!("Register")) }
-            }
-        }
-    };
-    let document = render_document(title, next, &account, Some(&visitor.here), content);
-    visitor.with_csrf_cookie((status, document).into_response())
+    Page::new(title).refresh(next).render(visitor, status, content)
 }
 
 /// Renders a titled card, the usual container of a form.
@@ -191,8 +341,9 @@ pub(crate) fn error_page(title: &str, detail: &str) -> Markup {
         p { (to_sentence(detail)) }
         p { a.button.main href="/" { (t!("All events")) } }
     };
-    let header = html! { a href="/bookings" { (t!("My tickets")) } };
-    render_document(title, None, &header, None, &card(title, &content))
+    let header =
+        html! { nav aria-label=(t!("Account")) { a href="/bookings" { (t!("My tickets")) } } };
+    Page::new(title).document(None, &header, &card(title, &content))
 }
 
 /// Renders a warning for the top of a page.

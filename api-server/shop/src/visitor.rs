@@ -3,6 +3,7 @@
 use api_app::app::App;
 use api_app::auth::orders::{self, GuestAccess};
 use api_app::auth::sessions;
+use api_app::brand::Brand;
 use api_app::http::body::BODY_BYTES_MAX;
 use api_app::http::caller::Credentials;
 use api_app::http::{Caller, card_in_form, rate_limit, read_body};
@@ -19,14 +20,15 @@ use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use rowlock_client::subject;
-use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId, OrganisationId};
 use rowlock_proto::ErrorCode;
 
 use crate::redirects::{RETURN_PATH, safe_next_path};
+use crate::storefront;
 
 const SESSION_COOKIE: &str = "rowlock_session";
 const CSRF_COOKIE: &str = "rowlock_forms";
-/// Cookie with the current hold as `booking.event`, so that every page can link to it.
+/// Cookie with the current hold as `booking.event.end`, so that every page can link to it and show its clock.
 const HOLD_COOKIE: &str = "rowlock_held";
 /// Cookie with the tokens of the bookings that this browser made or opened without an account, newest first.
 const ORDERS_COOKIE: &str = "rowlock_order";
@@ -134,6 +136,14 @@ pub(crate) struct Visitor {
     pub(crate) here: String,
     /// The visitor's current hold and its event, from the cookie.
     pub(crate) held: Option<(BookingId, EventId)>,
+    /// The time at which that hold ends, if the cookie has it.
+    pub(crate) held_until_ms: Option<u64>,
+    /// The brand of the organisation, event or order in the path, or else that of the host name.
+    pub(crate) brand: Brand,
+    /// The organisation whose host name the request was sent to.
+    pub(crate) at_host: Option<OrganisationId>,
+    /// The organisation whose events alone are listed: that of the path `/o/…`, or of the host name.
+    pub(crate) storefront: Option<OrganisationId>,
 }
 
 impl FromRequestParts<App> for Visitor {
@@ -170,10 +180,19 @@ impl FromRequestParts<App> for Visitor {
         let here = return_path(parts);
         let needs_fresh_reads = account.is_some() || !tokens.is_empty();
         let held = cookies.get(&parts.headers, HOLD_COOKIE).filter(|_| needs_fresh_reads);
-        let held = held.and_then(|held| {
-            let (booking, event) = held.split_once('.')?;
-            Some((booking.parse().ok()?, event.parse().ok()?))
-        });
+        let mut fields = held.as_deref().unwrap_or("").split('.');
+        let (booking, event, until) = (fields.next(), fields.next(), fields.next());
+        let held = booking.and_then(|it| it.parse().ok()).zip(event.and_then(|it| it.parse().ok()));
+        let held_until_ms = until.and_then(|it| it.parse().ok());
+        let at_host = storefront::at_host(app, parts).await;
+        let is_storefront = parts.uri.path().starts_with("/o/");
+        let about = if is_storefront { parts.uri.path() } else { &here };
+        let at_path = storefront::at_path(app, about).await;
+        let brand = app.brand(at_path.unwrap_or(at_host)).await;
+        if is_storefront && (at_path.is_none() || brand.organisation.is_none()) {
+            return Err(Problem::page_not_found());
+        }
+        let storefront = if is_storefront { brand.organisation } else { at_host };
         Ok(Self {
             caller,
             account,
@@ -186,11 +205,24 @@ impl FromRequestParts<App> for Visitor {
             form_token,
             here,
             held,
+            held_until_ms,
+            brand,
+            at_host,
+            storefront,
         })
     }
 }
 
 impl Visitor {
+    /// Returns the path of the brand's list of events. It stays on this host name, which has the visitor's cookies.
+    pub(crate) fn home(&self) -> String {
+        if self.at_host == self.brand.organisation {
+            "/".to_owned()
+        } else {
+            self.brand.home_path()
+        }
+    }
+
     /// Adds the CSRF cookie if it is new, and forbids caching by default.
     pub(crate) fn with_csrf_cookie(&self, mut response: Response) -> Response {
         if self.is_new_secret {
@@ -221,7 +253,8 @@ impl Visitor {
             | BookingState::Refunded => 0,
         };
         if left_s > 0 {
-            let held = format!("{}.{}", booking.id, booking.event);
+            let until_ms = time::now_ms() + left_s * 1_000;
+            let held = format!("{}.{}.{until_ms}", booking.id, booking.event);
             self.cookies.set(response, HOLD_COOKIE, &held, Some(left_s));
         } else if self.held.is_some_and(|(held, _)| held == booking.id) {
             self.clear_hold_cookie(response);
@@ -290,7 +323,11 @@ pub(crate) async fn layer(State(app): State<App>, mut request: Request, next: Ne
         Some(problem) => problem.into_response(),
         None => {
             let prefix = ClientPrefix::of(&app, &request);
-            prefix.scope(next.run(request)).await
+            let (parts, body) = request.into_parts();
+            match storefront::redirect_of_stranger(&app, &parts).await {
+                Some(redirect) => redirect,
+                None => prefix.scope(next.run(Request::from_parts(parts, body))).await,
+            }
         }
     })
 }

@@ -241,6 +241,14 @@ pub struct Config {
     /// value of --listen, and responses contain only paths.
     #[arg(long, env = "ROWLOCK_API_PUBLIC_URL", value_parser = parse_web_address)]
     pub public_url: Option<String>,
+    /// Host names other than that of --public-url under which this installation is reached. No organisation can take
+    /// them as its own.
+    #[arg(long, env = "ROWLOCK_API_OTHER_HOSTS", value_delimiter = ',')]
+    pub other_hosts: Vec<String>,
+    /// Directory or s3://bucket/prefix for uploaded logos and posters. All servers need the same one. Without it,
+    /// uploads are refused.
+    #[arg(long, env = "ROWLOCK_API_PICTURES")]
+    pub pictures: Option<PathBuf>,
     /// Name, address and tax number on receipts for events that belong to no organisation, as lines. Without it those
     /// events have no receipts.
     #[arg(long, env = "ROWLOCK_API_SELLER", default_value = "")]

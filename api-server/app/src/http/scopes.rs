@@ -88,6 +88,8 @@ pub(crate) fn requirement(method: &Method, route: &str) -> Requirement {
         {
             Requirement::Scope(Scope::EventsRead)
         }
+        ["organisations", _, "brand"] if reads => Requirement::Nothing,
+        ["pictures"] => Requirement::Scope(Scope::EventsWrite),
         ["reports", ..] => Requirement::Scope(Scope::EventsRead),
         ["shifts", ..] => either(Scope::BookingsRead, Scope::BookingsWrite),
         ["events" | "venues", ..] if reads => Requirement::Nothing,

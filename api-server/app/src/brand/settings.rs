@@ -1,0 +1,177 @@
+//! Changes of a brand. The caller's rights are checked by the routes.
+
+use api_base::problem::Problem;
+use axum::http::Uri;
+use rowlock_client::Principal;
+use rowlock_client::attributes::AttributePatch;
+use rowlock_client::types::OrganisationId;
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use serde_json::json;
+use utoipa::ToSchema;
+
+use super::names::{self, Name};
+use super::{ABOUT, ACCESSIBILITY, COLOUR, Colour, HEADER_COLOUR, LOGO, PRIVACY, WEBSITE};
+use crate::app::App;
+use crate::pictures::Picture;
+
+const ABOUT_BYTES_MAX: usize = 1_024;
+const NOTICE_BYTES_MAX: usize = 8_192;
+const URL_BYTES_MAX: usize = 1_024;
+
+/// Missing fields stay as they are, and an empty string removes a setting.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schema(as = BrandChange)]
+pub struct Change {
+    /// Colour of links and buttons, such as `#7a1f3d`. It needs a contrast of 4.5 to 1 against white. A refusal has
+    /// the nearest such colour as `suggestion`. Dark pages use a lighter shade.
+    #[schema(max_length = 7)]
+    colour: Option<String>,
+    /// Background of the pages' header. Any colour will do: its text becomes black or white.
+    #[schema(max_length = 7)]
+    header_colour: Option<String>,
+    /// Short name: the organisation's page is `/o/{slug}`. Letters from a to z, digits and hyphens.
+    #[schema(max_length = 63)]
+    slug: Option<String>,
+    /// Host name that shows only this organisation's events, such as `tickets.example.org`. Links in emails use it at
+    /// once, so it must already lead to this installation.
+    #[schema(max_length = 253)]
+    host: Option<String>,
+    /// Introduction on the organisation's page, as plain text.
+    #[schema(max_length = 1024)]
+    about: Option<String>,
+    /// URL of the organisation's own website.
+    #[schema(max_length = 1024)]
+    website: Option<String>,
+    /// Plain text that is added to the privacy notice.
+    #[schema(max_length = 8192)]
+    privacy: Option<String>,
+    /// Plain text about access to the halls, which is added to the accessibility statement.
+    #[schema(max_length = 8192)]
+    accessibility: Option<String>,
+}
+
+/// Returns a field's new value after `check`, which an empty value skips.
+fn checked(
+    given: Option<&String>,
+    check: impl FnOnce(&str) -> Result<String, Problem>,
+) -> Result<Option<String>, Problem> {
+    let given = given.map(|text| text.trim());
+    given.map(|text| if text.is_empty() { Ok(String::new()) } else { check(text) }).transpose()
+}
+
+fn parse_colour(field: &str, text: &str) -> Result<Colour, Problem> {
+    Colour::parse(text).ok_or_else(|| Problem::field(field, "must be a colour such as #7a1f3d"))
+}
+
+fn check_colour(text: &str) -> Result<String, Problem> {
+    let colour = parse_colour("colour", text)?;
+    let darker = colour.readable_on(Colour::WHITE, Colour::CONTRAST_MIN);
+    if darker == colour {
+        return Ok(colour.to_string());
+    }
+    let contrast = (colour.contrast(Colour::WHITE) * 10.0).floor() / 10.0;
+    let what = format!(
+        "is too light to read on white: its contrast is {contrast} to 1, and text needs 4.5; take \
+         {darker}, or use it as headerColour"
+    );
+    Err(Problem::field("colour", what).with("suggestion", json!(darker.to_string())))
+}
+
+fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<String, Problem> {
+    if text.len() > bytes_max {
+        return Err(Problem::field(field, format!("may have {bytes_max} bytes")));
+    }
+    if text.chars().any(|it| it.is_control() && !"\r\n\t".contains(it)) {
+        return Err(Problem::field(field, "must not have control characters"));
+    }
+    Ok(text.to_owned())
+}
+
+fn check_website(text: &str) -> Result<String, Problem> {
+    let is_web = |url: Uri| matches!(url.scheme_str(), Some("https" | "http"));
+    if text.len() <= URL_BYTES_MAX && text.parse().is_ok_and(is_web) {
+        return Ok(text.to_owned());
+    }
+    Err(Problem::field("website", "must be a URL such as https://example.org"))
+}
+
+impl Change {
+    /// Returns the patch of all fields but the unique names.
+    fn patch(&self) -> Result<AttributePatch, Problem> {
+        let header = |text: &str| Ok(parse_colour("headerColour", text)?.to_string());
+        let text = |field, given, max| checked(given, |text| check_text(field, text, max));
+        let values = [
+            (COLOUR, checked(self.colour.as_ref(), check_colour)?),
+            (HEADER_COLOUR, checked(self.header_colour.as_ref(), header)?),
+            (WEBSITE, checked(self.website.as_ref(), check_website)?),
+            (ABOUT, text("about", self.about.as_ref(), ABOUT_BYTES_MAX)?),
+            (PRIVACY, text("privacy", self.privacy.as_ref(), NOTICE_BYTES_MAX)?),
+            (ACCESSIBILITY, text("accessibility", self.accessibility.as_ref(), NOTICE_BYTES_MAX)?),
+        ];
+        let given = values.into_iter().filter_map(|(key, value)| Some((key, value?)));
+        Ok(given.fold(AttributePatch::default(), |patch, (key, value)| patch.set(key, value)))
+    }
+}
+
+/// Changes a brand as a whole, or not at all. `names.rs` describes the steps.
+pub async fn change(
+    app: &App,
+    owner: (OrganisationId, Principal),
+    change: &Change,
+    is_admin: bool,
+) -> Result<(), Problem> {
+    let mut patch = change.patch()?;
+    let now = app.fresh_attributes(owner.0).await?;
+    // A form sends back a name that an administrator gave.
+    let may_be_near = |text: &str| is_admin || now.get(Name::Host.key()) == Some(text);
+    let host = |text: &str| names::check_host(app, text, may_be_near(text));
+    let wanted = [
+        (Name::Slug, checked(change.slug.as_ref(), names::check_slug)?),
+        (Name::Host, checked(change.host.as_ref(), host)?),
+    ];
+    let (mut claimed, mut replaced) = (Vec::new(), Vec::new());
+    let attempt = async {
+        for (name, new) in &wanted {
+            let old = now.get(name.key());
+            let Some(new) = new.as_deref().filter(|new| *new != old.unwrap_or("")) else {
+                continue;
+            };
+            if let Some(old) = old {
+                replaced.extend(name.current_claim(app, old).await?.map(|it| (*name, old, it)));
+            }
+            if !new.is_empty() {
+                claimed.push((*name, new, name.claim(app, new, owner).await?));
+            }
+            patch = patch.only_if(name.key(), old).set(name.key(), new);
+        }
+        app.set_attributes(owner.0, patch, owner.1).await.map_err(Problem::from)
+    };
+    let done: Result<(), Problem> = attempt.await;
+    let unused = match &done {
+        Ok(()) => replaced,
+        // Another request of this organisation may have noted the name in the meantime.
+        Err(problem) if problem.code() == ErrorCode::AlreadyExists => {
+            let now = app.fresh_attributes(owner.0).await?;
+            claimed.retain(|(name, text, _)| now.get(name.key()) != Some(*text));
+            claimed
+        }
+        // The outcome may be unknown.
+        Err(_) => Vec::new(),
+    };
+    for (name, text, claim) in unused {
+        name.release(app, (text, &claim), owner).await;
+    }
+    done
+}
+
+/// Sets or removes the logo. Its files stay, since sent emails and open pages may show them.
+pub async fn set_logo(
+    app: &App,
+    (id, principal): (OrganisationId, Principal),
+    logo: Option<&Picture>,
+) -> Result<(), Problem> {
+    let patch = AttributePatch::default().set_or_remove(LOGO, logo.map(Picture::name));
+    Ok(app.set_attributes(id, patch, principal).await?)
+}

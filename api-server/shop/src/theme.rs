@@ -1,0 +1,93 @@
+//! Turns a brand into styles and an icon. Every shade is derived so that text on it can be read, in light and dark.
+
+use api_app::brand::{Brand, Colour};
+use api_base::query::encode;
+use maud::html;
+
+/// `--sunk` of `rowlock.css`, the darkest ground of a light page.
+const LIGHT_GROUND: Colour = Colour::new([0xef, 0xed, 0xe8]);
+/// `--card` and `--paper` of a dark page.
+const DARK_CARD: Colour = Colour::new([0x1e, 0x1d, 0x24]);
+const DARK_PAPER: Colour = Colour::new([0x14, 0x13, 0x18]);
+
+/// The values of `--accent`, `--accent-ink`, `--accent-soft` and `--accent-strong`.
+struct Accent([Colour; 4]);
+
+impl Accent {
+    fn light(colour: Colour) -> Self {
+        let soft = colour.mix(Colour::WHITE, 91);
+        let accent = [LIGHT_GROUND, soft]
+            .into_iter()
+            .fold(colour, |shade, ground| shade.readable_on(ground, Colour::CONTRAST_MIN));
+        Self([accent, Colour::WHITE, soft, accent.mix(Colour::BLACK, 25)])
+    }
+
+    fn dark(colour: Colour) -> Self {
+        let soft = colour.mix(DARK_CARD, 80);
+        let accent = colour.readable_on(soft, 6.0).readable_on(DARK_CARD, 6.0);
+        Self([accent, DARK_PAPER, soft, accent.mix(Colour::WHITE, 25)])
+    }
+
+    fn css(&self) -> String {
+        let [accent, ink, soft, strong] = self.0;
+        format!(
+            ":root {{ --accent: {accent}; --accent-ink: {ink}; --accent-soft: {soft}; \
+             --accent-strong: {strong}; }}"
+        )
+    }
+}
+
+/// Returns the rules that give `rowlock.css` the brand's colours. They contain no text of users.
+pub(crate) fn css(brand: &Brand) -> String {
+    let mut css = String::new();
+    if brand.colour != Colour::DEFAULT {
+        let (light, dark) = (Accent::light(brand.colour).css(), Accent::dark(brand.colour).css());
+        css += &format!("{light} @media (prefers-color-scheme: dark) {{ {dark} }}");
+    }
+    if let Some(ground) = brand.header_colour {
+        let ink = ground.ink();
+        css += &format!(
+            " .top {{ color: {ink}; --card: {ground}; --line: {ground}; --accent-ink: {ground}; \
+             --ink: {ink}; --soft: {ink}; --accent: {ink}; --accent-strong: {ink}; --focus: {ink}; }}"
+        );
+    }
+    css
+}
+
+/// Returns the address of an organisation's icon: its logo if that is about square, or else its initial.
+pub(crate) fn icon(brand: &Brand) -> String {
+    if let Some(logo) = brand.logo.as_ref().filter(|logo| 2 * logo.width <= 3 * logo.height) {
+        return logo.path();
+    }
+    let initial = brand.name.chars().find(|it| it.is_alphanumeric()).unwrap_or(' ');
+    let svg = html! {
+        svg xmlns="http://www.w3.org/2000/svg" width="32" height="32" {
+            rect width="32" height="32" rx="7" fill=(brand.colour) {}
+            text x="16" y="23" text-anchor="middle" font-family="sans-serif" font-size="20" font-weight="700" fill="#fff" { (initial) }
+        }
+    };
+    format!("data:image/svg+xml,{}", encode(&svg.into_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_accepted_colour_gives_readable_shades() {
+        let steps = || (0..=u8::MAX).step_by(51);
+        let all = steps().flat_map(|r| steps().flat_map(move |g| steps().map(move |b| [r, g, b])));
+        let reads = |text: Colour, ground| text.contrast(ground) >= Colour::CONTRAST_MIN;
+        for colour in all.map(Colour::new) {
+            assert!(reads(colour.ink(), colour), "{colour}");
+            let colour = colour.readable_on(Colour::WHITE, Colour::CONTRAST_MIN);
+            for (Accent([accent, ink, soft, strong]), ground) in
+                [(Accent::light(colour), LIGHT_GROUND), (Accent::dark(colour), DARK_CARD)]
+            {
+                for ground in [ink, soft, ground] {
+                    assert!(reads(accent, ground) && reads(strong, ground), "{colour} on {ground}");
+                }
+            }
+        }
+    }
+}
