@@ -37,7 +37,7 @@ pub struct TicketView {
     pub ticket_id: String,
     event_id: String,
     /// The number of the place in the booking.
-    place: u32,
+    pub place: u32,
     /// A place in a standing area has the name of the area as its section, and no row or number.
     pub seat: SeatLabel,
     /// Name of the ticket type, such as Child. Missing if the event has no ticket types.

@@ -1,29 +1,41 @@
-//! Signing in and out, and registering.
+//! Signing in and out, with a password or at an OpenID Connect issuer, and registering.
 
 use api_app::accounts::{self, Registration};
 use api_app::app::App;
 use api_app::auth::sessions::{self, Session};
 use api_app::http::{Caller, IdempotencyKey};
+use api_app::tokens::code_flow::Attempt;
+use api_app::{brand, issuer_accounts};
 use api_base::i18n::t;
+use api_base::problem::Problem;
 use api_base::query::{Query, encode};
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use maud::{Markup, html};
+use rowlock_proto::ErrorCode;
 
 use crate::email_links::form_with_error;
 use crate::redirects::{redirect, safe_next_path};
 use crate::visitor::{SubmittedForm, Visitor};
 use crate::{selection, template};
 
-pub(crate) async fn sign_in_form(visitor: Visitor, query: Query) -> Response {
+/// The path to which the issuer sends users back. Operators register it there, so it can't change.
+pub(crate) const CALLBACK_PATH: &str = "/sign-in/oidc/callback";
+
+pub(crate) async fn sign_in_form(
+    State(app): State<App>,
+    visitor: Visitor,
+    query: Query,
+) -> Response {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
-    let content = sign_in_content(&visitor, next, "");
+    let content = sign_in_content(&app, &visitor, next, "");
     template::page(&visitor, StatusCode::OK, t!("Sign in"), &content)
 }
 
-fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
+fn sign_in_content(app: &App, visitor: &Visitor, next: &str, email: &str) -> Markup {
     let content = html! {
+        (issuer_button(app, next))
         form.stack method="post" action="/sign-in" {
             (template::form_token_field(visitor))
             input type="hidden" name="next" value=(next);
@@ -34,7 +46,7 @@ fn sign_in_content(visitor: &Visitor, next: &str, email: &str) -> Markup {
         div.stack.tight {
             p { a href={ "/forgotten-password?next=" (encode(next)) } { (t!("Forgotten your password?")) } }
             p { (t!("New here? ")) a href={ "/register?next=" (encode(next)) } { (t!("Register")) } }
-            p { (t!("Bought without an account? ")) a href="/find-booking" { (t!("Find your booking")) } }
+            p { (t!("Bought without an account? ")) a href="/find-booking" { (t!("Find your order")) } }
         }
     };
     template::card(t!("Sign in"), &content)
@@ -45,20 +57,99 @@ pub(crate) async fn sign_in(State(app): State<App>, form_data: SubmittedForm) ->
     match accounts::sign_in(&app, email, form_data.password(), &IdempotencyKey(None)).await {
         Ok(session) => finish_sign_in(&app, &form_data.visitor, &session, next).await,
         Err(problem) => {
-            let form = sign_in_content(&form_data.visitor, next, email);
+            let form = sign_in_content(&app, &form_data.visitor, next, email);
             form_with_error(&form_data.visitor, &problem, t!("Sign in"), &form)
         }
     }
 }
 
-pub(crate) async fn register_form(visitor: Visitor, query: Query) -> Response {
+/// Renders a link, since the Content-Security-Policy lets no form lead to another site.
+fn issuer_button(app: &App, next: &str) -> Markup {
+    html! {
+        @if let Some(flow) = &app.code_flow {
+            a.button href={ "/sign-in/oidc?next=" (encode(next)) } rel="nofollow" { (t!("Continue with {0}", flow.name)) }
+            p.or.small.soft { (t!("or with your email address")) }
+        }
+    }
+}
+
+fn sign_in_failed(app: &App, visitor: &Visitor, problem: &Problem, next: &str) -> Response {
+    form_with_error(visitor, problem, t!("Sign in"), &sign_in_content(app, visitor, next, ""))
+}
+
+/// Returns the callback on the host name that the request was sent to, since only that gets the visitor's cookies.
+async fn callback_url(app: &App, headers: &HeaderMap) -> String {
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("");
+    let organisation = brand::organisation_at_host(app, host).await;
+    format!("{}{CALLBACK_PATH}", app.brand(organisation).await.base_url)
+}
+
+/// Sends the visitor to the issuer.
+pub(crate) async fn start_at_issuer(
+    State(app): State<App>,
+    visitor: Visitor,
+    headers: HeaderMap,
+    query: Query,
+) -> Result<Response, Problem> {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
-    let content = register_content(&visitor, next, ["", "", ""]);
+    let attempt = Attempt::new(&app.tokens, &callback_url(&app, &headers).await)?;
+    Ok(match issuer_accounts::code_flow(&app)?.authorization_url(&attempt).await {
+        Ok(url) => {
+            let mut response = visitor.with_csrf_cookie(redirect(&url));
+            visitor.set_sign_in_cookie(&mut response, Some((&attempt.seed, next)));
+            response
+        }
+        Err(problem) => sign_in_failed(&app, &visitor, &problem, next),
+    })
+}
+
+/// Receives the visitor whom the issuer sends back.
+pub(crate) async fn finish_at_issuer(
+    State(app): State<App>,
+    visitor: Visitor,
+    headers: HeaderMap,
+    query: Query,
+) -> Result<Response, Problem> {
+    issuer_accounts::code_flow(&app)?;
+    let (seed, next) = visitor.sign_in_cookie(&headers).unwrap_or_default();
+    let next = safe_next_path(&next);
+    let attempt = Attempt::resume(&app.tokens, &callback_url(&app, &headers).await, &seed)?;
+    let session = match query.get("state").zip(query.get("code")) {
+        Some((state, code)) => issuer_accounts::sign_in(&app, &attempt, state, code).await,
+        // The issuer's own description is not shown, since anybody can put it into a link.
+        None => Err(Problem::new(ErrorCode::NotSignedIn, "signing in was cancelled or refused")),
+    };
+    let mut response = match session {
+        Ok(session) => finish_sign_in(&app, &visitor, &session, next).await,
+        Err(problem) => {
+            // The page's own links must not lead back to this address.
+            let mut visitor = visitor.clone();
+            next.clone_into(&mut visitor.here);
+            sign_in_failed(&app, &visitor, &problem, next)
+        }
+    };
+    visitor.set_sign_in_cookie(&mut response, None);
+    Ok(response)
+}
+
+pub(crate) async fn register_form(
+    State(app): State<App>,
+    visitor: Visitor,
+    query: Query,
+) -> Response {
+    let next = safe_next_path(query.get("next").unwrap_or("/"));
+    let content = register_content(&app, &visitor, next, ["", "", ""]);
     template::page(&visitor, StatusCode::OK, t!("Register"), &content)
 }
 
-fn register_content(visitor: &Visitor, next: &str, [first, last, email]: [&str; 3]) -> Markup {
+fn register_content(
+    app: &App,
+    visitor: &Visitor,
+    next: &str,
+    [first, last, email]: [&str; 3],
+) -> Markup {
     let content = html! {
+        (issuer_button(app, next))
         form.stack method="post" action="/register" {
             (template::form_token_field(visitor))
             input type="hidden" name="next" value=(next);
@@ -91,7 +182,7 @@ pub(crate) async fn register(State(app): State<App>, form_data: SubmittedForm) -
     match accounts::register(&app, registration, &request).await {
         Ok(session) => finish_sign_in(&app, &form_data.visitor, &session, next).await,
         Err(problem) => {
-            let content = register_content(&form_data.visitor, next, [first, last, email]);
+            let content = register_content(&app, &form_data.visitor, next, [first, last, email]);
             form_with_error(&form_data.visitor, &problem, t!("Register"), &content)
         }
     }

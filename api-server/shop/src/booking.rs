@@ -1,17 +1,14 @@
 //! Handlers for a booking's page, forms and downloads.
 
 use api_app::app::App;
-use api_app::http::{IdempotencyKey, Path};
-use api_app::payment::refunds::pay_owed;
-use api_app::receipts::note_refund;
+use api_app::http::Path;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_documents::tickets::pdf::PageSize;
 use api_routes::{bookings, promotions, receipts, ticket_downloads};
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use rowlock_client::key;
-use rowlock_client::types::Named;
 use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
@@ -24,35 +21,6 @@ pub(crate) async fn show(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     render(&app, &visitor, &caller, &id, None).await
-}
-
-pub(crate) async fn return_tickets(
-    State(app): State<App>,
-    order: BookingForm,
-) -> Result<Response, Problem> {
-    let BookingForm { booking, caller, form_data } = &order;
-    let named = form_data.get_all("place");
-    let places = named.iter().map(|place| place.parse().ok()).collect::<Option<Vec<u32>>>();
-    // Refuse an empty list, which the cluster would take to mean all places.
-    let returned = match places.filter(|places| !places.is_empty()) {
-        None => Err(Problem::invalid("choose the tickets that you want to return")),
-        Some(places) => {
-            let key = IdempotencyKey(Some(format!("page-{}", form_data.get("nonce"))));
-            let route = format!("POST /bookings/{}/refund", booking.id);
-            let request = key.request(&caller.subject, &route);
-            let named = Named { places: &places, seats: &[] };
-            let returned =
-                app.inventory.return_places(booking.id, named, "", caller.user, request.key());
-            returned.await.map_err(|error| Problem::of_booking(error, booking))
-        }
-    };
-    if let Ok(decided) = &returned {
-        note_refund(&app, booking, &decided.value.booking).await;
-        // A refund that can't be paid now stays owed. The reconciler pays it later.
-        let _work = app.running_payments.enter(booking.id);
-        pay_owed(&app, &decided.value.booking).await;
-    }
-    order.respond(&app, returned).await
 }
 
 /// Applies the promotion code from the form. An empty code removes the hold's promotion.
@@ -74,16 +42,6 @@ pub(crate) async fn release(
     let mut response = redirect(&format!("/events/{}", booking.event));
     form_data.visitor.clear_hold_cookie(&mut response);
     Ok(response)
-}
-
-pub(crate) async fn show_ticket(
-    State(app): State<App>,
-    IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
-    Path(id): Path<String>,
-) -> Result<Response, Problem> {
-    Ok(visitor.with_csrf_cookie(
-        ticket_downloads::ticket_page(&app, &caller, &id, true).await?.into_response(),
-    ))
 }
 
 pub(crate) async fn tickets_pdf(

@@ -57,8 +57,8 @@ fn verify_form_content(visitor: &Visitor, token: &str, is_signed_in: bool) -> Ma
             button.main type="submit" { (t!("Yes, confirm my address")) }
         }
         p.small {
-            (t!("It was not you, or you don't know the password? "))
-            a href="/forgotten-password" { (t!("Set a new one")) }
+            (t!("If this wasn't you, or you don't know the password, "))
+            a href="/forgotten-password" { (t!("reset the password here")) }
             (t!(". That signs everybody else out of the account."))
         }
     };

@@ -36,6 +36,7 @@ mod receipt_address;
 mod redirects;
 mod reference;
 mod reservation;
+mod return_pages;
 mod returns;
 mod seat_picker;
 mod selection;
@@ -43,6 +44,8 @@ mod storefront;
 mod template;
 mod theme;
 mod three_d_secure;
+mod ticket_cards;
+mod ticket_pages;
 mod ticket_types;
 mod visitor;
 mod waiting_page;
@@ -120,7 +123,11 @@ pub fn router(app: &App) -> Router<App> {
         )
         .route(
             "/bookings/{bookingId}/return",
-            get(redirects::to_parent).merge(post(booking::return_tickets)),
+            get(return_pages::choose).merge(post(return_pages::confirm)),
+        )
+        .route(
+            "/bookings/{bookingId}/return-sum",
+            get(redirects::to_parent).merge(post(return_pages::ask)),
         )
         .route(
             "/bookings/{bookingId}/new-codes",
@@ -145,7 +152,15 @@ pub fn router(app: &App) -> Router<App> {
         .route("/orders/{token}", get(guest::open))
         .route("/find-booking", get(guest::find_form).merge(post(guest::find)))
         .route(RETURN_PATH, get(payment_return::resume))
-        .route("/tickets/{ticketId}", get(booking::show_ticket))
+        .route("/tickets/{ticketId}", get(ticket_pages::show))
+        .route(
+            "/tickets/{ticketId}/send",
+            get(ticket_pages::send_form).merge(post(ticket_pages::send)),
+        )
+        .route(
+            "/tickets/{ticketId}/take-back",
+            get(redirects::to_parent).merge(post(ticket_pages::take_back)),
+        )
         .route(
             "/sandbox/challenges/{paymentId}",
             get(three_d_secure::show).merge(post(three_d_secure::answer)),
@@ -161,6 +176,8 @@ pub fn router(app: &App) -> Router<App> {
         .route("/reference", get(reference::show))
         .route("/language/{language}", get(language::choose))
         .route("/sign-in", get(account::sign_in_form).merge(post(account::sign_in)))
+        .route("/sign-in/oidc", get(account::start_at_issuer))
+        .route(account::CALLBACK_PATH, get(account::finish_at_issuer))
         .route("/register", get(account::register_form).merge(post(account::register)))
         .route("/sign-out", get(redirects::to_parent).merge(post(account::sign_out)))
         .route("/verify-email", get(email_links::verify_form).merge(post(email_links::verify)))

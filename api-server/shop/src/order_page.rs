@@ -6,12 +6,13 @@ use api_app::http::Caller;
 use api_app::layout::Layout;
 use api_app::receipts::{Subject, subjects};
 use api_app::seller::Seller;
-use api_app::{bill, find};
+use api_app::{bill, find, friends};
 use api_base::i18n::t;
+use api_base::money;
 use api_base::places::places;
 use api_base::problem::Problem;
 use api_base::ticket_days::DaysByType;
-use api_routes::tickets::ticket_views;
+use api_routes::tickets::{TicketView, add_friends, ticket_views};
 use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::buyers::Order;
@@ -19,7 +20,7 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState};
 
 use crate::template::{self, Notice};
 use crate::visitor::Visitor;
-use crate::{order_summary, returns};
+use crate::{order_summary, returns, ticket_cards};
 
 pub(crate) async fn render(
     app: &App,
@@ -30,62 +31,128 @@ pub(crate) async fn render(
 ) -> Result<Response, Problem> {
     let booking = &order.booking;
     let event = app.inventory.event(booking.event).await?.value;
-    let layout = find::layout_of(app, booking.event).await?;
-    let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
-    let seller = Seller::of(app, &event).await;
-    let days = DaysByType::read(&app.inventory, booking).await?.of(places(booking));
-    let head = order_summary::render_heading(&event, &days, seller.as_ref());
-    let bill = order_summary::render_bill(booking, &layout, &fees);
-    let receipts = || receipt_links(app, booking, &event);
-    let (title, content) = match booking.state {
-        BookingState::Confirmed => {
-            let is_desk = caller.order.is_some() && orders::is_changed_at_desk(order);
-            let returns =
-                (!is_desk).then(|| returns::return_form(visitor, booking, &event, &layout));
-            let content = html! {
-                (render_tickets(app, booking, &layout, &head))
-                section.card.narrow.stack {
-                    h2 { (t!("Your booking")) }
-                    (bill)
-                    (returns::refund_lines(booking))
-                    div.line { (receipts()) }
-                }
-                @if let Some(returns) = returns { (returns) }
-            };
-            (t!("Your tickets"), content)
-        }
-        BookingState::RefundDue => {
-            let text = t!("The payment came too late and is given back.");
-            (t!("Refunded"), ended_card(text, &event))
-        }
-        BookingState::Refunded if event.state == EventState::Cancelled => {
-            (t!("Cancelled"), cancelled_card(booking, &event, &receipts()))
-        }
-        _ => {
-            let content = html! {
-                (ended_card(t!("These tickets were refunded."), &event))
-                div.line.narrow { (receipts()) }
-            };
-            (t!("Refunded"), content)
-        }
+    let (title, content) = if booking.state == BookingState::Confirmed {
+        let layout = find::layout_of(app, booking.event).await?;
+        (t!("Your tickets"), confirmed(app, visitor, caller, order, (&event, &layout)).await?)
+    } else {
+        refunded(app, caller, booking, &event)
     };
-    let content = html! {
-        (template::optional_notice(notice))
-        (content)
-        @if booking.state.was_paid() {
-            p.line.narrow.small {
-                @if booking.state == BookingState::Confirmed {
-                    a href={ "/bookings/" (booking.id) "/new-codes" } { (t!("Get new codes")) }
-                }
-                @if caller.order.is_some() {
-                    a href={ "/bookings/" (booking.id) "/data" } { (t!("Your data")) }
-                }
-            }
-        }
-    };
+    let content = html! { (template::optional_notice(notice)) (content) };
     let mut page = template::page(visitor, Notice::status_of(notice), title, &content);
     visitor.update_hold_cookie(&mut page, booking);
     Ok(page)
+}
+
+async fn confirmed(
+    app: &App,
+    visitor: &Visitor,
+    caller: &Caller,
+    order: &Order,
+    (event, layout): (&Event, &Layout),
+) -> Result<Markup, Problem> {
+    let booking = &order.booking;
+    let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
+    let seller = Seller::of(app, event).await;
+    let days = DaysByType::read(&app.inventory, booking).await?.of(places(booking));
+    let mut views = ticket_views(app, booking, layout);
+    add_friends(app, booking, &mut views).await;
+    let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
+    let actions = |view: &TicketView| ticket_cards::transfer_action(visitor, view, can_send);
+    let has_codes = views.iter().any(|view| view.qr_code.is_some());
+    let is_desk = caller.order.is_some() && orders::is_changed_at_desk(order);
+    let can_return = returns::is_open(booking, event) && views.iter().any(returns::is_returnable);
+    let path = format!("/bookings/{}", booking.id);
+    Ok(html! {
+        div.paid {
+            div.stack {
+                h1 { (t!("Your tickets")) }
+                @if booking.extras.refunds.is_empty() {
+                    p {
+                        (t!("Thank you. Order ")) strong.nowrap { (booking.id.reference()) } (t!(" is confirmed."))
+                        @if let Some(email) = orders::buyer_email(booking) {
+                            " " (t!("We have also sent your tickets to {0}.", email))
+                        }
+                    }
+                } @else {
+                    (refund_notice(booking))
+                }
+                (order_summary::render_heading(event, &days, seller.as_ref()))
+                (ticket_cards::render(&views, actions))
+                @if has_codes { (ticket_cards::downloads(&path)) }
+            }
+            div.stack {
+                section.card.stack {
+                    h2 { (t!("Order {0}", booking.id.reference())) }
+                    (order_summary::render_bill(booking, layout, &fees))
+                    (receipt_links(app, booking, event))
+                }
+                @if !is_desk {
+                    section.card.stack {
+                        h2 { @if can_return { (t!("Can't come?")) } @else { (t!("Refunds")) } }
+                        p { (returns::policy_text(booking, event)) }
+                        @if can_return { a.button href={ (path) "/return" } { (t!("Return tickets")) } }
+                    }
+                }
+                p.line.small {
+                    @if has_codes { a href={ (path) "/new-codes" } { (t!("Get new codes")) } }
+                    (data_link(caller))
+                }
+            }
+        }
+    })
+}
+
+/// Returns the title and the content for an order that has no tickets any more.
+fn refunded(
+    app: &App,
+    caller: &Caller,
+    booking: &Booking,
+    event: &Event,
+) -> (&'static str, Markup) {
+    let is_cancelled = event.state == EventState::Cancelled;
+    let (title, text) = if booking.state == BookingState::RefundDue {
+        (t!("Refunded"), t!("Your payment arrived too late, and will be refunded."))
+    } else if is_cancelled {
+        (t!("Cancelled"), t!("This event was cancelled, and your tickets were refunded."))
+    } else {
+        (t!("Refunded"), t!("All tickets of this order were returned, and no longer work."))
+    };
+    let content = html! {
+        (refund_notice(booking))
+        p { (text) }
+        @if !is_cancelled {
+            a.button href={ "/events/" (event.id) } { (t!("Back to the event")) }
+        } @else if booking.state == BookingState::Refunded {
+            a.button href={ "/bookings/" (booking.id) "/visit.ics" } { (t!("Update your calendar")) }
+        }
+        (receipt_links(app, booking, event))
+        @if caller.order.is_some() { p.small { (data_link(caller)) } }
+    };
+    (title, template::card(&event.spec.name, &content))
+}
+
+/// Renders the refunds of an order, the latest first.
+fn refund_notice(booking: &Booking) -> Markup {
+    let refunds = &booking.extras.refunds;
+    let mut paying = refunds.iter().rev().filter(|refund| refund.amount != 0).peekable();
+    let is_free = paying.peek().is_none();
+    html! {
+        @if !refunds.is_empty() {
+            div.notice role="status" {
+                @if is_free { p.strong { (t!("Your return is complete.")) } }
+                @for refund in paying {
+                    @let amount = money::display(refund.amount, &booking.currency);
+                    p.strong {
+                        @if refund.reference.is_empty() {
+                            (t!("{0} will be refunded to you.", amount))
+                        } @else {
+                            (t!("{0} was refunded to you.", amount))
+                        }
+                    }
+                }
+            }
+        }
+    }
 }
 
 /// Links to the receipt and the credit notes, if there are any.
@@ -95,74 +162,21 @@ fn receipt_links(app: &App, booking: &Booking, event: &Event) -> Markup {
         Subject::Payment(_) => t!("Receipt for the difference (PDF)"),
         Subject::Refund(_) => t!("Credit note (PDF)"),
     };
+    let subjects = subjects(app, booking, event);
     html! {
-        @for subject in subjects(app, booking, event) {
-            a.button href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (text(subject)) }
-        }
-    }
-}
-
-fn render_tickets(app: &App, booking: &Booking, layout: &Layout, head: &Markup) -> Markup {
-    let path = format!("/bookings/{}", booking.id);
-    let views = ticket_views(app, booking, layout);
-    html! {
-        section.card.narrow.stack {
-            h1 { (t!("Your tickets")) }
-            p {
-                (t!("Thank you. Booking ")) strong.nowrap { (booking.id.reference()) } (t!(" is confirmed."))
-                @if let Some(email) = orders::buyer_email(booking) {
-                    " " (t!("The tickets are on their way to {0}, too.", email))
-                }
-            }
-            (head)
-            @if views.iter().any(|view| view.qr_code.is_some()) {
-                p.notice { (t!("Show these codes at the door, on your phone or on paper.")) }
-            }
-            div.line {
-                a.button href={ (path) "/tickets.pdf" } { (t!("Print (PDF)")) }
-                a.button href={ (path) "/tickets.pdf?paper=phone" } { (t!("Phone (PDF)")) }
-                a.button href={ (path) "/visit.ics" } { (t!("Add to calendar")) }
-            }
-        }
-        ul.plain.tickets {
-            @for view in &views {
-                li.ticket {
-                    @if let Some(code) = &view.qr_code {
-                        img src=(code) alt=(t!("Code of the ticket for {0}", view.seat.display_text())) width="220" height="220";
-                    }
-                    div {
-                        @if view.test { p.test { "TEST" } }
-                        p.strong { (view.seat.section) }
-                        @if !view.seat.row.is_empty() {
-                            p { (t!("Row {0} · Seat {1}", view.seat.row, view.seat.seat_number)) }
-                        }
-                        @if view.qr_code.is_some() {
-                            p { a href={ "/tickets/" (view.ticket_id) } { (t!("View ticket")) } }
-                        } @else {
-                            p { (t!("You passed this ticket on.")) }
-                        }
-                    }
+        @if !subjects.is_empty() {
+            p.line {
+                @for subject in subjects {
+                    a href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (text(subject)) }
                 }
             }
         }
     }
 }
 
-fn cancelled_card(booking: &Booking, event: &Event, receipts: &Markup) -> Markup {
-    let content = html! {
-        p { (t!("This event was cancelled, and your tickets were refunded.")) }
-        div.line {
-            a.button href={ "/bookings/" (booking.id) "/visit.ics" } { (t!("Update your calendar")) }
-            (receipts)
-        }
-    };
-    template::card(&event.spec.name, &content)
-}
-
-fn ended_card(text: &str, event: &Event) -> Markup {
-    let content = html! {
-        p { (text) }
-        p { a.button.main href={ "/events/" (event.id) } { (t!("Choose other seats")) } }
-    };
-    template::card(&event.spec.name, &content)
+/// Links to a guest's data. That of other buyers is on the account's page.
+fn data_link(caller: &Caller) -> Markup {
+    html! {
+        @if let Some(order) = caller.order { a href={ "/bookings/" (order) "/data" } { (t!("Your data")) } }
+    }
 }

@@ -2,7 +2,7 @@
 
 use api_app::app::App;
 use api_app::auth::emails;
-use api_app::http::Path;
+use api_app::http::{Caller, Path};
 use api_app::{access, accounts};
 use api_base::i18n::t;
 use api_base::problem::Problem;
@@ -11,24 +11,33 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::UserId;
 
 use crate::extractors::{BookingForm, IdentifiedVisitor};
 use crate::redirects::redirect_to_sign_in;
 use crate::template::{self, Notice};
 use crate::visitor::{SubmittedForm, Visitor};
 
-fn retained_note() -> Markup {
+fn deletion_note() -> Markup {
     html! {
+        p { (t!("This can't be undone. Save the tickets that you still need first: they stay valid, but you can't open them here again.")) }
         p.small.soft {
-            (t!("The booking itself stays, without your details. Receipts that were issued keep your name, since the \
-                 seller has to keep them."))
+            (t!("Orders stay, without your details. Receipts keep your name, since the organiser has to keep them."))
+        }
+    }
+}
+
+fn download_card(path: &str) -> Markup {
+    html! {
+        section.card.stack {
+            h2 { (t!("Download your data")) }
+            p { (t!("Get your details, orders and refunds in one file (JSON).")) }
+            div { a.button href=(path) { (t!("Download my data")) } }
         }
     }
 }
 
 fn deleted_page(visitor: &Visitor) -> Response {
-    let title = t!("Your data is deleted");
+    let title = t!("Your data has been deleted");
     let content = html! { p { a.button href="/" { (t!("All events")) } } };
     template::page(visitor, StatusCode::OK, title, &template::card(title, &content))
 }
@@ -37,41 +46,63 @@ pub(crate) async fn account(
     State(app): State<App>,
     IdentifiedVisitor { visitor, caller }: IdentifiedVisitor,
 ) -> Result<Response, Problem> {
-    account_page(&app, &visitor, caller.user, None).await
+    account_page(&app, &visitor, &caller, None).await
 }
 
 async fn account_page(
     app: &App,
     visitor: &Visitor,
-    user: UserId,
+    caller: &Caller,
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
-    let email = app.inventory.user(user).await?.value.user.email;
-    let is_verified = app.inventory.account(user).await?.value.verified_ms != 0;
-    let title = t!("Your account and your data");
-    let card = html! {
-        p.strong { (email) }
-        @if !is_verified {
-            form.stack.tight method="post" action="/account/verify" {
-                (template::form_token_field(visitor))
-                p {
-                    (t!("This address is not confirmed. Once it is, this page also covers what you bought with it \
-                         without signing in."))
+    let user = app.inventory.user(caller.user).await?.value.user;
+    let is_verified = app.inventory.account(caller.user).await?.value.verified_ms != 0;
+    let has_password = accounts::has_password(&user);
+    let can_delete = has_password || accounts::has_signed_in_recently(app, caller).await?;
+    let name = format!("{} {}", user.first_name, user.last_name);
+    let title = t!("Your account");
+    let content = html! {
+        (template::optional_notice(notice))
+        div.narrow.stack {
+            h1 { (title) }
+            section.card.stack {
+                div {
+                    @if !name.trim().is_empty() { p.strong { (name.trim()) } }
+                    p.line {
+                        (user.email)
+                        @if is_verified { span.badge.good { (t!("Confirmed")) } } @else { span.badge.warn { (t!("Not confirmed")) } }
+                    }
                 }
-                div { button type="submit" { (t!("Send the confirmation link again")) } }
+                @if !is_verified {
+                    form.stack.tight method="post" action="/account/verify" {
+                        (template::form_token_field(visitor))
+                        p.soft { (t!("Confirm your address, and this account also covers what you bought with it as a guest.")) }
+                        div { button type="submit" { (t!("Send the confirmation link again")) } }
+                    }
+                }
+                p.line {
+                    a href="/bookings" { (t!("My tickets")) }
+                    a href="/forgotten-password?next=%2Faccount" { (t!("Set a new password")) }
+                }
+            }
+            (download_card("/account/export.json"))
+            form.card.stack method="post" action="/account/delete" {
+                (template::form_token_field(visitor))
+                h2 { (t!("Delete your account")) }
+                (deletion_note())
+                @if has_password {
+                    label { (t!("Password")) input type="password" name="password" required autocomplete="current-password"; }
+                } @else if can_delete {
+                    label.check { input type="checkbox" required; (t!("I want to delete my account for good.")) }
+                }
+                @if can_delete {
+                    div { button.danger type="submit" { (t!("Delete my account")) } }
+                } @else {
+                    div { a.button href="/sign-in?next=%2Faccount" { (t!("Sign in again to delete it")) } }
+                }
             }
         }
-        p { a.button href="/account/export.json" { (t!("Download my data")) } }
-        form.stack method="post" action="/account/delete" {
-            (template::form_token_field(visitor))
-            h2 { (t!("Delete my account")) }
-            p { (t!("This can't be undone. Save the tickets that you still need first: they stay valid, but you can't open them here again.")) }
-            (retained_note())
-            label { (t!("Password")) input type="password" name="password" required autocomplete="current-password"; }
-            button.danger type="submit" { (t!("Delete my account")) }
-        }
     };
-    let content = html! { (template::optional_notice(notice)) (template::card(title, &card)) };
     Ok(template::page(visitor, Notice::status_of(notice), title, &content))
 }
 
@@ -94,7 +125,7 @@ pub(crate) async fn resend_verification(
         Ok(()) => Notice { status: StatusCode::OK, text: t!("The link is on its way.").to_owned() },
         Err(problem) => Notice::from(&problem),
     };
-    account_page(&app, &visitor, caller.user, Some(&notice)).await
+    account_page(&app, &visitor, caller, Some(&notice)).await
 }
 
 pub(crate) async fn delete_account(
@@ -105,7 +136,7 @@ pub(crate) async fn delete_account(
     let Some(caller) = visitor.account.take() else { return Ok(redirect_to_sign_in("/account")) };
     if let Err(problem) = accounts::delete(&app, &caller, form_data.password()).await {
         let notice = Notice::from(&problem);
-        let page = account_page(&app, &form_data.visitor, caller.user, Some(&notice)).await;
+        let page = account_page(&app, &form_data.visitor, &caller, Some(&notice)).await;
         return page.or(Err(problem));
     }
     let mut response = deleted_page(&visitor);
@@ -124,27 +155,27 @@ pub(crate) async fn booking(
     let (path, buyer) =
         (format!("/bookings/{}", booking.id), booking.extras.buyer.unwrap_or_default());
     let content = html! {
-        div.stack.tight {
-            @for line in [&buyer.name, &buyer.email, &buyer.phone, &buyer.address] {
-                @if !line.is_empty() { p.lines { (line) } }
+        div.narrow.stack {
+            h1 { (t!("Your data")) }
+            section.card.stack {
+                div {
+                    @for line in [&buyer.name, &buyer.email, &buyer.phone, &buyer.address] {
+                        @if !line.is_empty() { p.lines { (line) } }
+                    }
+                }
+                p { a href=(path) { (t!("Back to your order")) } }
+            }
+            (download_card(&format!("{path}/export.json")))
+            form.card.stack method="post" action={ (path) "/forget" } {
+                (template::form_token_field(&visitor))
+                h2 { (t!("Delete your data")) }
+                (deletion_note())
+                label.check { input type="checkbox" required; (t!("I want to delete my data for good.")) }
+                div { button.danger type="submit" { (t!("Delete my data")) } }
             }
         }
-        p { a.button href={ (path) "/export.json" } { (t!("Download my data")) } }
-        form.stack method="post" action={ (path) "/forget" } {
-            (template::form_token_field(&visitor))
-            h2 { (t!("Delete my data")) }
-            p { (t!("This can't be undone. Save the tickets that you still need first: they stay valid, but you can't open them here again.")) }
-            (retained_note())
-            button.danger type="submit" { (t!("Delete my data")) }
-        }
-        p { a href=(path) { (t!("Back to the booking")) } }
     };
-    Ok(template::page(
-        &visitor,
-        StatusCode::OK,
-        t!("Your data"),
-        &template::card(t!("Your data"), &content),
-    ))
+    Ok(template::page(&visitor, StatusCode::OK, t!("Your data"), &content))
 }
 
 pub(crate) async fn delete_buyer(

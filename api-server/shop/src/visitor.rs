@@ -10,7 +10,7 @@ use api_app::http::{Caller, card_in_form, rate_limit, read_body};
 use api_app::risk_checks::ClientPrefix;
 use api_app::tokens::ACCESS_SECONDS;
 use api_base::problem::Problem;
-use api_base::query::Query;
+use api_base::query::{Query, encode};
 use api_base::time;
 use api_routes::booking_view::remaining_s;
 use axum::body::Body;
@@ -35,6 +35,13 @@ const ORDERS_COOKIE: &str = "rowlock_order";
 /// Separates the tokens in [`ORDERS_COOKIE`]. No token contains this character.
 const TOKEN_SEPARATOR: char = '~';
 const ORDERS_MAX: usize = 8;
+/// Long enough for guests to find their tickets again under "My tickets".
+const ORDERS_SECONDS: u64 = 30 * 24 * 60 * 60;
+/// Cookie with the secret of a sign-in at an issuer, and the page to go to afterwards.
+const SIGN_IN_COOKIE: &str = "rowlock_sign_in";
+const SIGN_IN_SECONDS: u64 = 15 * 60;
+/// Browsers drop cookies of more than 4 KiB.
+const NEXT_BYTES_MAX: usize = 3_500;
 /// Browsers accept cookies with this prefix only from this exact host over TLS. Without it, a
 /// sibling subdomain or a network attacker could set the CSRF secret.
 const HOST_PREFIX: &str = "__Host-";
@@ -297,11 +304,35 @@ impl Visitor {
             tokens.push(TOKEN_SEPARATOR);
             tokens.push_str(other);
         }
-        self.cookies.set(response, ORDERS_COOKIE, &tokens, Some(ACCESS_SECONDS));
+        self.cookies.set(response, ORDERS_COOKIE, &tokens, Some(ORDERS_SECONDS));
+    }
+
+    pub(crate) fn order_tokens(&self) -> &[String] {
+        &self.tokens
     }
 
     pub(crate) fn clear_order_tokens(&self, response: &mut Response) {
         self.cookies.set(response, ORDERS_COOKIE, "", Some(0));
+    }
+
+    /// Stores the secret of a sign-in at an issuer with the path to go to afterwards, or clears them.
+    pub(crate) fn set_sign_in_cookie(
+        &self,
+        response: &mut Response,
+        attempt: Option<(&str, &str)>,
+    ) {
+        let Some((seed, next)) = attempt else {
+            return self.cookies.set(response, SIGN_IN_COOKIE, "", Some(0));
+        };
+        let next =
+            Some(encode(next)).filter(|next| next.len() <= NEXT_BYTES_MAX).unwrap_or_default();
+        let value = format!("seed={seed}&next={next}");
+        self.cookies.set(response, SIGN_IN_COOKIE, &value, Some(SIGN_IN_SECONDS));
+    }
+
+    pub(crate) fn sign_in_cookie(&self, headers: &HeaderMap) -> Option<(String, String)> {
+        let stored = Query::parse(&self.cookies.get(headers, SIGN_IN_COOKIE)?).ok()?;
+        Some((stored.get("seed")?.to_owned(), stored.get("next").unwrap_or("/").to_owned()))
     }
 
     pub(crate) fn start_session(&self, response: &mut Response, token: &str) {

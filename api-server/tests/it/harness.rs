@@ -207,7 +207,11 @@ impl Server {
 
     /// Serves on a real socket as well, and returns its address.
     pub(crate) async fn serve(&self) -> String {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        self.serve_on(tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap())
+    }
+
+    /// The same, for a server that had to know its address before it was made.
+    pub(crate) fn serve_on(&self, listener: tokio::net::TcpListener) -> String {
         let url = format!("http://{}", listener.local_addr().unwrap());
         let (router, stop) = (self.router(), self.stop.clone());
         tokio::spawn(async move {

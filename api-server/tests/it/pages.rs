@@ -108,6 +108,7 @@ async fn visitor_finds_books_pays_and_gets_tickets() {
     assert_eq!(tickets.text.matches("data:image/png").count(), 2);
     assert!(tickets.text.contains("can't be refunded") && !tickets.text.contains("name=\"place\""));
     let ticket = tickets.text.split_once("href=\"/tickets/").unwrap().1.split('"').next().unwrap();
+    let ticket = ticket.trim_end_matches("/send");
     assert_eq!(browser.open(&format!("/tickets/{ticket}")).await.status, 200);
 
     // The event's page says that seats are gone.

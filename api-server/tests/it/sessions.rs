@@ -203,7 +203,6 @@ async fn signed_out_session_cannot_see_ticket_codes() {
         format!("/bookings/{booking}"),
         format!("/bookings/{booking}/tickets.pdf"),
         format!("/tickets/{ticket}"),
-        "/bookings".to_owned(),
         "/join".to_owned(),
     ];
     for path in &pages {
@@ -219,6 +218,7 @@ async fn signed_out_session_cannot_see_ticket_codes() {
         let sign_in = page(path).await;
         assert_eq!(sign_in.status, 303, "{path}: {}", sign_in.text);
     }
+    assert!(page("/bookings").await.text.contains("Looking for your tickets?"));
     look("/users/me").await.problem(401, "session-ended");
 }
 

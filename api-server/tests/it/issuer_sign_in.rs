@@ -1,0 +1,302 @@
+//! Sign-in at an OpenID Connect issuer, which runs on this machine.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+
+use api_app::tokens::code_flow::CodeFlow;
+use api_base::outbound::Outbound;
+use api_base::query::{Query, encode};
+use api_base::secret::Secret;
+use axum::extract::State;
+use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::{get, post};
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use ed25519_dalek::{Signer as _, SigningKey};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use crate::account_emails;
+use crate::harness::{Reply, Server};
+use crate::pages::{Browser, location};
+
+const SEED: [u8; 32] = [4; 32];
+const ANN: &str = "ann@example.org";
+const CALLBACK: &str = "https://shop.example/sign-in/oidc/callback";
+
+fn client(issuer: &str) -> CodeFlow {
+    let (name, secret) = (Some("City ID".to_owned()), Some(Secret::new("s3cret+")));
+    CodeFlow::new(issuer, name, "shop".to_owned(), secret, Outbound::new(false).unwrap()).unwrap()
+}
+
+/// Starts an issuer that signs everybody in as Ann, and returns its client.
+pub(crate) async fn client_of_new_issuer() -> CodeFlow {
+    client(&Issuer::listen("client_secret_basic").await.url)
+}
+
+/// The request for which a code was issued, and the claims of its ID token.
+struct Grant {
+    request: Query,
+    claims: Value,
+}
+
+struct Issuer {
+    url: String,
+    /// The one way in which the client may show its secret.
+    auth_method: &'static str,
+    grants: Mutex<HashMap<String, Grant>>,
+    user_info: Mutex<Value>,
+}
+
+fn json_response(status: StatusCode, value: &Value) -> Response {
+    (status, [(header::CONTENT_TYPE, "application/json")], value.to_string()).into_response()
+}
+
+async fn configuration(State(issuer): State<Arc<Issuer>>) -> Response {
+    let url = &issuer.url;
+    let document = json!({"issuer": url, "jwks_uri": format!("{url}/keys"),
+        "authorization_endpoint": format!("{url}/authorize?p=shop"), "token_endpoint": format!("{url}/token"),
+        "userinfo_endpoint": format!("{url}/user"), "token_endpoint_auth_methods_supported": [issuer.auth_method]});
+    json_response(StatusCode::OK, &document)
+}
+
+/// Signs Ann in without a question, and sends the browser back.
+async fn authorize(State(issuer): State<Arc<Issuer>>, uri: Uri, query: Query) -> Redirect {
+    let (state, code) = issuer.authorize(&format!("{}{uri}", issuer.url), &json!({}));
+    Redirect::to(&format!("{}?state={state}&code={code}", query.get("redirect_uri").unwrap()))
+}
+
+async fn keys() -> Response {
+    let x = URL_SAFE_NO_PAD.encode(SigningKey::from_bytes(&SEED).verifying_key().as_bytes());
+    json_response(
+        StatusCode::OK,
+        &json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "k", "x": x}]}),
+    )
+}
+
+async fn token(State(issuer): State<Arc<Issuer>>, headers: HeaderMap, body: String) -> Response {
+    let form = Query::parse(&body).unwrap();
+    let basic = headers.get(header::AUTHORIZATION).map(|it| it.to_str().unwrap().to_owned());
+    let is_client = if issuer.auth_method == "client_secret_basic" {
+        basic == Some(format!("Basic {}", STANDARD.encode("shop:s3cret%2B")))
+    } else {
+        basic.is_none() && form.get("client_secret") == Some("s3cret+")
+    };
+    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(form.get("code_verifier").unwrap()));
+    let grant = issuer.grants.lock().unwrap().remove(form.get("code").unwrap()).filter(|grant| {
+        grant.request.get("code_challenge") == Some(challenge.as_str())
+            && grant.request.get("redirect_uri") == form.get("redirect_uri")
+    });
+    let Some(grant) = grant.filter(|_| is_client) else {
+        return json_response(StatusCode::BAD_REQUEST, &json!({"error": "invalid_grant"}));
+    };
+    let part = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
+    let text = format!("{}.{}", part(&json!({"alg": "EdDSA", "kid": "k"})), part(&grant.claims));
+    let signature = SigningKey::from_bytes(&SEED).sign(text.as_bytes()).to_bytes();
+    let id_token = format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature));
+    json_response(
+        StatusCode::OK,
+        &json!({"access_token": "a", "token_type": "Bearer", "id_token": id_token}),
+    )
+}
+
+async fn user_info(State(issuer): State<Arc<Issuer>>, headers: HeaderMap) -> Response {
+    assert_eq!(headers[header::AUTHORIZATION], "Bearer a");
+    json_response(StatusCode::OK, &issuer.user_info.lock().unwrap())
+}
+
+impl Issuer {
+    /// Starts an issuer, and a server that signs users in there.
+    async fn start(auth_method: &'static str) -> (Arc<Self>, Server) {
+        let issuer = Self::listen(auth_method).await;
+        let server = Server::with(|options| options.code_flow = Some(client(&issuer.url)));
+        (issuer, server)
+    }
+
+    async fn listen(auth_method: &'static str) -> Arc<Self> {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let issuer = Arc::new(Self {
+            url,
+            auth_method,
+            grants: Mutex::default(),
+            user_info: Mutex::default(),
+        });
+        let router = axum::Router::new()
+            .route("/.well-known/openid-configuration", get(configuration))
+            .route("/authorize", get(authorize))
+            .route("/keys", get(keys))
+            .route("/token", post(token))
+            .route("/user", get(user_info))
+            .with_state(Arc::clone(&issuer));
+        tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+        issuer
+    }
+
+    /// Signs Ann in at the authorization URL, and returns `state` and `code`. Her ID token differs by `changes`.
+    fn authorize(&self, url: &str, changes: &Value) -> (String, String) {
+        let query = url.strip_prefix(&format!("{}/authorize?", self.url)).expect(url);
+        let request = Query::parse(query).unwrap();
+        let sent = ["p", "response_type", "client_id", "scope", "code_challenge_method"];
+        let expected = ["shop", "code", "shop", "openid email profile", "S256"];
+        assert_eq!(sent.map(|name| request.get(name).unwrap()), expected);
+        let mut claims = json!({"iss": self.url, "aud": "shop", "sub": "ann", "nonce": request.get("nonce").unwrap(),
+            "exp": jiff::Timestamp::now().as_second() + 600, "email": ANN, "email_verified": true, "given_name": "Ann"});
+        for (name, value) in changes.as_object().unwrap() {
+            claims[name] = value.clone();
+        }
+        let state = request.get("state").unwrap().to_owned();
+        let code = format!("code-{state}");
+        self.grants.lock().unwrap().insert(code.clone(), Grant { request, claims });
+        (state, code)
+    }
+
+    /// Returns the body that finishes a sign-in over the API.
+    async fn answer(&self, server: &Server, changes: &Value) -> Value {
+        let started = server.post("/auth/oidc/start", "", json!({"redirectUri": CALLBACK})).await;
+        assert_eq!(started.status, 200, "{}", started.text);
+        let (state, code) = self.authorize(started.text_at("/authorizationUrl"), changes);
+        json!({"redirectUri": CALLBACK, "attempt": started.at("/attempt"), "state": state, "code": code})
+    }
+
+    async fn sign_in(&self, server: &Server, changes: Value) -> Reply {
+        server.post("/auth/oidc/finish", "", self.answer(server, &changes).await).await
+    }
+}
+
+#[track_caller]
+fn user_of(session: &Reply) -> &str {
+    assert!(session.status.is_success(), "{}", session.text);
+    session.text_at("/user/id")
+}
+
+async fn is_verified(server: &Server, session: &Reply) -> bool {
+    let me = server.call_with(Method::GET, "/users/me", session.text_at("/accessToken"), "", None);
+    me.await.at("/emailVerified") == true
+}
+
+#[tokio::test]
+async fn visitor_signs_in_at_the_issuer_and_deletes_the_account_without_a_password() {
+    let (issuer, server) = Issuer::start("client_secret_basic").await;
+    let mut browser = Browser::new(&server);
+    let start = "/sign-in/oidc?next=%2Faccount";
+    assert!(browser.open("/sign-in?next=/account").await.text.contains(start));
+    let callback = async |browser: &mut Browser<'_>| {
+        let url = location(&browser.open(start).await);
+        assert!(url.contains(&encode(CALLBACK)), "{url}");
+        let (state, code) = issuer.authorize(&url, &json!({}));
+        format!("/sign-in/oidc/callback?state={state}&code={code}")
+    };
+    let back = callback(&mut browser).await;
+    // The link signs nobody in who did not start this attempt.
+    let mut other = Browser::new(&server);
+    assert_eq!(other.open(&back).await.status, 401);
+    callback(&mut other).await;
+    assert_eq!(other.open(&back).await.status, 401);
+    let refused = other.open("/sign-in/oidc/callback?error=access_denied").await;
+    assert!(refused.text.contains("cancelled or refused"), "{}", refused.text);
+
+    assert_eq!(location(&browser.open(&back).await), "/account");
+    let page = browser.open("/account").await;
+    assert!(page.text.contains(ANN) && !page.text.contains("type=\"password\""), "{}", page.text);
+    let empty = json!({"email": ANN, "password": ""});
+    server.post("/auth/login", "", empty).await.problem(401, "wrong-credentials");
+
+    server.cluster.advance(11 * 60 * 1_000);
+    let late = browser.submit(&page, "/account/delete", "").await;
+    assert!(late.status == 403 && late.text.contains("Sign in again"), "{}", late.text);
+    let first = issuer.sign_in(&server, json!({})).await;
+    let back = callback(&mut browser).await;
+    assert_eq!(location(&browser.open(&back).await), "/account");
+    assert_eq!(browser.submit(&page, "/account/delete", "").await.status, 200);
+    assert_ne!(user_of(&issuer.sign_in(&server, json!({})).await), user_of(&first));
+}
+
+#[tokio::test]
+async fn wrong_id_token_or_code_starts_no_session() {
+    let (issuer, server) = Issuer::start("client_secret_post").await;
+    for changes in [
+        json!({"nonce": "another"}),
+        json!({"nonce": null}),
+        json!({"aud": "another"}),
+        json!({"aud": ["shop", "another"], "azp": "another"}),
+        json!({"iss": "https://id.example"}),
+        json!({"exp": 1}),
+    ] {
+        issuer.sign_in(&server, changes).await.problem(401, "not-signed-in");
+    }
+    // A code of another attempt fails for lack of its verifier.
+    let (mut own, other) =
+        (issuer.answer(&server, &json!({})).await, issuer.answer(&server, &json!({})).await);
+    own["code"] = other["code"].clone();
+    server.post("/auth/oidc/finish", "", own).await.problem(401, "not-signed-in");
+    assert_eq!(server.cluster.sizes().await[2], 0);
+
+    let answer = issuer.answer(&server, &json!({})).await;
+    let session = server.post("/auth/oidc/finish", "", answer.clone()).await;
+    assert!(is_verified(&server, &session).await, "{}", session.text);
+    server.post("/auth/oidc/finish", "", answer).await.problem(401, "not-signed-in");
+    let renamed = issuer.sign_in(&server, json!({"email": "ann@elsewhere.example"})).await;
+    assert_eq!(user_of(&renamed), user_of(&session));
+}
+
+#[tokio::test]
+async fn existing_account_is_joined_only_if_both_sides_verified_the_address() {
+    let (issuer, server) = Issuer::start("client_secret_basic").await;
+    let account = json!({"email": ANN, "password": "correct horse"});
+    let registered = server.post("/auth/register", "", account).await;
+    issuer.sign_in(&server, json!({})).await.problem(409, "email-taken");
+    let token = account_emails::token(&server.until_emails(1).await, "verify-email");
+    assert_eq!(server.post("/auth/verify-email", "", json!({"token": token})).await.status, 204);
+    for verified in [json!(false), json!("false"), Value::Null] {
+        issuer
+            .sign_in(&server, json!({"email_verified": verified}))
+            .await
+            .problem(409, "email-taken");
+    }
+    let joined = issuer
+        .sign_in(&server, json!({"email": "Ann@Example.org", "email_verified": "true"}))
+        .await;
+    assert_eq!(user_of(&joined), user_of(&registered));
+}
+
+#[tokio::test]
+async fn owner_of_an_address_locks_out_whoever_claimed_it_at_the_issuer() {
+    let (issuer, server) = Issuer::start("client_secret_basic").await;
+    let claim = json!({"sub": "mallory", "email_verified": false});
+    let session = issuer.sign_in(&server, claim.clone()).await;
+    assert_eq!(user_of(&issuer.sign_in(&server, claim.clone()).await), user_of(&session));
+    assert!(!is_verified(&server, &session).await);
+    issuer.sign_in(&server, json!({})).await.problem(409, "email-taken");
+
+    assert_eq!(server.post("/auth/password-reset", "", json!({"email": ANN})).await.status, 202);
+    let token = account_emails::token(&server.until_emails(2).await, "reset-password");
+    let reset = json!({"token": token, "password": "correct horse"});
+    assert_eq!(server.post("/auth/password-reset/confirm", "", reset).await.status, 204);
+    issuer.sign_in(&server, claim).await.problem(409, "email-taken");
+    assert_eq!(user_of(&issuer.sign_in(&server, json!({})).await), user_of(&session));
+}
+
+#[tokio::test]
+async fn address_is_read_from_user_info_of_the_same_subject() {
+    let (issuer, server) = Issuer::start("client_secret_basic").await;
+    let bare = json!({"email": null, "email_verified": null});
+    *issuer.user_info.lock().unwrap() =
+        json!({"sub": "bert", "email": ANN, "email_verified": true});
+    issuer.sign_in(&server, bare.clone()).await.problem(422, "invalid");
+    issuer.user_info.lock().unwrap()["sub"] = json!("ann");
+    let session = issuer.sign_in(&server, bare).await;
+    assert_eq!(session.text_at("/user/email"), ANN, "{}", session.text);
+    assert!(is_verified(&server, &session).await);
+}
+
+#[tokio::test]
+async fn shop_without_an_issuer_offers_none() {
+    let server = Server::new();
+    let mut browser = Browser::new(&server);
+    assert!(!browser.open("/sign-in").await.text.contains("/sign-in/oidc"));
+    for path in ["/sign-in/oidc", "/sign-in/oidc/callback?state=a&code=b"] {
+        assert_eq!(browser.open(path).await.status, 404);
+    }
+}

@@ -1,0 +1,400 @@
+//! Tickets that are sent to friends and taken back, returns with their sum, and the pages after a purchase.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use api_app::personal_data;
+use api_base::email::NullMailer;
+use axum::http::Method;
+use rowlock_client::types::UserId;
+use serde_json::{Value, json};
+
+use crate::browser::{Browser, Screen};
+use crate::guests::{holds, pays, settle};
+use crate::harness::{Reply, Server, TIMEOUT};
+use crate::pages::{self, field, location};
+
+const ANN: &str = "ann@example.org";
+const BEN: &str = "ben@example.org";
+
+/// An order that Ann has paid for as a guest.
+struct Order<'a> {
+    server: &'a Server,
+    event: String,
+    token: String,
+    paid: Reply,
+}
+
+impl<'a> Order<'a> {
+    async fn new(server: &'a Server) -> Self {
+        Self::of(server, server.event().await).await
+    }
+
+    /// Buys three seats of 80.00 each.
+    async fn of(server: &'a Server, event: String) -> Self {
+        let seats = server.seats(&event).await;
+        let held = holds(server, &event, &[&seats[0], &seats[1], &seats[2]], ANN, "").await;
+        let paid = pays(server, &held).await;
+        Self { server, event, token: held.text_at("/orderToken").to_owned(), paid }
+    }
+
+    fn path(&self) -> String {
+        format!("/bookings/{}", self.paid.text_at("/bookingId"))
+    }
+
+    fn ticket(&self, place: usize) -> String {
+        format!("/tickets/{}", self.paid.text_at(&format!("/tickets/{place}/ticketId")))
+    }
+
+    fn first_code(&self, place: usize) -> &str {
+        self.paid.text_at(&format!("/tickets/{place}/code"))
+    }
+
+    async fn ask(&self, method: Method, path: &str, body: Option<Value>) -> Reply {
+        self.server.call_with(method, path, &self.token, "", body).await
+    }
+
+    async fn send(&self, place: usize, email: &str) -> Reply {
+        self.ask(Method::POST, &(self.ticket(place) + "/send"), Some(json!({"email": email}))).await
+    }
+
+    async fn take_back(&self, place: usize) -> Reply {
+        self.ask(Method::POST, &(self.ticket(place) + "/take-back"), None).await
+    }
+
+    async fn holder(&self, place: u32) -> UserId {
+        let id = self.paid.text_at("/bookingId").parse().unwrap();
+        let booking = self.server.app.inventory.booking(id).await.unwrap().value;
+        booking.extras.tickets.iter().find(|it| it.place == place).unwrap().holder.unwrap()
+    }
+}
+
+async fn put(server: &Server, event: &str, what: &str, body: Value) {
+    let path = format!("/events/{event}/{what}");
+    let set = server.call(Method::PUT, &path, "organiser", "", Some(body)).await;
+    assert_eq!(set.status, 200, "{}", set.text);
+}
+
+async fn scan(server: &Server, code: &str) -> Reply {
+    server.post("/tickets/redeem", "door", json!({"code": code, "door": "North"})).await
+}
+
+fn emails_to(server: &Server, address: &str) -> Vec<String> {
+    let to = format!("To: <{address}>");
+    server.emails().into_iter().filter(|email| email.contains(&to)).collect()
+}
+
+/// Sends the emails that are due, and returns the token of the link in the one to `address`.
+async fn emailed_link(server: &Server, address: &str) -> String {
+    settle(server).await;
+    let emails = emails_to(server, address);
+    let link = emails.iter().find_map(|email| email.split_once("/t/")).expect("a link").1;
+    link.split_whitespace().next().unwrap().to_owned()
+}
+
+async fn code_behind(server: &Server, link: &str) -> String {
+    let shown = server.get(&format!("/ticket-links/{link}"), "").await;
+    assert_eq!(shown.at("/tickets").as_array().map(Vec::len), Some(1), "{}", shown.text);
+    shown.text_at("/tickets/0/code").to_owned()
+}
+
+/// An event with a fee for each ticket and one for each order, whose returns cost 5.00 a ticket.
+async fn returnable_event(server: &Server) -> String {
+    let event = server.event().await;
+    let fees =
+        [json!({"name": "Service", "perPlace": 2.5}), json!({"name": "Order", "perBooking": 2})];
+    put(server, &event, "fees", json!({"fees": fees})).await;
+    put(server, &event, "refund-policy", json!({"hoursBefore": 24, "perPlace": 5})).await;
+    event
+}
+
+/// Swipes the tickets to the left, and resolves to the label of the one that comes to rest in the middle.
+const SWIPE: &str = "(async () => {
+  const strip = document.querySelector('.tickets');
+  strip.scrollIntoView({ block: 'center' });
+  strip.scrollBy({ left: innerWidth * 0.7, behavior: 'instant' });
+  await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+  const isWhole = (code) => code.getBoundingClientRect().left >= 0 && code.getBoundingClientRect().right <= innerWidth;
+  return [...strip.querySelectorAll('img')].filter(isWhole).map((code) => code.alt).join();
+})()";
+
+#[tokio::test]
+async fn guest_sends_a_ticket_whose_new_code_alone_admits_and_returns_one_after_seeing_the_sum() {
+    let server = Server::with(|options| options.public_url = "http://localhost".to_owned());
+    let order = Order::of(&server, returnable_event(&server).await).await;
+    let url = server.serve().await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    phone.open(&format!("{url}/orders/{}", order.token)).await;
+    phone.see("Ticket 1 of 3").await;
+    phone.check("tickets").await;
+    assert_eq!(phone.run(SWIPE).await, "Code of the ticket for row A, seat 2");
+
+    phone.click("Send to a friend").await;
+    phone.fill("Your friend's email address", BEN).await;
+    phone.check("send").await;
+    phone.click("Send ticket").await;
+    phone.see("We have sent your ticket").await;
+    phone.check("sent").await;
+    phone.click("Back to your tickets").await;
+    phone.see("Sent to ben@example.org").await;
+    phone.check("tickets-one-sent").await;
+
+    phone.click("Return tickets").await;
+    phone.click("BALCONY · row A · seat 2").await;
+    assert_eq!(phone.run("document.querySelectorAll('[name=place]').length").await, 2);
+    phone.check("return").await;
+    phone.click("Show my refund").await;
+    phone.see("You get $77.50 back.").await;
+    phone.see("Return this ticket?").await;
+    phone.check("return-question").await;
+    assert_eq!(server.ledger_lines("refund"), 0, "nothing is returned before the answer");
+    phone.click("Yes, return it").await;
+    phone.see("Your tickets $77.50 was refunded to you.").await;
+    phone.check("returned").await;
+
+    phone.click("My tickets").await;
+    phone.see("Looking for other tickets?").await;
+    phone.see("Dvořák: New World").await;
+    phone.check("my-tickets").await;
+    phone.click("Remove these orders from it").await;
+    phone.click("My tickets").await;
+    phone.see("Looking for your tickets?").await;
+
+    let link = emailed_link(&server, BEN).await;
+    phone.open(&format!("{url}/t/{link}")).await;
+    phone.see("Row A · Seat 1").await;
+    scan(&server, order.first_code(0)).await.problem(409, "ticket-replaced");
+    assert_eq!(scan(&server, &code_behind(&server, &link).await).await.status, 200);
+}
+
+#[tokio::test]
+async fn accounts_sign_in_show_their_tickets_and_are_deleted_on_their_page() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let flow = crate::issuer_sign_in::client_of_new_issuer().await;
+    let server = Server::with(|options| {
+        options.public_url = format!("http://{}", listener.local_addr().unwrap());
+        options.mailer = Arc::new(NullMailer);
+        options.code_flow = Some(flow);
+    });
+    let order = Order::of(&server, returnable_event(&server).await).await;
+    let account = json!({"email": BEN, "password": "correct horse", "firstName": "Ben"});
+    assert_eq!(server.post("/auth/register", "", account).await.status, 201);
+    assert_eq!(order.send(0, BEN).await.at("/canTakeBack"), false);
+    order.take_back(0).await.problem(404, "ticket-not-found");
+    settle(&server).await;
+
+    let url = server.serve_on(listener);
+    let mut desktop = Browser::start(Screen::Desktop).await;
+    desktop.open(&format!("{url}/sign-in?next=/bookings")).await;
+    desktop.see("Continue with City ID").await;
+    desktop.check("sign-in").await;
+    desktop.fill("Email", BEN).await;
+    desktop.fill("Password", "correct horse").await;
+    desktop.type_keys("\r").await;
+    desktop.see("1 ticket").await;
+    desktop.check("my-tickets").await;
+    desktop.run("document.querySelector('.my-order').click()").await;
+    desktop.see("Send to a friend").await;
+    desktop.check("received-ticket").await;
+    desktop.open(&format!("{url}/account")).await;
+    desktop.see("Download my data").await;
+    desktop.check("account").await;
+    desktop.fill("Password", "correct horse").await;
+    desktop.click("Delete my account").await;
+    desktop.see("Your data has been deleted").await;
+
+    // The issuer has verified Ann's address, so her new account has what she bought as a guest.
+    desktop.open(&format!("{url}/sign-in?next=/bookings")).await;
+    desktop.click("Continue with City ID").await;
+    desktop.see("3 tickets").await;
+    desktop.run("document.querySelector('.my-order').click()").await;
+    desktop.see("Sent to a friend").await;
+    desktop.check("tickets").await;
+    desktop.click("Your data").await;
+    desktop.see("Delete my data").await;
+    desktop.check("guest-data").await;
+}
+
+#[tokio::test]
+async fn p4_ticket_that_is_sent_twice_changes_hands_once() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    let (one, two) = tokio::join!(order.send(0, BEN), order.send(0, " Ben@Example.org"));
+    for sent in [one, two, order.send(0, BEN).await] {
+        assert_eq!((sent.text_at("/sentTo"), sent.at("/canTakeBack")), (BEN, &json!(true)));
+    }
+    order.send(0, "cy@example.org").await.problem(404, "ticket-not-found");
+    order.send(1, "ben@example").await.problem(422, "invalid");
+    let seen = order.ask(Method::GET, &order.path(), None).await;
+    assert_eq!(seen.text_at("/tickets/0/sentTo"), BEN, "{}", seen.text);
+    assert!(seen.at("/tickets/0/code").is_null(), "{}", seen.text);
+    let code = code_behind(&server, &emailed_link(&server, BEN).await).await;
+    assert_eq!(emails_to(&server, BEN).len(), 1);
+    let list = server.get(&format!("/events/{}/door-list", order.event), "organiser").await;
+    assert!(!list.text.contains("friend "), "{}", list.text);
+
+    assert_eq!(scan(&server, &code).await.status, 200);
+    order.take_back(0).await.problem(409, "ticket-redeemed");
+}
+
+#[tokio::test]
+async fn ticket_sent_to_two_friends_at_once_reaches_one() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    let users = server.cluster.sizes().await[2];
+    let (one, two) = tokio::join!(order.send(0, BEN), order.send(0, "cy@example.org"));
+    assert_ne!(one.status.is_success(), two.status.is_success(), "{} {}", one.text, two.text);
+    assert_eq!(server.cluster.sizes().await[2], users + 1, "the other address is not kept");
+}
+
+#[tokio::test]
+async fn mistyped_address_is_undone_by_taking_the_ticket_back() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    let stranger = "bne@example.org";
+    assert_eq!(order.send(0, stranger).await.status, 200);
+    let astray = code_behind(&server, &emailed_link(&server, stranger).await).await;
+    let friend = order.holder(0).await;
+
+    let mut browser = pages::Browser::new(&server);
+    let page = location(&browser.open(&format!("/orders/{}", order.token)).await);
+    let tickets = browser.open(&page).await;
+    let taken = browser.submit(&tickets, &(order.ticket(0) + "/take-back"), "").await;
+    assert_eq!(location(&taken), page);
+    let again = order.take_back(0).await;
+    assert_eq!(again.text_at("/status"), "VALID", "{}", again.text);
+    server.app.inventory.user(friend).await.unwrap_err();
+    let told = async {
+        while !emails_to(&server, stranger).iter().any(|it| it.contains("was taken back")) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, told).await.unwrap();
+    for old in [astray.as_str(), order.first_code(0)] {
+        scan(&server, old).await.problem(409, "ticket-replaced");
+    }
+    assert_eq!(scan(&server, again.text_at("/code")).await.status, 200);
+}
+
+#[tokio::test]
+async fn buyer_cannot_take_back_what_a_later_holder_sent() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    server.add_user("bob").await;
+    let transfer = order.ticket(0) + "/transfer";
+    assert_eq!(
+        order.ask(Method::POST, &transfer, Some(json!({"userId": "bob"}))).await.status,
+        200
+    );
+    let sent = server.post(&(order.ticket(0) + "/send"), "bob", json!({"email": BEN})).await;
+    assert_eq!(sent.status, 200, "{}", sent.text);
+    order.take_back(0).await.problem(404, "ticket-not-found");
+    assert!(!order.ask(Method::GET, &order.path(), None).await.text.contains(BEN));
+    let back = server.call(Method::POST, &(order.ticket(0) + "/take-back"), "bob", "", None).await;
+    assert_eq!(back.text_at("/status"), "VALID", "{}", back.text);
+}
+
+#[tokio::test]
+async fn account_with_an_unverified_address_does_not_get_the_ticket() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    let squatter = server.add_user("bob").await;
+    assert_eq!(order.send(0, "bob@example.com").await.at("/canTakeBack"), true);
+    assert_ne!(order.holder(0).await, squatter);
+}
+
+#[tokio::test]
+async fn ticket_stays_if_the_server_cannot_email_it() {
+    let server = Server::with(|options| options.mailer = Arc::new(NullMailer));
+    let order = Order::new(&server).await;
+    order.send(0, BEN).await.problem(503, "unavailable");
+    assert_eq!(scan(&server, order.first_code(0)).await.status, 200);
+}
+
+#[tokio::test]
+async fn transfers_that_are_turned_off_are_refused_by_pages_and_api() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    server.add_user("bob").await;
+    assert_eq!(order.send(1, BEN).await.status, 200);
+    put(&server, &order.event, "transfers", json!({"allowed": false})).await;
+    let rule = server.get(&format!("/events/{}/transfers", order.event), "").await;
+    assert_eq!(rule.json, json!({"allowed": false}));
+
+    order.send(0, BEN).await.problem(403, "not-allowed");
+    let (transfer, to_bob) = (order.ticket(0) + "/transfer", json!({"userId": "bob"}));
+    order.ask(Method::POST, &transfer, Some(to_bob)).await.problem(403, "not-allowed");
+    let mut browser = pages::Browser::new(&server);
+    let page = location(&browser.open(&format!("/orders/{}", order.token)).await);
+    let tickets = browser.open(&page).await;
+    assert!(!tickets.text.contains("Send to a friend"), "{}", tickets.text);
+    let refused =
+        browser.submit(&tickets, &(order.ticket(0) + "/send"), "email=ben%40example.org").await;
+    assert!(refused.status == 403 && refused.text.contains("does not allow"), "{}", refused.text);
+    assert_eq!(order.take_back(1).await.status, 200);
+
+    put(&server, &order.event, "transfers", json!({"allowed": true})).await;
+    assert_eq!(order.send(0, BEN).await.status, 200);
+}
+
+#[tokio::test]
+async fn friend_hears_of_a_new_date_and_is_forgotten_with_the_buyers() {
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    assert_eq!(order.send(0, BEN).await.status, 200);
+    let (path, moved) =
+        (format!("/events/{}", order.event), json!({"date": "2099-12-16T19:00:00Z"}));
+    assert_eq!(server.call(Method::PATCH, &path, "organiser", "", Some(moved)).await.status, 200);
+    settle(&server).await;
+    assert_eq!(emails_to(&server, BEN).len(), 2);
+    personal_data::expire(&server.app, u64::MAX, &mut HashSet::new()).await.unwrap();
+    server.app.inventory.user(order.holder(0).await).await.unwrap_err();
+}
+
+#[tokio::test]
+async fn quote_is_what_the_return_refunds_also_after_the_fees_have_changed() {
+    let server = Server::new();
+    let order = Order::of(&server, returnable_event(&server).await).await;
+    put(&server, &order.event, "fees", json!({"fees": [{"name": "Service", "perPlace": 9}]})).await;
+    let quote = async |query: &str| {
+        order.ask(Method::GET, &format!("{}/return-quote{query}", order.path()), None).await
+    };
+    for wrong in ["?places=7", "?places=0,0", "?places=a"] {
+        quote(wrong).await.problem(422, "invalid");
+    }
+    // The fee of the order goes back with its last ticket.
+    let returns = [("?places=0", json!([0]), 77.5), ("", json!([1, 2]), 157.0)];
+    for (number, (query, places, amount)) in returns.into_iter().enumerate() {
+        assert_eq!(quote(query).await.at("/amount").as_f64(), Some(amount));
+        let body = json!({"reason": "ill", "places": places});
+        let returned = order.ask(Method::POST, &(order.path() + "/refund"), Some(body)).await;
+        let refunded = returned.at(&format!("/refunds/{number}/amount"));
+        assert_eq!(refunded.as_f64(), Some(amount), "{}", returned.text);
+    }
+    quote("").await.problem(409, "booking-state-conflict");
+}
+
+#[tokio::test]
+async fn return_asks_again_if_the_sum_has_changed() {
+    let server = Server::new();
+    let order = Order::of(&server, returnable_event(&server).await).await;
+    let mut browser = pages::Browser::new(&server);
+    let path = location(&browser.open(&format!("/orders/{}", order.token)).await);
+    let choice = browser.open(&format!("{path}/return")).await;
+    let sum = format!("{path}/return-sum");
+    assert_eq!(browser.submit(&choice, &sum, "").await.status, 422);
+    let question = browser.submit(&choice, &sum, "place=0&place=1&place=2").await;
+    let answer =
+        |page: &Reply| format!("place=0&place=1&place=2&amount={}", field(&page.text, "amount"));
+
+    let goodwill = json!({"reason": "noise", "amount": 10});
+    assert_eq!(server.post(&format!("{path}/refund"), "organiser", goodwill).await.status, 200);
+    let again = browser.submit(&question, &format!("{path}/return"), &answer(&question)).await;
+    assert!(again.status == 409 && again.text.contains("You get $224.50 back."), "{}", again.text);
+    for _ in 0..2 {
+        let done = browser.submit(&again, &format!("{path}/return"), &answer(&again)).await;
+        assert_eq!(location(&done), path);
+    }
+    assert!(browser.open(&path).await.text.contains("$224.50 was refunded to you."));
+    assert_eq!(server.ledger_lines("refund"), 2);
+}
