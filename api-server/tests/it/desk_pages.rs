@@ -45,7 +45,7 @@ async fn first_day(screen: Screen) {
     page.fill("Seats in a row", "12").await;
     page.click("Add standing room").await;
     page.fill("People", "40").await;
-    page.see("136 places").await;
+    page.see("96 seats and 40 standing").await;
     page.check("hall").await;
     page.click("Save hall").await;
 

@@ -1,4 +1,4 @@
-// The map of a hall as the desk sees it: free, held, sold and blocked places.
+// The map of a hall as the desk sees it: available, reserved, sold and blocked seats.
 
 import { el } from "../shared/dom.js";
 import { follow, sight } from "../shared/gestures.js";
@@ -57,7 +57,7 @@ export function hallMap(hall, { label, pick, pickArea, pickMany } = {}) {
     stage: t("Stage"),
     lookOf: (seat) => `${hall.seats[seat].state}${places.category[seat]}`,
     paint: (look, colours) => paint(look, places, colours),
-    areaWords: (at) => [hall.areas[at].name, t("{0} of {1} free", hall.areas[at].free, hall.areas[at].capacity)],
+    areaWords: (at) => [hall.areas[at].name, t("{0} of {1} available", hall.areas[at].free, hall.areas[at].capacity)],
     canTake: () => true,
   });
   const tapped = (at) => {

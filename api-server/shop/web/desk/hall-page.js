@@ -1,9 +1,9 @@
-// One hall: its places and where it is.
+// One hall: its seats and where it is.
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { count, number } from "../shared/format.js";
-import { categories, hall as read } from "../shared/hall.js";
+import { number } from "../shared/format.js";
+import { categories, hall as read, placesWords } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say } from "../shared/ui.js";
 import { hallMap } from "./hall-map.js";
@@ -26,16 +26,17 @@ export default async function hallPage({ hall: id, me }) {
     el("div.columns", field(t("City"), { name: "city", value: venue.city, required: true, maxlength: 255 }), field(t("Country"), { name: "country", value: venue.country, required: true, maxlength: 255 })),
     field(t("Time zone"), { name: "timeZone", value: venue.timeZone, required: true }),
   );
+  const actions = el("div.line", el("a.button", { href: `#/halls/new?copy=${id}` }, t("Copy and change")), el("a.button.main", { href: `#/events/new?hall=${id}` }, t("New event here")));
   return el(
     "div.stack.wide",
     el("a.small", { href: "#/halls" }, t("← All halls")),
-    el("div.line.apart", el("div.stack.tight", el("h1", venue.name), el("p.soft", `${venue.city} · ${count(venue.capacity, "place")}`)), el("a.button.main", { href: `#/events/new?hall=${id}` }, t("New event here"))),
+    el("div.line.apart", el("div.stack.tight", el("h1", venue.name), el("p.soft", `${venue.city} · ${placesWords(hall.seats.length, venue.capacity - hall.seats.length)}`)), actions),
     el(
       "div.sides",
       hallMap(hall, { label: t("Seat map of {0}", venue.name) }).element,
       el(
         "div.stack",
-        el("section.card.stack", el("h2", t("Price categories")), el("table.bill", el("tbody", kinds)), el("p.small.soft", t("Seats stay as they are: tickets may have been sold for them. For other seats, make a new hall."))),
+        el("section.card.stack", el("h2", t("Categories")), el("table.bill", el("tbody", kinds)), el("p.small.soft", t("These seats stay as they are, since tickets may be sold for them. For another layout, use “Copy and change”."))),
         me.manages(venue) && el("section.card.stack", el("h2", t("Where it is")), change),
       ),
     ),

@@ -1,160 +1,140 @@
-// A new hall: described in a few numbers, or read from a file, with a preview beside it.
+// A new hall: described in a few numbers, drawn, read from a file, or copied from another, with a preview beside it.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { count, number, ownZone } from "../shared/format.js";
-import { categories, hall } from "../shared/hall.js";
+import { categories, hall, placesWords } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
-import { blocksOf } from "./blocks.js";
-import { drawing } from "./draw-hall.js";
-import { encodingField, textOf } from "./file-text.js";
+import { drawingOfMap, drawingOfParts, mapOf, newBlock, planOf } from "./blocks.js";
+import { hallEditor, keptDrawing } from "./draw-hall.js";
 import { hallMap } from "./hall-map.js";
 import { ownerField } from "./owner.js";
-import { mapOf, newPart, planOf } from "./plan.js";
+import { upload } from "./upload-hall.js";
 
 const KEPT = "rowlock.draft.parts";
 
-export default function newHall({ me, query }) {
+const newPart = (kind, name) =>
+  kind === "standing" ? { kind, name, capacity: "", category: "" } : { kind: "seats", name, rows: "", seats: "", aisle: "none", first: "A", category: "" };
+
+const isCount = (text) => Number.isInteger(Number(text)) && Number(text) > 0;
+const isWhole = ({ kind, name, rows, seats, capacity }) => name.trim() && (kind === "standing" ? isCount(capacity) : isCount(rows) && isCount(seats) && rows * seats <= 20_000);
+
+/** Shows a map with its numbers. `read` is the server's answer about a file. */
+function previewOf(map, change, read) {
+  const it = hall(map);
+  const total = placesWords(it.seats.length, it.areas.reduce((sum, { capacity }) => sum + capacity, 0));
+  const best = read?.bestRows?.map((row) => t("{0}, row {1}", row.section, row.row));
+  return [
+    el("div.line.apart", el("h2", total), el("button", { type: "button", onclick: change }, t("Open in the editor"))),
+    hallMap(it, { label: t("The hall as described: {0}", total) }).element,
+    el("p.soft.small", categories(it).map((kind) => `${kind.name}: ${number(kind.places)}`).join(" · ")),
+    best?.length > 0 && el("p.small", el("strong", t("Sold first as the best seats: ")), best.join("; "), "."),
+    read?.columns && el("p.small.soft", t("Columns: "), Object.entries(read.columns).map(([meaning, header]) => `${meaning} = “${header}”`).join(", "), "."),
+    read?.notes?.length > 0 && el("details", el("summary", count(read.notes.length, "note")), el("ul.small", read.notes.map((note) => el("li", note)))),
+  ];
+}
+
+export default async function newHall({ me, query }) {
+  const source = query.get("copy") ?? "";
+  const path = `/venues/${encodeURIComponent(source)}`;
+  const [original, originalMap] = source ? await Promise.all([api.get(path), api.get(`${path}/seat-map`)]) : [];
+  const parts = JSON.parse(sessionStorage.getItem(KEPT) ?? "null") ?? [newPart("seats", t("Stalls"))];
   const preview = el("div.stack.stays");
-  const state = { way: "describe", parts: JSON.parse(sessionStorage.getItem(KEPT) ?? "null") ?? [newPart("seats", t("Stalls"))], file: null };
+  const overlay = el("div");
+  let editor = null;
+  let chosenWay = null;
 
-  const isWhole = ({ kind, name, rows, seats, capacity }) =>
-    name.trim() && (kind === "standing" ? Number(capacity) > 0 : Number(rows) > 0 && Number(seats) > 0 && Number(rows) * Number(seats) <= 20_000);
+  function draw(drawing) {
+    editor = hallEditor(drawing, source, { closed: show, save: () => fields.requestSubmit() });
+    fill(overlay, editor.element);
+  }
 
-  let drawn = null;
-  const draw = (blocks) => {
-    drawn = drawing(blocks, () => {});
-    fill(preview, drawn.element);
+  /** Opens what was described or uploaded in the editor. */
+  const edit = (drawing) => () => {
+    draw(drawing());
+    fields.elements.way.value = "draw";
+    turn();
+    editor.open();
   };
 
   function show() {
-    const parts = state.parts.filter(isWhole);
-    if (state.way === "draw") return drawn ? fill(preview, drawn.element) : draw();
-    if (state.way === "file") return drawOut(state.file?.seatMap, state.file);
-    sessionStorage.setItem(KEPT, JSON.stringify(state.parts));
-    drawOut(parts.length > 0 ? mapOf(planOf("", parts)) : null);
+    const waiting = (text, kind = "soft") => el("div.card.stack.tight", el("h2", t("Your hall")), el(`p.${kind}`, text));
+    const [whole, read] = [parts.filter(isWhole), chosenWay === "file" && uploaded.preview()];
+    if (chosenWay === "draw") fill(preview, previewOf(mapOf(planOf("", editor.drawing())), () => editor.open()));
+    else if (chosenWay === "describe") {
+      sessionStorage.setItem(KEPT, JSON.stringify(parts));
+      fill(preview, whole.length > 0 ? previewOf(mapOf(planOf("", drawingOfParts(whole))), edit(() => drawingOfParts(whole))) : waiting(t("As you fill in numbers, it is drawn here.")));
+    } else if (read?.seatMap) fill(preview, previewOf(read.seatMap, edit(() => drawingOfMap(read.seatMap)), read));
+    else if (read?.isLoading) fill(preview, waiting(t("Reading the file…"), "waits"));
+    else fill(preview, waiting(read?.refusal ? t("This file can't be used. Correct it, or choose another.") : t("Choose a file, and it is drawn here.")));
   }
 
-  function drawOut(map, read) {
-    if (!map) return fill(preview, el("div.card.stack.tight", el("h2", t("Your hall")), el("p.soft", state.way === "file" ? t("Choose a file, and it is drawn here.") : t("As you fill in numbers, it is drawn here."))));
-    const it = hall(map);
-    const kinds = categories(it);
-    const places = kinds.reduce((sum, kind) => sum + kind.places, 0);
-    const best = read?.bestRows?.map((row) => t("{0}, row {1}", row.section, row.row));
-    fill(
-      preview,
-      el("div.line.apart", el("h2", count(places, "place")), el("p.soft.small", kinds.map((kind) => `${kind.name}: ${number(kind.places)}`).join(" · "))),
-      hallMap(it, { label: t("The hall as described: {0}", count(places, "place")) }).element,
-      el("div", el("button", { type: "button", onclick: () => byHand(map) }, t("Change it by hand"))),
-      best?.length > 0 && el("p.small", el("strong", t("Sold first as the best seats: ")), best.join("; "), "."),
-      read?.columns && el("p.small.soft", t("Columns: "), Object.entries(read.columns).map(([meaning, header]) => `${meaning} = “${header}”`).join(", "), "."),
-      read?.notes?.length > 0 && el("details", el("summary", count(read.notes.length, "note")), el("ul.small", read.notes.map((note) => el("li", note)))),
-    );
-  }
-
-  const byHand = (map) => {
-    draw(blocksOf(map));
-    fields.elements.way.value = "draw";
-    turn();
-  };
-
-  const editor = partsEditor(state.parts, show);
-  const file = el("input", { type: "file", name: "file", required: true, multiple: true, accept: ".json,.csv,.txt", "data-problem": "seatMap" });
-  const upload = el(
-    "div.stack",
-    { hidden: true },
-    field(t("Plan or list of seats"), { as: file, hint: t("A seating plan in pretix's format (JSON, with its companion if it has one), or a list of seats (CSV) with columns for section, row and seat. Excel saves one as “CSV UTF-8”.") }),
-    el("div.columns", encodingField(), field(t("Columns"), { name: "columns", optional: true, placeholder: "section=Block,row=Line,seat=No", hint: t("Only for headers that are not recognised.") })),
-  );
-  upload.addEventListener("input", () => (state.chosen = null));
-
-  async function readFiles() {
-    const texts = await Promise.all([...file.files].map((it) => textOf(it, fields.elements.encoding.value)));
-    const json = texts.filter((text) => text.trimStart().startsWith("{")).map((text) => JSON.parse(text));
-    if (json.length === 0) return { seatList: texts[0], columns: fields.elements.columns.value };
-    const companion = json.find((it) => "version" in it && !("zones" in it));
-    return { seatMap: json.find((it) => it !== companion), seatMapCompanion: companion };
-  }
-
-  const look = el("button", { type: "button" }, t("Show how it is understood"));
-  const lookAt = async (values) => {
-    state.chosen = await readFiles();
-    // The plan doesn't need the fields that are still empty.
-    const { name, city, country, organisationId } = values;
-    state.file = await api.post("/venues?dryRun=true", { name: name || "-", city: city || "-", country: country || "-", organisationId, ...state.chosen });
+  function turn() {
+    chosenWay = fields.elements.way.value;
+    described.hidden = chosenWay !== "describe";
+    uploaded.element.hidden = chosenWay !== "file";
+    if (chosenWay === "draw" && !editor) draw(keptDrawing(source) ?? (originalMap ? drawingOfMap(originalMap) : { blocks: [newBlock("rows", { name: t("Stalls") })] }));
     show();
-  };
-  upload.append(look);
+  }
 
-  const way = (value, title, text) =>
-    el("label.choice", el("input", { type: "radio", name: "way", value, checked: value === "describe" }), el("span", el("strong", title), el("br"), el("span.small.soft", text)));
+  const uploaded = upload(() => fields.elements.organisationId?.value, show);
+  const described = partsEditor(parts, show);
+  const way = (value, title, text) => {
+    // Arrow keys pass through the choices, so only a pointer opens the editor at once.
+    const onclick = ({ detail }) => value === "draw" && detail > 0 && setTimeout(() => editor.open());
+    return el("label.choice", { onclick }, el("input", { type: "radio", name: "way", value, checked: value === (source ? "draw" : "describe") }), el("span", el("strong", title), el("br"), el("span.small.soft", text)));
+  };
 
   const fields = form(
     {
       action: t("Save hall"),
-      draft: "hall",
+      draft: `hall${source}`,
       cancel: () => history.back(),
       async send({ name, city, country, address, timeZone, organisationId }) {
-        const problem = state.way === "draw" && drawn.problem();
+        const problem = chosenWay === "draw" && editor.problem();
         if (problem) throw new api.Problem(0, { detail: problem });
-        const plans = { file: async () => state.chosen ?? (await readFiles()), draw: () => drawn.plan(name), describe: () => planOf(name, checked(state.parts, isWhole)) };
-        const plan = await plans[state.way]();
-        const made = await api.post("/venues", { name, city, country, address, timeZone, organisationId, ...plan });
+        const plans = { file: uploaded.plan, draw: () => planOf(name, editor.drawing()), describe: () => planOf(name, drawingOfParts(checked(parts))) };
+        const { latitude, longitude } = original?.address === address && original.city === city ? original : {};
+        const made = await api.post("/venues", { name, city, country, address, timeZone, organisationId, latitude, longitude, ...(await plans[chosenWay]()) });
         sessionStorage.removeItem(KEPT);
-        drawn?.forget();
-        say(t("{0} is ready: {1}.", made.name, count(made.capacity, "place")));
+        if (chosenWay === "draw") editor.forget();
+        say(t("{0} is ready.", made.name));
         location.hash = query.get("then") === "event" ? `#/events/new?hall=${made.id}` : `#/halls/${made.id}`;
       },
     },
     el(
       "section.stack",
-      el("div.columns", field(t("Name"), { name: "name", required: true, maxlength: 255, autofocus: true }), field(t("City"), { name: "city", required: true, maxlength: 255, autocomplete: "address-level2" })),
-      el("div.columns", field(t("Address"), { name: "address", optional: true, maxlength: 1024, autocomplete: "street-address" }), field(t("Country"), { name: "country", required: true, maxlength: 255, autocomplete: "country-name" })),
-      el("div.columns", field(t("Time zone"), { as: zones(), hint: t("Tickets show the time by the clocks there.") }), ownerField(me)),
+      el("div.columns", field(t("Name"), { name: "name", value: original && t("{0} (copy)", original.name), required: true, maxlength: 255, autofocus: true }), field(t("City"), { name: "city", value: original?.city, required: true, maxlength: 255, autocomplete: "address-level2" })),
+      el("div.columns", field(t("Address"), { name: "address", value: original?.address, optional: true, maxlength: 1024, autocomplete: "street-address", hint: t("Shown on the event's page and on tickets.") }), field(t("Country"), { name: "country", value: original?.country, required: true, maxlength: 255, autocomplete: "country-name" })),
+      el("div.columns", field(t("Time zone"), { as: zones(original?.timeZone ?? ownZone()), hint: t("Tickets show the time by the clocks there.") }), ownerField(me)),
     ),
     el(
       "section.stack",
-      el("fieldset", el("legend", t("Places")), el("div.choices", way("describe", t("Describe them"), t("A few numbers: rows, seats, standing room.")), way("draw", t("Draw it"), t("Blocks, curves and tables, moved by hand.")), way("file", t("Upload a plan"), t("A seating plan, or a list of seats.")))),
-      editor,
-      upload,
+      el("fieldset", el("legend", t("Seats")), el("div.choices", way("describe", t("Describe them"), t("A few numbers: rows, seats, standing room.")), way("draw", t("Draw it"), t("Blocks, curves and tables, or trace a picture.")), way("file", t("Upload a plan"), t("A seating plan, or a list of seats.")))),
+      described,
+      uploaded.element,
     ),
   );
-  look.addEventListener("click", async () => {
-    const notice = file.parentElement.querySelector(".error");
-    notice.textContent = "";
-    if (file.files.length === 0) return void (notice.textContent = t("Choose a file first."));
-    look.setAttribute("aria-busy", "true");
-    try {
-      await lookAt(Object.fromEntries(new FormData(fields)));
-    } catch (problem) {
-      notice.textContent = problem instanceof SyntaxError ? t("This is not a whole JSON file. Export it again.") : problem.message;
-    } finally {
-      look.removeAttribute("aria-busy");
-    }
-  });
-  const turn = () => {
-    state.way = fields.elements.way.value;
-    editor.hidden = state.way !== "describe";
-    upload.hidden = state.way !== "file";
-    show();
-  };
+  const owner = fields.elements.organisationId;
+  if (owner && me.managed.some(({ id }) => id === original?.organisationId)) owner.value = original.organisationId;
   fields.addEventListener("change", ({ target }) => target.name === "way" && turn());
   turn();
-  return el("div.stack.wide", el("h1", t("New hall")), el("div.sides.even", el("section.card", fields), preview));
+  // The editor can open only once it is on the page.
+  if (source && editor) setTimeout(() => overlay.isConnected && editor.open());
+  return el("div.stack.wide", el("h1", original ? t("Copy of {0}", original.name) : t("New hall")), el("div.sides.even", el("section.card", fields), preview), overlay);
 }
 
-function checked(parts, isWhole) {
+function checked(parts) {
   const open = parts.find((part) => !isWhole(part));
-  if (open) throw new api.Problem(0, { detail: t("Say how many places “{0}” has, or remove it.", open.name || t("the part without a name")) });
+  if (open) throw new api.Problem(0, { detail: t("Fill in the numbers of “{0}”, or remove it. A part can have 20,000 seats.", open.name || t("the part without a name")) });
   const twice = parts.find((part, at) => parts.findIndex((other) => other.name.trim() === part.name.trim()) !== at);
   if (twice) throw new api.Problem(0, { detail: t("Two parts are called “{0}”. Give each a name of its own, so that buyers find their seats.", twice.name) });
   return parts;
 }
 
-function zones() {
+function zones(own) {
   const all = Intl.supportedValuesOf?.("timeZone") ?? [];
-  const own = ownZone();
   const known = [...new Set([own, ...all, "UTC"])].sort();
   return select({ name: "timeZone" }, known.map((zone) => [zone, zone.replaceAll("_", " ")]), own);
 }
@@ -199,16 +179,16 @@ function partsEditor(parts, changed) {
       ),
       el(
         "div.columns.thirds",
-        input("name", t("Called"), { required: true }),
+        input("name", t("Name"), { required: true }),
         isStanding
           ? input("capacity", t("People"), { ...whole, max: 1_000_000, required: true })
           : [
               input("rows", t("Rows"), { ...whole, max: 500, required: true }),
               input("seats", t("Seats in a row"), { ...whole, max: 500, required: true }),
               choose("aisle", t("Aisles"), [["none", t("None")], ["middle", t("One")], ["sides", t("Two")]]),
-              choose("first", t("Rows are called"), [["A", "A, B, C …"], ["1", "1, 2, 3 …"]]),
+              choose("first", t("Row names"), [["A", "A, B, C …"], ["1", "1, 2, 3 …"]]),
             ],
-        input("category", t("Price category"), { placeholder: part.name }),
+        input("category", t("Category"), { placeholder: part.name }),
       ),
     );
   }
