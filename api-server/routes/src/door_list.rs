@@ -7,7 +7,7 @@ use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, Path, reply};
 use api_app::layout::{Layout, SeatLabel};
-use api_base::places::{BookedPlace, places, ticket_item};
+use api_base::places::{BookedPlace, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::{time, words};
@@ -42,6 +42,9 @@ const CONCURRENT_READS_MAX: usize = 16;
 struct ListView {
     /// The tickets, in the order in which they were booked.
     tickets: Vec<DoorListTicketView>,
+    /// The event's ticket types. Missing if it has none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ticket_types: Vec<TypeView>,
     /// True if this shop runs in test mode, so that its doors admit test tickets.
     accepts_test_tickets: bool,
     /// Send this value as `cursor` to get the next page. Missing on the last page.
@@ -62,6 +65,9 @@ struct DoorListTicketView {
     #[serde(skip_serializing_if = "Option::is_none")]
     folded_name: Option<String>,
     seat: SeatLabel,
+    /// Name of the ticket type, such as Child. Missing if the event has no ticket types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_type: Option<String>,
     #[schema(value_type = values::TicketStatus)]
     status: &'static str,
     /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
@@ -84,6 +90,14 @@ struct DoorListTicketView {
     /// The days on which the ticket is valid, for one entry each. Missing if it is valid for one entry on any day.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     days: Vec<DayView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = DoorListTicketType)]
+struct TypeView {
+    name: String,
+    /// The condition that the door should check, such as a student card. May be empty.
+    condition: String,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -133,6 +147,7 @@ impl DoorListTicketView {
                 .then(|| words::fold(&name)),
             name,
             seat: SeatLabel::of_place(page.layout, place.kind),
+            ticket_type: ticket_type_name(place.ticket_type),
             status: if is_void_at_doors(booking, place.number) {
                 "VOID"
             } else {
@@ -229,7 +244,11 @@ pub(crate) async fn list(
     });
     let tickets = tickets.collect();
     let accepts_test_tickets = app.provider.is_test();
-    let view = ListView { tickets, accepts_test_tickets, next_cursor };
+    let types = terms.value.ticket_types.iter();
+    let types =
+        types.map(|(it, _)| TypeView { name: it.name.clone(), condition: it.condition.clone() });
+    let view =
+        ListView { tickets, ticket_types: types.collect(), accepts_test_tickets, next_cursor };
     let mut response = reply::json(StatusCode::OK, &view);
     let no_store = HeaderValue::from_static("private, no-store");
     response.headers_mut().insert(header::CACHE_CONTROL, no_store);

@@ -155,7 +155,7 @@ async fn door_admits_by_keyboard_scanner_and_by_name() {
     desk.type_keys(&format!("smith{code}\r")).await;
     desk.see("BALCONY · row A · seat 1").await;
     desk.type_keys("4006381333931\r").await;
-    desk.see("This is no ticket of this shop.").await;
+    desk.see("This isn't one of our tickets.").await;
     let swap_case = |it: char| {
         if it.is_uppercase() { it.to_ascii_lowercase() } else { it.to_ascii_uppercase() }
     };
@@ -227,10 +227,17 @@ async fn of_two_codes_in_the_picture_the_middle_one_is_scanned() {
 }
 
 #[tokio::test]
-async fn offline_door_knows_from_door_list_who_left_by_another_door() {
+async fn offline_door_knows_ticket_types_counts_and_who_left_by_another_door() {
     let server = Server::new();
     let event = server.event().await;
-    let booked = server.book(&event, "alice").await;
+    let types = json!({"ticketTypes": [{"name": "Adult"}, {"name": "Concession", "condition": "With a student card"}]});
+    let path = format!("/events/{event}/ticket-types");
+    let set = server.call(Method::PUT, &path, "organiser", "", Some(types)).await;
+    assert_eq!(set.status, 200, "{}", set.text);
+    let seats = server.seats(&event).await;
+    let cart =
+        json!({"eventId": event, "seatIds": &seats[..2], "ticketTypes": ["Concession", "Adult"]});
+    let booked = server.post("/bookings", "alice", cart).await;
     let paid = server.pay(&booked, "alice").await;
     let network = Network::to(&server.serve().await).await;
     let mut phone = Browser::start(Screen::Phone).await;
@@ -241,7 +248,13 @@ async fn offline_door_knows_from_door_list_who_left_by_another_door() {
     phone.see("0 of 2 are in").await;
     let code = paid.text_at("/tickets/0/code");
     phone.type_keys(&format!("{code}\r")).await;
-    phone.see("Come in").await;
+    phone.see("Come in Concession Check: With a student card").await;
+    phone.check("door-concession").await;
+    let apart = "{ const top = (it) => document.querySelector(it).getBoundingClientRect().top; top('.next') - top('.undo') }";
+    assert!(phone.run(apart).await.as_f64().unwrap() > 600.0, "Undo is near Next");
+    phone.click("Next").await;
+    let header = phone.run("document.querySelector('.place .small').innerText").await;
+    assert!(header.as_str().unwrap().contains(':'), "the header has no time: {header}");
     let body = json!({"code": code, "door": "South", "eventId": event});
     let left = server.post("/tickets/leave", "door", body).await;
     assert_eq!(left.status, 200, "{}", left.text);
@@ -254,12 +267,16 @@ async fn offline_door_knows_from_door_list_who_left_by_another_door() {
     network.works.send_replace(false);
     phone.type_keys(&format!("{code}\r")).await;
     phone.see("Checked by this phone").await;
-    phone.see("Come in").await;
+    phone.see("Come in Concession Check: With a student card").await;
     phone.see("1 of 2 are in").await;
+    phone.run("document.body.replaceChildren(); location.reload()").await;
+    phone.see("1 of 2 are in").await;
+    phone.run("dispatchEvent(new Event('offline'))").await;
 
     // The other visitor comes and leaves while the phone is offline.
     let second = format!("{}\r", paid.text_at("/tickets/1/code"));
     phone.type_keys(&second).await;
+    phone.see("Come in Adult").await;
     phone.see("2 of 2 are in").await;
     phone.run("document.querySelector('.way').click()").await;
     phone.type_keys(&second).await;
@@ -296,11 +313,19 @@ async fn door_admits_old_barcodes_online_and_offline() {
     phone.see("FLOOR · row B · seat 1").await;
     phone.type_keys("0040063813339\r").await;
     phone.see("Already in").await;
+    phone.click("Next").await;
+    // Another door admits the same ticket meanwhile.
+    let body = json!({"code": "4111111111111111", "door": "South", "eventId": event});
+    let admitted = server.post("/tickets/redeem", "door", body).await;
+    assert_eq!(admitted.status, 200, "{}", admitted.text);
     network.works.send_replace(true);
     phone.run("dispatchEvent(new Event('online'))").await;
-    server
-        .until_as(&format!("/events/{event}/admissions"), "door", |it| it.at("/admitted") == 2)
-        .await;
+    phone.see("1 to check").await;
+    phone.click("Recent").await;
+    phone.see("Let in twice").await;
+    let first = phone.run("document.querySelector('.recent li').innerText").await;
+    assert!(first.as_str().unwrap().contains("FLOOR · row B · seat 1"), "{first}");
+    phone.check("door-let-in-twice").await;
 }
 
 /// Counts the tickets of the door list that the phone has stored.
@@ -336,10 +361,14 @@ async fn owner_creates_and_ends_a_door_link_and_the_phone_forgets_the_names() {
     page.check("door-links").await;
 
     // The icon on an iPhone's home screen starts signed out, and takes the whole link.
-    page.run("localStorage.clear()").await;
+    page.run("localStorage.clear(); sessionStorage.clear()").await;
+    let standalone = json!({"source": "navigator.standalone = true"});
+    page.call("Page.addScriptToEvaluateOnNewDocument", standalone).await;
     page.open(&format!("{url}/door/")).await;
-    page.click("I have a link or a key").await;
-    page.fill("Link or key", link.as_str().unwrap()).await;
+    page.fill("Link or key", &format!("{url}/door/")).await;
+    page.click("Use this link").await;
+    page.see("This link has no key.").await;
+    page.fill("Link or key", &format!("For tonight: {}", link.as_str().unwrap())).await;
     page.check("door-paste-link").await;
     page.click("Use this link").await;
     page.see("Tonight").await;

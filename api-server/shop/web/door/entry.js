@@ -44,12 +44,19 @@ export function signIn(done) {
       main: isInstalled(),
       async send({ key }) {
         const values = readLink(key);
+        if (!values.key && /[\s/#]|[^ -~]/.test(key.trim())) throw new api.Refused(0, { field: "key", detail: t("This link has no key. Copy the whole link from the organiser's message, not from the address bar.") });
         api.useLink(values.key ? values : { key: key.trim() });
         done();
       },
     },
-    field(t("Link or key"), { name: "key", autocomplete: "off", autocapitalize: "off", required: true, hint: t("Paste the whole link from the organiser, or an API key for doors.") }),
+    field(t("Link or key"), { name: "key", autocomplete: "off", autocapitalize: "off", autocorrect: "off", spellcheck: "false", required: true, hint: t("Paste the whole link from the organiser, or an API key for doors.") }),
   );
+  const paste = async () => {
+    const input = withKey.elements.key;
+    input.value = await navigator.clipboard.readText().catch(() => input.value);
+    withKey.requestSubmit();
+  };
+  if (navigator.clipboard?.readText) withKey.lastElementChild.append(el("button", { type: "button", onclick: paste }, t("Paste")));
   // On an iPhone, links open in Safari, whose storage the page on the home screen does not share.
   if (isInstalled()) return frame(t("Sign in to scan tickets"), unsent(), withKey, el("details.stack", el("summary", t("I have an account")), withAccount));
   return frame(

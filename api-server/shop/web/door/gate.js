@@ -44,6 +44,8 @@ export const at = {
 
 let keys = null;
 let takesTests = false;
+/** The event's ticket types, as `{ name, condition }`. */
+let ticketTypes = [];
 /** Tickets of the door list, and the last known use of each ticket; both by ticket id. */
 let list = new Map();
 const used = new Map();
@@ -97,6 +99,7 @@ export async function open(event, door) {
   await db.put("settings", { event, door }, "place");
   const listed = await db.get("settings", "listed");
   takesTests = listed?.takesTests ?? false;
+  ticketTypes = listed?.ticketTypes ?? [];
   listFrom = listed?.from ?? 0;
   const counts = await db.get("settings", "counts");
   Object.assign(at, { event, door, counts: counts?.eventId === event.id ? counts : null, listedAt: listed?.at ?? 0, problem: "", signInNeeded: false });
@@ -136,10 +139,11 @@ async function readAll() {
   } while (page.nextCursor);
   if (at.event !== event) return;
   takesTests = page.acceptsTestTickets;
+  ticketTypes = page.ticketTypes ?? [];
   listFrom = from;
   at.listedAt = Date.now();
   await db.replace("list", tickets);
-  await db.put("settings", { at: at.listedAt, from, takesTests }, "listed");
+  await db.put("settings", { at: at.listedAt, from, takesTests, ticketTypes }, "listed");
   keepList(tickets);
   changed();
 }
@@ -204,7 +208,7 @@ export async function admit(text, typed = false) {
   // The server can correct letters that a keyboard changed, and knows keys and old barcodes that are newer than this phone's.
   if (at.online && text.trim()) return record(await ask({ code: text.trim() }, null));
   if (ticket) return record(refused(t("This ticket was not signed by this shop.")));
-  return record(refused(typed ? t("Not readable. Check the scanner's keyboard settings.") : t("This is no ticket of this shop.")));
+  return record(refused(typed ? t("Not readable. Check the scanner's keyboard settings.") : t("This isn't one of our tickets.")));
 }
 
 /** True if the door list has `text` as the barcode of a ticket that was sold in another system. */
@@ -234,7 +238,7 @@ export async function admitBooking(bookingReference) {
 const WAYS = {
   admit: {
     path: "/tickets/redeem",
-    done: async ({ ticketId, redeemedAt, door, seat }) => ({ ...welcome(ticketId, seat), isFirst: await enter(ticketId, redeemedAt, door) }),
+    done: async ({ ticketId, redeemedAt, door, seat, ticketType }) => ({ ...welcome(ticketId, seat, ticketType), isFirst: await enter(ticketId, redeemedAt, door) }),
     async alone(ticket, scan) {
       const verdict = judge(ticket);
       if (verdict.kind === "welcome") verdict.isFirst = await enter(ticket.ticketId, scan.at, scan.door);
@@ -348,12 +352,17 @@ function judge(ticket) {
   return welcome(ticket.ticketId, listed?.seat);
 }
 
-const welcome = (ticketId, seat) => ({ kind: "welcome", ticketId, seat, name: list.get(ticketId)?.name });
-const goodbye = (ticketId, seat) => ({ ...welcome(ticketId, seat), kind: "out" });
+/** The door list lacks tickets that were sold since it was read, but has the conditions of all ticket types. */
+function welcome(ticketId, seat, ticketType = list.get(ticketId)?.ticketType) {
+  const condition = ticketTypes.find(({ name }) => name === ticketType)?.condition;
+  return { kind: "welcome", ticketId, seat, name: list.get(ticketId)?.name, ticketType, condition };
+}
+
+const goodbye = (ticketId, seat) => ({ ...welcome(ticketId, seat), kind: "out", condition: undefined });
 const refused = (why) => ({ kind: "refused", why });
 const replaced = () => t("This is an old code. The ticket was passed on, exchanged or given a new code.");
 const notToday = (from) => refused(from ? t("This ticket is valid from {0}.", day(from, at.event.timeZone)) : t("This ticket was for another day."));
-const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name });
+const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name, ticketType: listed?.ticketType });
 
 /** Turns a refusal of the server into a verdict for the door. */
 function explain({ code, message, problem }, listed) {
@@ -365,8 +374,8 @@ function explain({ code, message, problem }, listed) {
     "ticket-replaced": replaced(),
     "ticket-void": t("This ticket is no longer valid: it was refunded or cancelled."),
     "ticket-not-redeemed": t("This visitor is not inside."),
-    "ticket-not-found": t("This is no ticket of this shop."),
-    "booking-not-found": t("There is no booking with this reference."),
+    "ticket-not-found": t("This isn't one of our tickets."),
+    "booking-not-found": t("There is no order with this reference."),
     "not-allowed": t("You may not admit visitors to this event. Ask the organiser."),
   };
   return refused(why[code] ?? message);
@@ -441,15 +450,16 @@ async function sendOne({ kind, id, eventId, ticketId, code, door, asked, at: sca
     if (error.code === "ticket-not-redeemed") return;
     const status = { "ticket-redeemed": "CONFLICT", "ticket-void": "VOID" }[error.code] ?? "REFUSED";
     const { redeemedAt, door: first } = error.problem;
-    await tellLate({ eventId, at: scannedAt }, { status, time: redeemedAt, door: first, why: error.message });
+    await tellLate({ eventId, ticketId, code, at: scannedAt }, { status, time: redeemedAt, door: first, why: error.message });
   }
 }
 
 /** Records that the server rejected a scan that was made offline. */
 async function tellLate(scan, what) {
   const scannedAt = scan.at ? Date.parse(scan.at) : Date.now();
+  const { seat, name, ticketType } = list.get(scan.ticketId ?? parse(scan.code ?? "")?.ticketId) ?? (await withOldBarcode(scan.code ?? "")) ?? {};
   at.late += 1;
-  await db.put("history", { kind: "late", eventId: scan.eventId, scannedAt, ...what });
+  await db.put("history", { kind: "late", eventId: scan.eventId, scannedAt, seat, name, ticketType, ...what });
 }
 
 function foldedOf(ticket) {

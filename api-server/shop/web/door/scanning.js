@@ -12,7 +12,7 @@ import * as gate from "./gate.js";
 import { allowSound, signal, stayAwake } from "./signals.js";
 import * as typed from "./typed.js";
 
-/** Time after which a welcome disappears; all other verdicts wait for the volunteer. */
+/** Time after which a welcome disappears, unless its ticket type has a condition to check. Other verdicts wait for the volunteer. */
 const WELCOME_MS = 2_500;
 const UNDO_MS = 10 * 60_000;
 const HISTORY = 100;
@@ -48,7 +48,7 @@ export function scanning({ leave }) {
   const found = el("ul.plain.found", { "aria-label": t("Found visitors") });
   const recent = el("button", { type: "button", onclick: () => showHistory() }, t("Recent"));
   const search = el("input", {
-    type: "search", id: "search", placeholder: t("Name or booking"), "aria-label": t("Find by name or booking, or scan into this field"),
+    type: "search", id: "search", placeholder: t("Name or order"), "aria-label": t("Find by name or order, or scan into this field"),
     autocomplete: "off", autocapitalize: "off", spellcheck: "false", enterkeyhint: "search",
   });
 
@@ -65,11 +65,14 @@ export function scanning({ leave }) {
     const { word, shape } = LOOKS[it.kind];
     const mark = svg("svg", { viewBox: "0 0 100 100", "aria-hidden": "true" }, svg("path", { d: shape }));
     verdict.dataset.kind = it.kind;
-    fill(verdict, mark, el("h2", word), details(it), buttons(it));
+    // Undo is in a far corner, so that a thumb on its way to Next can't take an admission back.
+    const undo = it.kind === "welcome" && el("button.undo", { type: "button", onclick: () => takeBack(it) }, t("Undo"));
+    fill(verdict, el("div.says", mark, el("h2", word), details(it), it.kind === "several" && el("div.line", it.tickets.map(choiceOf))), el("button.next", { type: "button", onclick: hide }, t("Next")), undo);
     verdict.hidden = false;
-    if (it.kind === "welcome" || it.kind === "out") hiding = setTimeout(hide, WELCOME_MS);
+    if ((it.kind === "welcome" && !it.condition) || it.kind === "out") hiding = setTimeout(hide, WELCOME_MS);
   };
   const details = (it) => [
+    it.ticketType && el(`div.type${it.condition ? ".check-it" : ""}`, el("p.strong", it.ticketType), it.condition && el("p", t("Check: {0}", it.condition))),
     it.seat && el("p.seat", places(it.seat)),
     marks(it.seat) && el("p", marks(it.seat)),
     it.name && it.kind !== "other" && el("p", it.name),
@@ -78,16 +81,9 @@ export function scanning({ leave }) {
     it.why && el("p", it.why),
     it.waits && el("p.small", t("Checked by this phone. Sent when there is a network.")),
   ];
-  const buttons = (it) =>
-    el(
-      "div.line",
-      it.kind === "several" && it.tickets.map((ticket) => choiceOf(ticket)),
-      it.kind === "welcome" && el("button", { type: "button", onclick: () => takeBack(it) }, t("Undo")),
-      it.kind !== "welcome" && el("button", { type: "button", onclick: hide }, t("Next")),
-    );
-  const choiceOf = ({ ticketId, seat, status }) =>
+  const choiceOf = ({ ticketId, seat, status, ticketType }) =>
     el("button", { type: "button", disabled: status !== "VALID", onclick: () => judge(gate.admitListed(ticketId)) },
-      places(seat), status === "REDEEMED" && t(" (already in)"));
+      places(seat), ticketType && ` · ${ticketType}`, status === "REDEEMED" && t(" (already in)"));
   const takeBack = async (it) => {
     hide();
     await gate.undo(it);
@@ -111,7 +107,7 @@ export function scanning({ leave }) {
     const tickets = isCode ? [] : gate.find(text);
     view.hidden = text.length > 1 && !isCode;
     found.hidden = !view.hidden;
-    const none = gate.at.listedAt ? t("Nobody on the list has this name or booking.") : t("The list of visitors is not on this phone yet.");
+    const none = gate.at.listedAt ? t("Nobody on the list has this name or order.") : t("The list of visitors is not on this phone yet.");
     fill(found, tickets.length > 0 ? tickets.map(visitor) : el("li.soft", none));
   };
   const visitor = (ticket) => {
@@ -122,7 +118,7 @@ export function scanning({ leave }) {
     };
     return el(
       "li.line.apart",
-      el("div.grow", el("p.strong", ticket.name || t("No name")), el("p.soft.small", `${places(ticket.seat)} · `, el("span.nowrap", ticket.bookingReference)),
+      el("div.grow", el("p.strong", ticket.name || t("No name")), el("p.soft.small", `${[ticket.ticketType, places(ticket.seat)].filter(Boolean).join(" · ")} · `, el("span.nowrap", ticket.bookingReference)),
         !first && ticket.leftAt && el("p.small", t("Came, and left at {0}", time(ticket.leftAt)))),
       ticket.status === "VOID" ? el("span.badge.danger", t("Not valid"))
         : first && gate.at.leaving ? el("button.main", { type: "button", onclick: admit }, t("Let out"))
@@ -217,7 +213,7 @@ export function scanning({ leave }) {
   };
   const more = (entry) => {
     const first = entry.time && (entry.kind === "late" || entry.kind === "again") && t("· first {0}, {1}", time(entry.time), entry.door);
-    return [entry.name && `· ${entry.name}`, entry.seat && `· ${places(entry.seat)}`, first, entry.why && `· ${entry.why}`].filter(Boolean).join(" ");
+    return [entry.name && `· ${entry.name}`, entry.ticketType && `· ${entry.ticketType}`, entry.seat && `· ${places(entry.seat)}`, first, entry.why && `· ${entry.why}`].filter(Boolean).join(" ");
   };
 
   // The event and door of this phone.
@@ -265,7 +261,7 @@ export function scanning({ leave }) {
   const paint = () => {
     const { event, door, online, unsent, counts: now, signInNeeded, problem, late } = gate.at;
     if (!event) return;
-    fill(button, el("span.strong", event.name), el("span.small", door), el("span.unseen", t(", menu")));
+    fill(button, el("span.strong", event.name), el("span.small", `${day(event.date, zone())}, ${clock(event.date, zone())} · ${door}`), el("span.unseen", t(", menu")));
     const state = signInNeeded ? "signed-out" : online ? (problem ? "problem" : unsent > 0 ? "sending" : "online") : "offline";
     status.dataset.state = state;
     const words = {
@@ -302,7 +298,7 @@ export function scanning({ leave }) {
   };
 
   gate.onChange(paint);
-  fill(view, el("button.main.begin", { type: "button", onclick: startCamera }, t("Start the camera")), el("p.small", t("Or scan with a device that types.")));
+  fill(view, el("button.main.begin", { type: "button", onclick: startCamera }, t("Start the camera")), el("p.small", t("Or use a USB or Bluetooth scanner.")));
   // Users who allowed the camera before are not asked again.
   navigator.permissions?.query({ name: "camera" }).then(({ state }) => state === "granted" && startCamera(), () => null);
   paint();
