@@ -11,8 +11,9 @@ const WHEEL_SPEED = 0.0022;
  * `tapped` is called with a point of the canvas, which `isFine` if a mouse pressed it; `pointed` with the position of
  * the mouse, or null. While `isFraming()`, or with Shift pressed, one pointer draws a frame, and `framed` gets it as
  * `[x, y, width, height]`. `grab(point)` may return an object that moves instead of the map: `{ move(x, y), drop() }`.
+ * Unless `wheelZooms()`, the wheel scrolls the page.
  */
-export function follow(canvas, map, { tapped, pointed, isFraming = () => false, framed, grab = () => null }) {
+export function follow(canvas, map, { tapped, pointed, isFraming = () => false, framed, grab = () => null, wheelZooms = () => true }) {
   const down = new Map();
   let moved = 0;
   let held = null;
@@ -75,6 +76,7 @@ export function follow(canvas, map, { tapped, pointed, isFraming = () => false, 
   canvas.addEventListener(
     "wheel",
     (event) => {
+      if (!event.ctrlKey && !wheelZooms()) return;
       const { x, y } = at(event);
       const lines = event.deltaMode === WheelEvent.DOM_DELTA_LINE ? 16 : 1;
       // Pinching on a touchpad comes as a wheel with Ctrl, in smaller steps.
@@ -90,25 +92,26 @@ export function follow(canvas, map, { tapped, pointed, isFraming = () => false, 
 
 /**
  * Wraps the canvas with its buttons, an optional `hint` beside them, and a tooltip for the seat under the mouse:
- * `words(seat)`.
+ * `words(seat)`. `sectionWords(section)` is the tooltip for the shape of a section.
  */
-export function sight(canvas, mapOf, words, hint) {
+export function sight(canvas, mapOf, words, hint, sectionWords) {
   const tip = el("p.tip", { hidden: true, "aria-hidden": "true" });
   const pointed = (at) => {
     const map = mapOf();
     const seat = at ? map.seatAt({ ...at, isFine: true }) : -1;
-    canvas.style.cursor = seat >= 0 ? "pointer" : "grab";
-    tip.hidden = seat < 0;
+    const section = at && map.sectionAt(at);
+    tip.hidden = seat < 0 && !section;
+    canvas.style.cursor = tip.hidden ? "grab" : "pointer";
     if (map.marked !== seat) {
       map.marked = seat;
       map.draw();
     }
-    if (seat < 0) return;
-    tip.textContent = words(seat);
+    if (tip.hidden) return;
+    tip.textContent = section ? sectionWords(section) : words(seat);
     tip.style.left = `${Math.min(Math.max(at.x, 110), canvas.clientWidth - 110)}px`;
     tip.style.top = `${at.y}px`;
   };
   const tool = (sign, label, act) => el("button.icon", { type: "button", "aria-label": label, title: label, onclick: act }, sign);
-  const tools = el("div.tools", hint, tool("+", t("Closer"), () => mapOf().closer(1.8)), tool("−", t("Further away"), () => mapOf().closer(1 / 1.8)), tool("⤢", t("Whole hall"), () => mapOf().showAll()));
+  const tools = el("div.tools", hint, tool("+", t("Zoom in"), () => mapOf().closer(1.8)), tool("−", t("Zoom out"), () => mapOf().closer(1 / 1.8)), tool("⤢", t("Whole hall"), () => mapOf().showAll()));
   return { element: el("div.sight", canvas, tip, tools), pointed };
 }

@@ -4,7 +4,7 @@ import { count } from "./format.js";
 import { t } from "./texts.js";
 
 /** Names of the states, as sellers use them. */
-export const STATES = { A: t("free"), R: t("held"), S: t("sold"), B: t("held back") };
+export const STATES = { A: t("available"), R: t("reserved"), S: t("sold"), B: t("held back") };
 const LETTERS = { AVAILABLE: "A", RESERVED: "R", SOLD: "S", BLOCKED: "B" };
 
 /**
@@ -30,7 +30,7 @@ export const seatName = (seat) => t("{0}, row {1}, seat {2}", seat.section, seat
 
 /** Returns properties of a seat that a seller should know before selling it. */
 export const seatKind = (seat) =>
-  [seat.wheelchair && t("wheelchair place"), seat.companion && t("companion seat"), seat.restrictedView && t("restricted view")].filter(Boolean).join(", ");
+  [seat.wheelchair && t("wheelchair space"), seat.companion && t("companion seat"), seat.restrictedView && t("restricted view")].filter(Boolean).join(", ");
 
 /** Returns the categories that have places, with the number of places. */
 export function categories(hall) {

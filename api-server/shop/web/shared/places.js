@@ -120,11 +120,20 @@ export class Places {
     return found;
   }
 
+  sectionOf = (seat) => this.sections.find(({ from, to }) => seat >= from && seat < to);
+
   /** Describes seats of one row: "Stalls, row F, seats 12, 13". */
   words(...seats) {
     const { label, section } = this.rows[this.rowOf[seats[0]]];
     const numbers = seats.map((seat) => this.numbers[seat]).join(", ");
     return t(seats.length > 1 ? "{0}, row {1}, seats {2}" : "{0}, row {1}, seat {2}", section, label, numbers);
+  }
+
+  /** Describes any seats, row by row. */
+  allWords(seats) {
+    const rows = new Map();
+    for (const seat of [...seats].sort((one, other) => one - other)) rows.set(this.rowOf[seat], [...(rows.get(this.rowOf[seat]) ?? []), seat]);
+    return [...rows.values()].map((row) => this.words(...row)).join("; ");
   }
 
   marksOf(seat) {

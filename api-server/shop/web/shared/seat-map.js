@@ -2,18 +2,24 @@
 //
 // While the map moves, two cached pictures are drawn: the whole hall at low resolution, and over it the last view,
 // sharp. Moving them costs the same for a hundred seats and for a hundred thousand. Once the map rests, the seats in
-// view are drawn one by one.
+// view are drawn one by one. From far away, a large hall can show its sections as shapes instead.
 
+import { drawOverview, labelShapes, nameRows, nameSections, overviewOf, write } from "./map-labels.js";
+import { outlineOf } from "./outlines.js";
 import { COMPANION, RESTRICTED_VIEW, WHEELCHAIR } from "./places.js";
 
 /** Smallest distance between seats, in pixels, at which one can be chosen by finger, and by mouse. */
 const CHOOSE_PX = 20;
 const CLICK_PX = 9;
 /** Distance between seats after a tap from further away has zoomed in, and at the largest zoom. */
-const NEAR_PX = 36;
+const NEAR_PX = 32;
 const NEAREST_PX = 64;
 /** Largest distance between a finger and the seat that it chooses. */
 const REACH_PX = 22;
+/** Smallest distance between seats at which rows are named. */
+const ROWS_PX = 15;
+/** Halls with more seats than this show their sections as shapes, while seats are too small for a mouse. */
+const SHAPES_FROM = 2_000;
 /** Largest number of seats in view that are drawn one by one. */
 const DRAWN_MAX = 4_000;
 const REST_MS = 120;
@@ -28,9 +34,8 @@ const LETTER_PX = 11;
 const DOT_PX = 9;
 const FLIGHT_MS = 280;
 const TURN = Math.PI * 2;
-const FONT = "system-ui, sans-serif";
 
-const luminance = (colour) => {
+export const luminance = (colour) => {
   const [red, green, blue] = [1, 3, 5].map((at) => (parseInt(colour.slice(at, at + 2), 16) / 255) ** 2.2);
   return 0.2126 * red + 0.7152 * green + 0.0722 * blue;
 };
@@ -52,13 +57,21 @@ export function lit(colour) {
 export const inkOn = (colour) => (luminance(colour) > 0.3 ? "#000" : "#fff");
 
 export class SeatMap {
+  #outlines = null;
+
   /**
    * `lookOf(seat)` returns the key of a seat's style, and `paint(look, colours)` the style: `fill`, `line` and `ink`
    * are colours, `size` is relative to the usual one, `alpha` fades the seat, and `cross` strikes it out. `chosen` has
    * the marked seats. `areaWords(area)` returns one or two lines. `canTake(seat)` tells if a seat can be chosen.
+   *
+   * Optional: `underlay(context)` draws below the hall, in its coordinates. `sectionLook(section, colours)` returns
+   * `{ fill, ink, price, isOpen }` for a section's shape. With `hasOverview`, a corner shows the whole hall while the
+   * map is zoomed in.
    */
-  constructor(canvas, places, { lookOf, paint, chosen, stage, areaWords, canTake }) {
-    Object.assign(this, { canvas, places, lookOf, paint, chosen, stage, areaWords, canTake, marked: -1, frame: null });
+  constructor(canvas, places, { lookOf, paint, chosen, stage, areaWords, canTake, underlay, sectionLook, hasOverview = false }) {
+    Object.assign(this, { canvas, places, lookOf, paint, chosen, stage, areaWords, canTake, underlay, sectionLook, hasOverview, marked: -1, frame: null });
+    /** A box that belongs to the whole hall besides its seats, such as that of the underlay. */
+    this.extra = null;
     this.context = canvas.getContext("2d");
     this.view = { scale: 1, x: 0, y: 0 };
     this.#placeStage();
@@ -71,6 +84,7 @@ export class SeatMap {
     this.places = places;
     this.#placeStage();
     this.picture = null;
+    this.#outlines = null;
     if (this.size) this.fit = this.#showing(this.box);
     this.draw();
   }
@@ -79,6 +93,7 @@ export class SeatMap {
   #placeStage() {
     const { focus, box, pitch, count } = this.places;
     this.box = { ...box };
+    if (this.extra) this.#include(this.extra);
     this.platform = null;
     if (!focus || count === 0) return;
     const [x, y] = focus;
@@ -89,10 +104,19 @@ export class SeatMap {
     const width = isAmong ? room * 1.2 : Math.max((box.right - box.left) * 0.35, pitch * 5);
     const height = isAmong ? room * 0.7 : Math.min(pitch * 1.6, room * 1.6);
     this.platform = { x, y, width, height };
-    this.box.left = Math.min(box.left, x - width / 2);
-    this.box.right = Math.max(box.right, x + width / 2);
-    this.box.top = Math.min(box.top, y - height);
-    this.box.bottom = Math.max(box.bottom, y + height);
+    this.#include({ left: x - width / 2, right: x + width / 2, top: y - height, bottom: y + height });
+  }
+
+  #include({ left, top, right, bottom }) {
+    const { box } = this;
+    this.box = { left: Math.min(box.left, left), top: Math.min(box.top, top), right: Math.max(box.right, right), bottom: Math.max(box.bottom, bottom) };
+  }
+
+  /** The sections that have seats, each with its outline. */
+  get outlines() {
+    const { places } = this;
+    this.#outlines ??= places.sections.filter(({ from, to }) => to > from).map((section) => ({ section, outline: outlineOf(places, section) }));
+    return this.#outlines;
   }
 
   recolour() {
@@ -113,6 +137,9 @@ export class SeatMap {
     if (!width || !height) return;
     const ratio = Math.min(devicePixelRatio, 2);
     const before = this.size;
+    if (before?.width === width && before.height === height && before.ratio === ratio) return;
+    // The cached view has the old size.
+    this.seenView = null;
     // The buttons over the map hide no seats while the whole hall is in view. The margin covers a part of their height.
     const tools = this.canvas.parentElement.querySelector(".tools")?.offsetHeight ?? 0;
     this.foot = Math.max(0, tools + TOOLS_PX - MARGIN_PX);
@@ -138,6 +165,19 @@ export class SeatMap {
   /** True if the whole hall is in view, and before the canvas is on the page. */
   get isWhole() {
     return !this.fit || this.view.scale <= this.fit.scale * 1.001;
+  }
+
+  /** True if the seats are large enough for a mouse, or for a finger. */
+  isNear(isFine) {
+    return this.pitchPx >= (isFine ? CLICK_PX : CHOOSE_PX);
+  }
+
+  get showsShapes() {
+    return Boolean(this.sectionLook) && this.places.count > SHAPES_FROM && this.places.sections.length > 1 && !this.isNear(true);
+  }
+
+  get #showsOverview() {
+    return this.hasOverview && this.places.count > 0 && this.view.scale > this.fit.scale * 1.25;
   }
 
   /** Returns the view in which a box fills the canvas. */
@@ -200,8 +240,12 @@ export class SeatMap {
     }, REST_MS);
   }
 
-  /** Caches the current view as a picture, to be drawn while the map moves. */
+  /** Caches the current view as a picture, to be drawn while the map moves. Labels keep their size, and are left out. */
   #keepSeen() {
+    this.seenView = null;
+    if (this.showsShapes) return;
+    this.#drawHall();
+    this.draw();
     const { width, height } = this.canvas;
     this.seen ??= document.createElement("canvas");
     // Setting the size clears a canvas, even if the size stays the same.
@@ -230,6 +274,13 @@ export class SeatMap {
 
   showAll = () => this.#fly(this.fit);
 
+  /** Shows the whole hall at once. */
+  reset() {
+    cancelAnimationFrame(this.flight);
+    this.view = { ...this.fit };
+    this.draw();
+  }
+
   closer(factor) {
     const { width, height } = this.size;
     this.#fly(this.#zoomed(this.view.scale * factor, width / 2, height / 2));
@@ -255,9 +306,32 @@ export class SeatMap {
     return [(x - left) / scale, (y - top) / scale];
   }
 
+  /** Converts a position in the hall to a point of the canvas. */
+  onScreen(x, y) {
+    const { scale, x: left, y: top } = this.view;
+    return [x * scale + left, y * scale + top];
+  }
+
+  hasOverviewAt(x, y) {
+    const { left, top, height } = overviewOf(this);
+    return this.#showsOverview && x >= left && y <= top + height;
+  }
+
+  hasStageAt(x, y) {
+    const { platform } = this;
+    const at = this.at(x, y);
+    return Boolean(platform) && Math.abs(at[0] - platform.x) < platform.width && Math.abs(at[1] - platform.y) < platform.height;
+  }
+
+  /** Returns the section whose shape is under a point of the canvas, if shapes are shown. */
+  sectionAt({ x, y }) {
+    const seat = this.showsShapes ? this.places.nearest(...this.at(x, y), this.places.pitch * 1.5, () => true) : -1;
+    return this.places.sectionOf(seat);
+  }
+
   /** Returns the seat under a point of the canvas that can be chosen now, or -1. `isFine`: a mouse points at it. */
   seatAt({ x, y, isFine }) {
-    if (this.pitchPx < (isFine ? CLICK_PX : CHOOSE_PX)) return -1;
+    if (!this.isNear(isFine) || this.hasOverviewAt(x, y)) return -1;
     const reach = isFine ? Math.min(this.pitchPx * 0.7, REACH_PX) : REACH_PX;
     return this.places.nearest(...this.at(x, y), reach / this.view.scale, (seat) => this.chosen.has(seat) || this.canTake(seat));
   }
@@ -270,13 +344,13 @@ export class SeatMap {
     return [...this.places.within({ left: one[0], top: one[1], right: other[0], bottom: other[1] })].filter(isIn);
   }
 
-  /** Zooms in on a point: to the nearest section if there are several, else to the nearest seats. */
-  approach(x, y) {
+  /** Zooms in on a point: to the nearest section if its seats can then be chosen, else to the nearest seats. */
+  approach(x, y, isFine = false) {
     const seat = this.places.nearest(...this.at(x, y), Infinity, () => true);
     if (seat < 0) return;
-    const section = this.places.sections.find(({ from, to }) => seat >= from && seat < to);
-    const next = this.places.sections.length > 1 && this.pitchPx < CHOOSE_PX ? this.#showing(section.box) : null;
-    if (next && next.scale > this.view.scale * 1.3) this.#fly(next);
+    const next = this.#showing(this.places.sectionOf(seat).box);
+    const isEnough = next.scale * this.places.pitch >= (isFine ? ROWS_PX : CHOOSE_PX) && next.scale > this.view.scale * 1.3;
+    if (isEnough) this.#fly(next);
     else this.showSeats([seat]);
   }
 
@@ -301,19 +375,45 @@ export class SeatMap {
     cancelAnimationFrame(this.due);
     this.due = 0;
     const { context } = this;
-    const { width, height, ratio } = this.size;
+    const { ratio } = this.size;
+    const shapes = this.#drawHall();
     context.setTransform(ratio, 0, 0, ratio, 0, 0);
-    context.clearRect(0, 0, width, height);
-    this.#inHall(context);
-    this.#drawStage(context);
-    this.#drawAreas(context);
-    if (this.resting) this.#drawSeen(context);
-    else this.#drawAll(context);
-    context.setTransform(ratio, 0, 0, ratio, 0, 0);
+    if (shapes) labelShapes(this, context, shapes);
+    else if (this.pitchPx >= ROWS_PX) nameRows(this, context, this.#inView());
+    else if (!this.resting && this.places.sections.length > 1) nameSections(this, context, !this.sectionLook);
+    if (this.#showsOverview) drawOverview(this, context, this.#inView());
     if (!this.frame) return;
     context.strokeStyle = this.colours.accent;
     context.lineWidth = 2;
     context.strokeRect(...this.frame);
+  }
+
+  /** Draws all but the labels. Returns the shapes of the sections, if it drew them. */
+  #drawHall() {
+    const { context } = this;
+    const { width, height, ratio } = this.size;
+    context.setTransform(ratio, 0, 0, ratio, 0, 0);
+    context.clearRect(0, 0, width, height);
+    this.#inHall(context);
+    this.underlay?.(context);
+    this.#drawStage(context);
+    this.#drawAreas(context);
+    if (this.showsShapes) return this.#drawShapes(context);
+    if (this.resting) this.#drawSeen(context);
+    else this.#drawAll(context);
+    return null;
+  }
+
+  #drawShapes(context) {
+    const shapes = this.outlines.map((it) => ({ ...it, look: this.sectionLook(it.section, this.colours) }));
+    context.lineJoin = "round";
+    for (const { outline, look } of shapes) {
+      Object.assign(context, { fillStyle: look.fill, strokeStyle: look.fill, lineWidth: this.places.pitch * 0.9 });
+      context.fill(outline.path);
+      context.stroke(outline.path);
+    }
+    this.#drawChosen(context);
+    return shapes;
   }
 
   #inHall(context) {
@@ -330,15 +430,17 @@ export class SeatMap {
       this.#drawPicture(context);
       this.#drawChosen(context);
     } else this.#drawSeats(context, this.places.within(inView), this.pitchPx);
-    context.setTransform(this.size.ratio, 0, 0, this.size.ratio, 0, 0);
-    if (this.pitchPx < CHOOSE_PX) this.#nameSections(context);
-    else this.#nameRows(context, inView);
   }
 
   /** Draws the cached view at its new position, over the picture of the whole hall. */
   #drawSeen(context) {
     const { ratio } = this.size;
     const then = this.seenView;
+    if (!then) {
+      this.#drawPicture(context);
+      this.#drawChosen(context);
+      return;
+    }
     const factor = this.view.scale / then.scale;
     const [x, y] = [this.view.x - then.x * factor, this.view.y - then.y * factor];
     const [width, height] = [this.size.width * factor, this.size.height * factor];
@@ -364,14 +466,14 @@ export class SeatMap {
   #drawStage(context) {
     if (!this.platform) return;
     const { x, y } = this.platform;
-    const size = Math.max(Math.min(this.platform.height * 0.55, this.platform.width / 6), LETTER_PX / this.view.scale);
+    const size = Math.max(Math.min(this.platform.height * 0.55, this.platform.width / 6, 22 / this.view.scale), LETTER_PX / this.view.scale);
     const width = Math.max(this.platform.width, size * (this.stage.length * 0.65 + 1));
     const height = Math.max(this.platform.height, size * 1.5);
     context.fillStyle = this.colours.line;
     context.beginPath();
     context.roundRect(x - width / 2, y - height / 2, width, height, height / 4);
     context.fill();
-    this.#write(context, this.stage, x, y, size, this.colours.ink);
+    write(context, this.stage, x, y, size, this.colours.ink);
   }
 
   #drawAreas(context) {
@@ -386,17 +488,9 @@ export class SeatMap {
       context.strokeRect(x, y, width, height);
       const [title, detail] = this.areaWords?.(area) ?? [name];
       const size = Math.min(height * 0.3, width / Math.max(title.length * 0.65, 4), 22 / this.view.scale);
-      this.#write(context, title, x + width / 2, y + height / 2 - (detail ? size * 0.6 : 0), size, this.colours.ink);
-      if (detail) this.#write(context, detail, x + width / 2, y + height / 2 + size * 0.6, size * 0.75, this.colours.soft);
+      write(context, title, x + width / 2, y + height / 2 - (detail ? size * 0.6 : 0), size, this.colours.ink);
+      if (detail) write(context, detail, x + width / 2, y + height / 2 + size * 0.6, size * 0.75, this.colours.soft);
     });
-  }
-
-  #write(context, text, x, y, size, colour) {
-    context.font = `650 ${size}px ${FONT}`;
-    context.textAlign = "center";
-    context.textBaseline = "middle";
-    context.fillStyle = colour;
-    context.fillText(text, x, y);
   }
 
   #drawPicture(context) {
@@ -476,7 +570,7 @@ export class SeatMap {
     for (const seat of seats) {
       const mark = places.marks[seat];
       const text = mark & WHEELCHAIR ? "♿\ufe0e" : places.numbers[seat];
-      this.#write(context, text, places.x[seat], places.y[seat] + pitch * 0.03, (pitch * 0.9) / Math.max(text.length, 2.4), ink);
+      write(context, text, places.x[seat], places.y[seat] + pitch * 0.03, (pitch * 0.9) / Math.max(text.length, 2.4), ink);
       if (mark & RESTRICTED_VIEW) context.fillRect(places.x[seat] - pitch * 0.2, places.y[seat] + pitch * 0.2, pitch * 0.4, pitch * 0.06);
     }
   }
@@ -508,40 +602,5 @@ export class SeatMap {
     context.lineTo(x - radius * 0.1, y + radius * 0.4);
     context.lineTo(x + radius * 0.5, y - radius * 0.35);
     context.stroke();
-  }
-
-  #nameSections(context) {
-    const { scale, x, y } = this.view;
-    if (this.places.sections.length < 2) return;
-    context.lineJoin = "round";
-    const taken = [];
-    for (const { name, box } of this.places.sections) {
-      const at = [((box.left + box.right) / 2) * scale + x, ((box.top + box.bottom) / 2) * scale + y];
-      context.font = `650 13px ${FONT}`;
-      const half = context.measureText(name).width / 2 + 4;
-      // Names that would overlap are left out until there is room.
-      const isFree = taken.every(([left, top, other]) => Math.abs(left - at[0]) > half + other || Math.abs(top - at[1]) > 17);
-      if (!isFree) continue;
-      taken.push([...at, half]);
-      context.strokeStyle = this.colours.card;
-      context.lineWidth = 5;
-      context.textAlign = "center";
-      context.textBaseline = "middle";
-      context.strokeText(name, ...at);
-      this.#write(context, name, ...at, 13, this.colours.ink);
-    }
-  }
-
-  #nameRows(context, inView) {
-    const { places, view } = this;
-    const rows = new Set();
-    for (const seat of places.within(inView)) rows.add(places.rowOf[seat]);
-    for (const row of rows) {
-      const { label, from, to } = places.rows[row];
-      const next = from + 1 < to ? from + 1 : from;
-      const length = places.apart(from, next) || 1;
-      const [stepX, stepY] = next === from ? [places.pitch, 0] : [((places.x[next] - places.x[from]) / length) * places.pitch, ((places.y[next] - places.y[from]) / length) * places.pitch];
-      this.#write(context, label, (places.x[from] - stepX) * view.scale + view.x, (places.y[from] - stepY) * view.scale + view.y, 12, this.colours.soft);
-    }
   }
 }
