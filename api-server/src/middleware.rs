@@ -5,7 +5,7 @@
 //! all steps below it.
 //!
 //! ```text
-//!   CORS                     API and public keys; answers preflights
+//!   CORS                     API, public keys and the embed; answers preflights
 //!   `Exchange`               request id, trace, load shedding, timeout, metrics, log line, security headers
 //!   `Reader`                 the language; problems outside the API become pages
 //!   panics                   become a 500
@@ -44,8 +44,8 @@ use tower::{Layer, Service};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Surface {
     Api,
-    /// The public keys: any origin may read them, and they have no caller.
-    Keys,
+    /// The public keys and the embed: any origin may call them, and they have no signed-in caller.
+    Public,
     /// Pages, their files, and the endpoints for monitoring.
     Pages,
 }

@@ -21,7 +21,8 @@ pub fn router(app: App) -> Router {
         // Unknown paths of the API must not fall through to the pages.
         .nest(BASE, Router::new().fallback(no_such_path))
         .method_not_allowed_fallback(no_such_method);
-    let keys = Router::new()
+    let public = Router::new()
+        .merge(api_shop::embed_router(&app))
         .route("/.well-known/jwks.json", get(jwks))
         .route("/.well-known/ticket-keys.json", get(ticket_keys))
         .method_not_allowed_fallback(no_such_method);
@@ -36,7 +37,7 @@ pub fn router(app: App) -> Router {
         .method_not_allowed_fallback(no_such_method);
     let around = |surface| middleware::layer(app.clone(), surface);
     api.layer(around(Surface::Api))
-        .merge(keys.layer(around(Surface::Keys)))
+        .merge(public.layer(around(Surface::Public)))
         .merge(pages.layer(around(Surface::Pages)))
         .with_state(app)
 }

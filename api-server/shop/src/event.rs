@@ -1,29 +1,49 @@
-//! An event's page: its details, its seats, and the form for placing a hold.
+//! An event's page: its poster and details around its [`Sale`].
+
+use std::time::Duration;
 
 use api_app::app::App;
+use api_app::find;
 use api_app::http::Path;
-use api_app::layout::Layout;
 use api_app::max_age::MaxAge;
+use api_app::pictures::Poster;
 use api_app::seller::Seller;
-use api_app::taxes::Taxes;
-use api_app::{bill, buyers, find};
-use api_base::i18n::{number, t};
-use api_base::places::{AreaId, PlaceKind};
+use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::{Query, encode};
-use api_base::{events, money, place_counts, time};
-use api_routes::seats;
+use api_base::{money, time};
 use axum::extract::State;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{Event, EventId, SeatState, Seats};
+use rowlock_client::types::Event;
 
-use crate::order_summary::place_label;
-use crate::seat_picker;
+use crate::sale::{Sale, Shown};
 use crate::selection::Selection;
-use crate::template::{self, Notice};
+use crate::template::{self, Notice, Page};
 use crate::visitor::Visitor;
-use crate::waiting_room::WaitingRoom;
+use crate::{alternative, dates, organiser, web};
+
+/// Modules that the page's script imports.
+const MODULES: [&str; 14] = [
+    "shared/dom.js",
+    "shared/format.js",
+    "shared/gestures.js",
+    "shared/map-labels.js",
+    "shared/outlines.js",
+    "shared/places.js",
+    "shared/seat-map.js",
+    "shared/texts.js",
+    "shop/cart.js",
+    "shop/choosing.js",
+    "shop/full-screen.js",
+    "shop/hall.js",
+    "shop/list.js",
+    "shop/offers.js",
+];
+/// Greatest age of the hall's street address, and the longest wait for it. The hall may lie in
+/// another shard, whose trouble must not stop this sale.
+const STREET_AGE_MAX: Duration = Duration::from_secs(10);
+const STREET_TIME_MAX: Duration = Duration::from_millis(500);
 
 pub(crate) async fn show(
     State(app): State<App>,
@@ -44,183 +64,116 @@ pub(crate) async fn render(
     let id = find::event_id(id)?;
     // Read fresh seat states after a form was refused, so that the page shows the visitor why.
     let reads = MaxAge::default_for(visitor.needs_fresh_reads || notice.is_some()).reads(app, id);
-    let found = seats::find(&reads, visitor.caller.as_ref()).await?;
-    let seats = &found.seats.value;
-    let event = &seats.event;
-    let layout = app.layouts.get(&app.inventory, event.id.slot(), event.spec.map).await?;
-    let room = WaitingRoom::find_open(&reads, visitor, event).await?;
-    let seller = Seller::of(app, event).await;
-    let terms =
-        reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await }).await;
-    // If the fees and taxes can't be read, the page omits them and the sale continues.
-    let notes = terms.map(|found| {
-        let fees = bill::fee_note(&found.value.0.fees, &layout, &event.spec.currency);
-        [fees, Taxes::of(&found.value).note(&layout)]
-    });
-    let notes = notes.unwrap_or_default();
-    let now_ms = time::now_ms();
-    let state = events::status(event, place_counts::places_left(event, now_ms), now_ms);
-    // With an access code, a visitor can buy before the public sale opens and after it sells out.
-    let has_presale = matches!(state, "UPCOMING" | "SOLD_OUT");
-    let may_hold = (state == "ON_SALE" || (has_presale && !selection.code.is_empty()))
-        && room.as_ref().is_none_or(WaitingRoom::is_admitted);
-    let section = selection.section.as_deref();
-    let held = visitor.held.filter(|(_, event)| *event == seats.event.id);
-    let (takes_guests, requirement) = requirement_notice(app, visitor, event.id).await;
-    let unavailable = unavailable_places(selection, seats, &layout);
+    let sale = Sale::read(&reads, visitor, selection).await?;
+    let event = sale.event();
+    let (seller, address) = (Seller::of(app, event).await, address_of(app, event).await);
+    let gone =
+        alternative::notice(visitor, &sale.selection, (&sale.seats(), &sale.layout), &sale.prices);
+    let links = web::Links::current();
     let content = html! {
-        @if let Some((booking, _)) = held {
-            p.notice.above {
-                span { (t!("You hold places for this event. "))
-                    a href={ "/bookings/" (booking) } { (t!("Go on to the checkout")) } }
-            }
+        (sale.own.notice())
+        @if let Some(gone) = gone { (gone) } @else { (template::optional_notice(notice)) }
+        (render_hero(visitor, &sale, &address))
+        (dates::choice(app, event))
+        (sale.obstacles(visitor))
+        @if sale.is_ahead() {
+            (sale.picker(visitor, Shown::InShop))
+            // The browser fetches the modules in parallel, instead of one after another.
+            @for module in MODULES { link rel="modulepreload" href=(links.to(module)); }
+            script type="module" src=(links.to("shop/event.js")) {}
         }
-        @if unavailable.is_empty() {
-            (template::optional_notice(notice))
-        } @else {
-            (template::notice(&t!(
-                "Someone was quicker. No longer free: {0}. Whatever else you chose is still chosen.",
-                unavailable.join("; ")
-            )))
-        }
-        (render_heading(event, state, seller.as_ref()))
-        @if let Some(room) = &room { (room.banner(event.id)) }
-        @if may_hold {
-            (requirement)
-            (seat_form(visitor, (seats, &layout), selection, visitor.caller.is_some() || takes_guests))
-        } @else {
-            @if has_presale {
-                form method="get" action={ "/events/" (event.id) } {
-                    @if let Some(section) = section { input type="hidden" name="section" value=(section); }
-                    details {
-                        summary { (t!("Do you have an access code?")) }
-                        (access_code_field(""))
-                        button type="submit" { (t!("Choose seats")) }
-                    }
-                }
-            }
-            (seat_picker::render(event, &layout, &seats.states, section, None))
-        }
-        (render_details(event, &notes, may_hold))
+        (render_details(&sale, &address, seller.as_ref()))
     };
-    Ok(reads.with_age_header(template::page(
-        visitor,
-        Notice::status_of(notice),
-        &event.spec.name,
-        &content,
-    )))
+    let page = Page::new(&event.spec.name).preview_of(event).style("shop/event.css");
+    Ok(reads.with_age_header(page.render(visitor, Notice::status_of(notice), &content)))
 }
 
-/// Returns whether the event sells to guests, and a notice if the visitor can't buy yet.
-async fn requirement_notice(app: &App, visitor: &Visitor, event: EventId) -> (bool, Markup) {
-    let rules = buyers::rules_best_effort(app, event).await;
-    let is_unconfirmed = match visitor.account.as_ref().filter(|_| rules.verified_only) {
-        Some(account) => buyers::is_verified(app, account).await.is_ok_and(|is| !is),
-        None => false,
-    };
-    let notice = html! {
-        @if is_unconfirmed {
-            p.notice.warn {
-                span { (t!("Tickets for this event need a confirmed email address. Open the link in our email.")) " "
-                    a href="/account" { (t!("Send it again")) } }
-            }
-        } @else if rules.accounts_only && visitor.account.is_none() {
-            @let next = encode(&visitor.here);
-            p.notice {
-                span {
-                    @if rules.verified_only {
-                        (t!("Tickets for this event need an account with a confirmed email address."))
-                    } @else {
-                        (t!("Tickets for this event need an account."))
-                    }
-                    " " a href={ "/sign-in?next=" (next) } { (t!("Sign in")) }
-                    " · " a href={ "/register?next=" (next) } { (t!("Register")) }
-                }
-            }
-        }
-    };
-    (!rules.accounts_only, notice)
+/// Returns the hall's street and city; only the city if it has no street, or can't be read now.
+async fn address_of(app: &App, event: &Event) -> String {
+    let client = app.inventory.from_replicas(STREET_AGE_MAX).with_call_timeout(STREET_TIME_MAX);
+    let venue = client.venue(event.spec.venue).await;
+    let street = venue.map(|found| found.value.venue.address).unwrap_or_default();
+    with_city(street.trim(), &event.spec.city)
 }
 
-/// Renders the name, date, venue, seller and sale status.
-fn render_heading(event: &Event, state: &str, seller: Option<&Seller>) -> Markup {
-    let spec = &event.spec;
-    let places = place_counts::count_places(event);
-    let image = Some(&spec.image_url).filter(|url| url.starts_with("https://"));
+/// Adds the city to a street address, unless a part after the street already ends with it.
+fn with_city(street: &str, city: &str) -> String {
+    if street.split([',', '\n']).skip(1).any(|part| part.trim().ends_with(city)) {
+        return street.to_owned();
+    }
+    if street.is_empty() { city.to_owned() } else { format!("{street}, {city}") }
+}
+
+/// Renders the poster, the name, when and where, and the lowest price.
+fn render_hero(visitor: &Visitor, sale: &Sale, address: &str) -> Markup {
+    let (spec, life) = (&sale.event().spec, &sale.event().life);
+    let range = sale.prices.range(&sale.layout).filter(|_| sale.is_ahead());
     html! {
-        header.event-head {
-            @if let Some(image) = image { img.poster src=(image) alt=""; }
-            div.stack.tight {
+        header.hero {
+            @if let Some(poster) = Poster::of(&spec.image_url) {
+                img.glow src=(poster.card()) alt="";
+                img.poster src=(poster.card()) alt="" width=[poster.size().map(|it| it.0)] height=[poster.size().map(|it| it.1)];
+            }
+            div.what {
                 h1 { (spec.name) }
-                p.strong { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
-                p.soft { (spec.venue_name) ", " (spec.city)
-                    @if let Some(seller) = seller { " · " (seller.name()) }
+                p.when { (time::display_at_venue(spec.date_ms, &spec.time_zone))
+                    @if life.doors_before_ms != 0 {
+                        span.soft { " · " span.nowrap { (t!("Doors")) " " (time::display_time(spec.date_ms.saturating_sub(life.doors_before_ms), &spec.time_zone)) } }
+                    }
                 }
-                @match state {
-                    "ON_SALE" => {
-                        // The number of free places is shown only when fewer than a quarter are left.
-                        @if places.on_public_sale().saturating_mul(4) < places.total {
-                            p { span.badge.warn { (t!("{0} of {1} tickets left", number(places.on_public_sale()), number(places.total))) } }
-                        }
-                    }
-                    "UPCOMING" => {
-                        p.notice { (t!("The sale opens on {0}.", time::display(spec.sale_start_ms, &spec.time_zone))) }
-                    }
-                    "SOLD_OUT" => {
-                        p.notice.warn {
-                            span { strong { (t!("Sold out")) } " · "
-                                a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
-                        }
-                    }
-                    "PAUSED" => {
-                        p.notice.warn {
-                            span { strong { (t!("The sale is paused")) }
-                                @if !event.life.pause_reason.is_empty() { ": " (event.life.pause_reason) } }
-                        }
-                    }
-                    "CANCELLED" => { p.notice.danger { strong { (t!("Cancelled")) } } }
-                    "DRAFT" => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
-                    _ => { p.notice { (t!("This event is over.")) } }
+                p { (spec.venue_name) span.soft { ", " (address) } }
+                div.soft { (organiser::link(visitor)) }
+                (sale.scarcity())
+            }
+            @if let Some((lowest, highest)) = range {
+                @let price = money::display_short(lowest, &spec.currency);
+                p.from {
+                    strong { @if highest > lowest { (t!("from {0}", price)) } @else { (price) } }
+                    span.soft.small { (t!("including all fees")) }
                 }
             }
         }
     }
 }
 
-/// Renders the event's details that the heading omits. They go below the seats, so that the seats
-/// come first on a phone.
-fn render_details(event: &Event, [fees, taxes]: &[String; 2], may_hold: bool) -> Markup {
-    let (spec, lifecycle) = (&event.spec, &event.life);
+/// Renders the details that the head omits. They go below the seats, so that the seats come first on
+/// a phone.
+fn render_details(sale: &Sale, address: &str, seller: Option<&Seller>) -> Markup {
+    let event = sale.event();
+    let (spec, life) = (&event.spec, &event.life);
     let clock = |ms| time::display_time(ms, &spec.time_zone);
-    let place = format!("{}, {}, {}", spec.venue_name, spec.city, spec.country);
+    let place = format!("{}, {address}, {}", spec.venue_name, spec.country);
     let map = match spec.position_e6 {
         Some((latitude, longitude)) => {
             let (latitude, longitude) = (format_degrees(latitude), format_degrees(longitude));
             format!("?mlat={latitude}&mlon={longitude}#map=17/{latitude}/{longitude}")
         }
-        None => format!("search?query={}", encode(&place)),
+        None => format!("search?query={}", encode(&format!("{address}, {}", spec.country))),
     };
     html! {
-        section.about.stack {
-            @if may_hold {
-                p { (t!("Not enough seats together? "))
-                    a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
+        section.about {
+            div.stack {
+                h2 { (t!("About the event")) }
+                @if !spec.description.is_empty() { p.lines { (spec.description) } }
+                @if sale.may_hold() {
+                    p.soft { (t!("Not enough seats together? "))
+                        a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
+                }
             }
-            @if !fees.is_empty() { p #fees { (fees) } }
-            @if !taxes.is_empty() { p #taxes { (taxes) } }
-            h2 { (t!("About the event")) }
-            @if !spec.description.is_empty() { p.lines { (spec.description) } }
-            dl.facts {
-                @if lifecycle.doors_before_ms != 0 {
-                    dt { (t!("Doors")) } dd { (clock(spec.date_ms.saturating_sub(lifecycle.doors_before_ms))) }
+            div.card.stack.tight {
+                dl.facts {
+                    @if life.doors_before_ms != 0 {
+                        dt { (t!("Doors")) } dd { (clock(spec.date_ms.saturating_sub(life.doors_before_ms))) }
+                    }
+                    dt { (t!("Begins")) } dd { (time::display(spec.date_ms, &spec.time_zone)) }
+                    @if life.lasts_ms != 0 {
+                        dt { (t!("Ends")) } dd { (clock(spec.date_ms.saturating_add(life.lasts_ms))) }
+                    }
+                    dt { (t!("Where")) }
+                    dd { (place) " · "
+                        a href={ "https://www.openstreetmap.org/" (map) } target="_blank" rel="noopener noreferrer" { (t!("Map")) } }
                 }
-                dt { (t!("Begins")) } dd { (time::display(spec.date_ms, &spec.time_zone)) }
-                @if lifecycle.lasts_ms != 0 {
-                    dt { (t!("Ends")) } dd { (clock(spec.date_ms.saturating_add(lifecycle.lasts_ms))) }
-                }
-                dt { (t!("Where")) }
-                dd { (place) " · "
-                    a href={ "https://www.openstreetmap.org/" (map) } target="_blank" rel="noopener noreferrer" { (t!("Map")) } }
+                @if let Some(seller) = seller { p.small.soft { (seller.name()) } (seller.terms()) }
             }
         }
     }
@@ -233,87 +186,14 @@ fn format_degrees(millionths: i64) -> String {
     format!("{sign}{}.{:06}", millionths / 1_000_000, millionths % 1_000_000)
 }
 
-fn access_code_field(code: &str) -> Markup {
-    html! {
-        label { (t!("Access code")) input name="code" maxlength="64" value=(code) autocomplete="off"; }
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Renders the seat selection form. `may_hold` is false if the visitor must sign in first.
-fn seat_form(
-    visitor: &Visitor,
-    (seats, layout): (&Seats, &Layout),
-    selection: &Selection,
-    may_hold: bool,
-) -> Markup {
-    let (event, section) = (&seats.event, selection.section.as_deref());
-    let shows_areas = section.is_none() && !layout.map.areas.is_empty();
-    html! {
-        form.seats method="post" action={ "/events/" (event.id) "/hold" } {
-            (template::form_token_field(visitor))
-            (template::nonce_field())
-            @if let Some(section) = section { input type="hidden" name="section" value=(section); }
-            div.choosing {
-                @if layout.map.seat_count() > 0 {
-                    (seat_picker::render(event, layout, &seats.states, section, Some(selection)))
-                }
-                @if shows_areas {
-                    (standing_fields(event, layout, &selection.areas))
-                } @else {
-                    @for (area, count) in &selection.areas {
-                        input type="hidden" name=(AreaId::new(event.id, *area)) value=(count);
-                    }
-                }
-                details open[!selection.code.is_empty()] {
-                    summary { (t!("Do you have an access code?")) }
-                    (access_code_field(&selection.code))
-                }
-            }
-            // Hide the submit bar while the page offers no places to select, as on the list of sections without
-            // scripts.
-            div.bar hidden[!shows_areas && !seat_picker::shows_seats(layout, section) && selection.seats.is_empty()] {
-                output #chosen { (t!("Choose your seats")) }
-                button.main type="submit" {
-                    @if may_hold { (t!("Go to checkout")) } @else { (t!("Sign in to hold seats")) }
-                }
-            }
-            @if may_hold && visitor.caller.is_none() {
-                noscript { button.text type="submit" name="account" value="1" { (t!("Sign in first")) } }
-            }
-        }
+    #[test]
+    fn address_names_the_city_once() {
+        assert_eq!(with_city("", "Bath"), "Bath");
+        assert_eq!(with_city("1 Bath Road", "Bath"), "1 Bath Road, Bath");
+        assert_eq!(with_city("Kai 1, 20457 Hamburg", "Hamburg"), "Kai 1, 20457 Hamburg");
     }
-}
-
-/// Renders a quantity field for each standing area.
-fn standing_fields(event: &Event, layout: &Layout, chosen: &[(u32, u32)]) -> Markup {
-    let areas = (0..).zip(layout.map.areas.iter().zip(&event.areas));
-    html! {
-        fieldset.standing {
-            legend { (t!("Standing")) }
-            @for (index, (area, counts)) in areas {
-                @let price = event.spec.prices.get(usize::from(area.category)).copied().unwrap_or(0);
-                @let requested = chosen.iter().find(|(area, _)| *area == index).map_or(0, |(_, count)| *count);
-                label {
-                    span { (area.name) " · " (money::display(price, &event.spec.currency)) " · "
-                        (t!("{0} left", number(counts.available()))) }
-                    input type="number" name=(AreaId::new(event.id, index)) min="0" inputmode="numeric"
-                        max=(counts.available()) value=(requested.min(counts.available()))
-                        data-area=(index) data-price=(price);
-                }
-            }
-        }
-    }
-}
-
-/// Returns the labels of selected places that are no longer available.
-fn unavailable_places(selection: &Selection, seats: &Seats, layout: &Layout) -> Vec<String> {
-    let state = |seat: u32| usize::try_from(seat).ok().and_then(|seat| seats.states.get(seat));
-    let taken = |seat: &&u32| state(**seat).is_some_and(|it| *it != SeatState::Available);
-    let taken = selection.seats.iter().filter(taken);
-    let taken = taken.map(|&seat| place_label(layout, PlaceKind::Seat(seat)));
-    let full = selection.areas.iter().filter_map(|&(area, requested)| {
-        let left = seats.event.areas.get(usize::try_from(area).ok()?)?.available();
-        (left < requested).then(|| t!("{0} (only {1} left)", layout.area_name(area), left))
-    });
-    taken.chain(full).collect()
 }

@@ -161,6 +161,9 @@ pub(crate) async fn show(
         response.headers_mut().insert(header::CONTENT_ENCODING, gzip);
     }
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+    // The embed reads it. Browsers show a response to other origins only if it was asked for without cookies.
+    let any = HeaderValue::from_static("*");
+    response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, any);
     Ok(response)
 }
 

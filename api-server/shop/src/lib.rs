@@ -13,6 +13,7 @@ mod booking_page;
 mod card_form;
 mod checkout;
 mod email_links;
+mod embed;
 mod event;
 mod events;
 mod extractors;
@@ -24,6 +25,7 @@ mod language;
 mod my_tickets;
 mod new_codes;
 mod notices;
+mod offers;
 mod order_page;
 mod order_summary;
 mod organiser;
@@ -38,6 +40,7 @@ mod reference;
 mod reservation;
 mod return_pages;
 mod returns;
+mod sale;
 mod seat_picker;
 mod selection;
 mod storefront;
@@ -60,6 +63,13 @@ use axum::middleware::from_fn_with_state;
 
 pub use self::reader::Reader;
 pub use self::redirects::RETURN_PATH;
+
+/// Returns the routes that the embed calls from other websites. They take no cookies.
+pub fn embed_router(app: &App) -> Router<App> {
+    Router::new()
+        .route("/events/{eventId}/embed", get(embed::show).merge(post(embed::submit)))
+        .layer(from_fn_with_state(app.clone(), visitor::layer))
+}
 
 /// Returns the router of the shop's pages. Page requests count towards the same per-user and
 /// per-address rate limits as API requests.

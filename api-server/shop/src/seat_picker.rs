@@ -1,36 +1,22 @@
-//! The seat picker.
+//! The seat picker for browsers without scripts.
 //!
-//! Each seat is a positioned checkbox, so the picker works without scripts or a mouse. Large venues
-//! show their sections first. A script (`web/shop`) draws the whole map above the checkboxes and
-//! keeps both in sync.
+//! Each seat is a positioned checkbox. Large halls show their sections first. A script
+//! (`web/shop/choosing.js`) replaces all of it with the map.
 
 use std::collections::BTreeMap;
 
 use api_app::layout::{Layout, Place};
-use api_base::i18n::t;
+use api_base::i18n::{number, t};
 use api_base::money;
-use api_routes::values::seat_status;
 use maud::{Markup, html};
-use rowlock_client::types::{Event, SeatState};
+use rowlock_client::types::{Event, SeatState, Seats};
 use rowlock_proto::SeatId;
 use rowlock_proto::seat_map::{Row, Seat};
 
 use crate::selection::Selection;
-use crate::web;
 
 /// A venue with more seats than this shows a list of its sections before any seats.
 const PAGE_SEATS_MAX: usize = 1_200;
-/// Modules that the map's script imports.
-const MAP_SCRIPTS: [&str; 8] = [
-    "shared/dom.js",
-    "shared/format.js",
-    "shared/gestures.js",
-    "shared/places.js",
-    "shared/seat-map.js",
-    "shared/texts.js",
-    "shop/hall.js",
-    "shop/list.js",
-];
 /// Pixels from one seat to the next.
 const PITCH_PX: f64 = 26.0;
 const WIDTH_PX_MIN: f64 = 300.0;
@@ -43,57 +29,28 @@ pub(crate) fn shows_seats(layout: &Layout, section: Option<&str>) -> bool {
     section.is_some() || layout.map.seat_count() <= PAGE_SEATS_MAX
 }
 
-/// Renders the map and, below it, the seats or the list of sections. `selection` is `None` if
-/// nothing can be selected now.
+/// Renders the seats or the list of sections. `prices` has the full price of each category.
+/// `selection` is `None` if nothing can be selected now.
 pub(crate) fn render(
-    event: &Event,
+    seats: &Seats,
     layout: &Layout,
-    states: &[SeatState],
+    prices: &[u64],
     section: Option<&str>,
     selection: Option<&Selection>,
 ) -> Markup {
+    let event = &seats.event;
     html! {
-        (map_container(event, states, section, selection))
         div #seat-list {
             @if shows_seats(layout, section) {
                 @if let Some(section) = section {
                     p.crumbs { (all_sections_link(event, selection)) strong { (section) } }
                 }
-                (category_legend(event, layout, section))
-                (seat_checkboxes(event, layout, states, section, selection))
+                (seat_checkboxes(seats, layout, prices, section, selection))
             } @else {
-                (section_list(event, layout, states, selection))
+                (section_list(seats, layout, prices, selection))
             }
             @if let Some(selection) = selection { (selected_in_other_sections(event, layout, section, selection)) }
         }
-    }
-}
-
-/// Renders the element in which the script draws the map.
-fn map_container(
-    event: &Event,
-    states: &[SeatState],
-    section: Option<&str>,
-    selection: Option<&Selection>,
-) -> Markup {
-    let spec = &event.spec;
-    let list = |numbers: Vec<String>, between: &str| numbers.join(between);
-    let prices = list(spec.prices.iter().map(u64::to_string).collect(), " ");
-    let selection = selection.map(|selection| selection.seats.iter().map(u32::to_string).collect());
-    let stage = match &*spec.category.to_lowercase() {
-        "sport" | "sports" | "fußball" => t!("Field"),
-        "film" | "cinema" | "movies" | "kino" => t!("Screen"),
-        _ => t!("Stage"),
-    };
-    let links = web::Links::current();
-    html! {
-        // Preload the modules, so that the browser fetches them in parallel instead of one after another.
-        @for script in MAP_SCRIPTS { link rel="modulepreload" href=(links.to(script)); }
-        div #map hidden data-map=(crate::hall::path(event)) data-live={ "/api/v1/events/" (event.id) "/seats/stream" }
-            data-states=(crate::hall::encode_states(states)) data-prices=(prices) data-currency=(spec.currency)
-            data-section=[section] data-stage=(stage)
-            data-chosen=(list(selection.unwrap_or_default(), ".")) {}
-        script type="module" src=(links.to("shop/choosing.js")) {}
     }
 }
 
@@ -127,7 +84,7 @@ fn selected_in_other_sections(
                 legend { (t!("Also chosen")) }
                 @for (seat, place) in others {
                     label.check {
-                        input type="checkbox" name="seat" value=(SeatId::new(event.id, seat)) checked data-place=(seat);
+                        input type="checkbox" name="seat" value=(SeatId::new(event.id, seat)) checked;
                         (t!("{0}, row {1}, seat {2}", place.section.name, place.row.label, place.number_with_notes()))
                     }
                 }
@@ -187,33 +144,10 @@ fn seat_spacing(layout: &Layout, section: Option<&str>) -> f64 {
     steps.get(steps.len() / 10).copied().unwrap_or(PITCH_MM)
 }
 
-fn category_legend(event: &Event, layout: &Layout, section: Option<&str>) -> Markup {
-    let mut used = vec![false; layout.map.categories.len()];
-    for (_, place) in layout.seats() {
-        if section.is_none_or(|section| place.section.name == section)
-            && let Some(used) = used.get_mut(usize::from(place.seat.category))
-        {
-            *used = true;
-        }
-    }
-    let all = layout.map.categories.iter().zip(&event.spec.prices).zip(used);
-    html! {
-        ul.legend {
-            @for ((category, &price), _) in all.filter(|(_, used)| *used) {
-                li {
-                    span.swatch style={ "background:#" (format!("{:06x}", category.colour)) } {}
-                    (category.name) " · " (money::display(price, &event.spec.currency))
-                }
-            }
-            li { span.swatch.gone {} (t!("Taken")) }
-        }
-    }
-}
-
 fn seat_checkboxes(
-    event: &Event,
+    Seats { event, states, .. }: &Seats,
     layout: &Layout,
-    states: &[SeatState],
+    prices: &[u64],
     section: Option<&str>,
     selection: Option<&Selection>,
 ) -> Markup {
@@ -232,7 +166,7 @@ fn seat_checkboxes(
                     @for row in &candidate.rows { (row_label(row, bounds, step)) }
                 }
                 @for ((index, place), &state) in layout.seats().zip(states).filter(|((_, place), _)| inside(place)) {
-                    (seat_checkbox(event, layout, index, place, state, bounds, section.is_none(), selection))
+                    (seat_checkbox(event, (layout, prices), (index, place), state, bounds, section.is_none(), selection))
                 }
             }
         }
@@ -252,19 +186,17 @@ fn row_label(row: &Row, bounds: Bounds, step: f64) -> Markup {
     html! { span.row aria-hidden="true" style={ "left:" (format!("{left:.2}")) "%;top:" (format!("{top:.2}")) "%" } { (row.label) } }
 }
 
-#[expect(clippy::too_many_arguments, reason = "one seat, seen from all sides")]
 fn seat_checkbox(
     event: &Event,
-    layout: &Layout,
-    index: u32,
-    place: Place<'_>,
+    (layout, prices): (&Layout, &[u64]),
+    (index, place): (u32, Place<'_>),
     state: SeatState,
     bounds: Bounds,
     name_section: bool,
     selection: Option<&[u32]>,
 ) -> Markup {
     let category = usize::from(place.seat.category);
-    let price = event.spec.prices.get(category).copied().unwrap_or(0);
+    let price = prices.get(category).copied().unwrap_or(0);
     let colour = layout.map.categories.get(category).map_or(0, |category| category.colour);
     let x = (f64::from(place.seat.x_mm) - bounds.left) / bounds.width * 100.0;
     let y = (f64::from(place.seat.y_mm) - bounds.top) / bounds.height * 100.0;
@@ -278,52 +210,49 @@ fn seat_checkbox(
     };
     let style = format!("left:{x:.2}%;top:{y:.2}%;--c:#{colour:06x}");
     html! {
-        label.seat data-status=(seat_status(state)) title=(label) style=(style) {
+        label.seat.gone[!free] title=(label) style=(style) {
             input type="checkbox" name="seat" value=(SeatId::new(event.id, index)) aria-label=(label)
-                data-place=(index) data-price=(price) disabled[selection.is_none() || !free]
+                disabled[selection.is_none() || !free]
                 checked[free && selection.is_some_and(|selection| selection.contains(&index))];
             span { (place.seat.label) }
         }
     }
 }
 
-/// Free seats and price range of one section.
+/// Available seats and price range of one section.
 #[derive(Clone, Copy, Debug, Default)]
 struct SectionSummary {
-    total: u32,
     available: u32,
     min: u64,
     max: u64,
 }
 
 fn section_list(
-    event: &Event,
+    Seats { event, states, .. }: &Seats,
     layout: &Layout,
-    states: &[SeatState],
+    prices: &[u64],
     selection: Option<&Selection>,
 ) -> Markup {
     let mut summaries: BTreeMap<&str, SectionSummary> = BTreeMap::new();
     for ((_, place), &state) in layout.seats().zip(states) {
-        let price = event.spec.prices.get(usize::from(place.seat.category)).copied().unwrap_or(0);
+        let price = prices.get(usize::from(place.seat.category)).copied().unwrap_or(0);
         let entry = summaries.entry(&place.section.name).or_insert(SectionSummary {
             min: price,
             max: price,
             ..SectionSummary::default()
         });
-        entry.total += 1;
         entry.available += u32::from(state == SeatState::Available);
         entry.min = entry.min.min(price);
         entry.max = entry.max.max(price);
     }
     html! {
         h2 { (t!("Choose a section")) }
-        (category_legend(event, layout, None))
         ul.plain.sections {
             @for section in &layout.map.sections {
                 @let here = summaries.get(section.name.as_str()).copied().unwrap_or_default();
                 li { a href=(section_link(event, &section.name, selection)) {
                     strong { (section.name) }
-                    span { (t!("{0} of {1} left", here.available, here.total)) }
+                    span { (t!("{0} available", number(here.available))) }
                     span {
                         (money::display(here.min, &event.spec.currency))
                         @if here.max > here.min { " – " (money::display(here.max, &event.spec.currency)) }

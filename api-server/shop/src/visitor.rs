@@ -221,6 +221,28 @@ impl FromRequestParts<App> for Visitor {
 }
 
 impl Visitor {
+    /// Returns the visitor of an event's embed. Other sites can send its requests, so cookies don't count. The bearer
+    /// token, if there is one, is that of the visitor's hold.
+    pub(crate) async fn of_embed(
+        parts: &mut Parts,
+        app: &App,
+        event: EventId,
+    ) -> Result<Self, Problem> {
+        parts.headers.remove(header::COOKIE);
+        let given = parts.headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok());
+        let token = given.and_then(|it| it.strip_prefix("Bearer ")).map(str::to_owned);
+        let held = token.as_deref().and_then(orders::booking_of_token).map(|it| (it, event));
+        Ok(Self {
+            tokens: token.into_iter().collect(),
+            needs_fresh_reads: held.is_some(),
+            held,
+            // Without a cookie, the form's nonce alone identifies a guest.
+            csrf_secret: String::new(),
+            here: format!("/events/{event}"),
+            ..Self::from_request_parts(parts, app).await?
+        })
+    }
+
     /// Returns the path of the brand's list of events. It stays on this host name, which has the visitor's cookies.
     pub(crate) fn home(&self) -> String {
         if self.at_host == self.brand.organisation {
@@ -402,6 +424,30 @@ impl FromRequest<App> for SubmittedForm {
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
         let (mut parts, body) = request.into_parts();
         let visitor = Visitor::from_request_parts(&mut parts, app).await?;
+        let form_data = Self::read(visitor, parts, body, app).await?;
+        if form_data.get(FORM_TOKEN) != form_data.visitor.form_token {
+            return Err(Problem::new(
+                ErrorCode::NotAllowed,
+                "this form is not from this page, or too old; go back, reload, and send it again",
+            ));
+        }
+        Ok(form_data)
+    }
+}
+
+impl SubmittedForm {
+    /// Reads the form of an embed. It needs no CSRF token, since its visitor has no session.
+    pub(crate) async fn of_embed(
+        request: Request,
+        app: &App,
+        event: EventId,
+    ) -> Result<Self, Problem> {
+        let (mut parts, body) = request.into_parts();
+        let visitor = Visitor::of_embed(&mut parts, app, event).await?;
+        Self::read(visitor, parts, body, app).await
+    }
+
+    async fn read(visitor: Visitor, parts: Parts, body: Body, app: &App) -> Result<Self, Problem> {
         let body = read_body(body, BODY_BYTES_MAX).await?;
         if body.iter().filter(|byte| **byte == b'&').count() >= FIELDS_MAX {
             let detail = format!("the form has more than {FIELDS_MAX} fields");
@@ -417,13 +463,6 @@ impl FromRequest<App> for SubmittedForm {
                 "the form has what looks like a card number",
             ));
         }
-        let form_data = Self { visitor, fields };
-        if form_data.get(FORM_TOKEN) != form_data.visitor.form_token {
-            return Err(Problem::new(
-                ErrorCode::NotAllowed,
-                "this form is not from this page, or too old; go back, reload, and send it again",
-            ));
-        }
-        Ok(form_data)
+        Ok(Self { visitor, fields })
     }
 }

@@ -5,6 +5,8 @@
 //! as `/web/…` and is sent with `/web/VERSION/…` instead. The version depends on the content of all files, so browsers
 //! cache them indefinitely. Must not: put anything into a page that depends on the caller.
 //!
+//! `/embed.js` is `web/embed/embed.js`, with its links versioned in the same way. Any origin may load these files.
+//!
 //! A release has the files built in. A development build checks the folder on each request; only the list of pages is
 //! fixed when the server starts.
 
@@ -33,6 +35,8 @@ use self::folder::Folder;
 include!(concat!(env!("OUT_DIR"), "/web.rs"));
 
 const PAGE: &str = "/index.html";
+/// The script that other websites include.
+const EMBED: &str = "embed/embed.js";
 /// Prefix of scripts and styles in a page.
 const LINK: &str = "\"/web/";
 const VERSION_CHARS: usize = 16;
@@ -95,7 +99,7 @@ impl Site {
         let version = hex::encode(&hash.finalize()[..VERSION_CHARS / 2]);
         let file = |(name, bytes): (String, Bytes)| {
             let bytes = match std::str::from_utf8(&bytes) {
-                Ok(text) if name.ends_with(PAGE) => {
+                Ok(text) if name.ends_with(PAGE) || name == EMBED => {
                     text.replace(LINK, &format!("{LINK}{version}/")).into()
                 }
                 _ => bytes,
@@ -182,7 +186,9 @@ pub fn router() -> Router<App> {
     let site = site();
     let names = site.iter().flat_map(|site| site.files.keys());
     let pages = names.filter_map(|name| name.strip_suffix(PAGE));
-    pages.fold(Router::new().route("/web/{*path}", get(serve_asset)), |routes, page| {
+    let files =
+        Router::new().route("/web/{*path}", get(serve_asset)).route("/embed.js", get(serve_embed));
+    pages.fold(files, |routes, page| {
         let (path, index, prefix) =
             (format!("/{page}/"), format!("{page}{PAGE}"), format!("{page}/"));
         let home = move || async move { Redirect::to(&path) };
@@ -212,6 +218,10 @@ async fn serve_asset(Path(path): Path<String>, headers: HeaderMap) -> Result<Res
     Ok(file_response(&site, &headers, if is_version { rest } else { &path }, CachePolicy::Private))
 }
 
+async fn serve_embed(headers: HeaderMap) -> Result<Response, Problem> {
+    Ok(file_response(&*site()?, &headers, EMBED, CachePolicy::Minutes))
+}
+
 /// Sends a file whose URL has no version.
 fn unversioned_file_response(request: &HeaderMap, name: &str) -> Result<Response, Problem> {
     Ok(file_response(&*site()?, request, name, CachePolicy::Private))
@@ -226,6 +236,7 @@ fn file_response(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy
     let mut response = cache::apply(request, response, &tag, keep);
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     headers.insert(header::CONTENT_SECURITY_POLICY, content_security_policy(name));
     if is_gzipped {
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));

@@ -24,11 +24,12 @@ const START_TIME_MAX: Duration = Duration::from_secs(600);
 const PICTURES: &str = "ROWLOCK_PICTURES";
 const AXE: &str = include_str!("../fixtures/axe-core/axe.min.js");
 
-/// Finds elements as people do: by words that can be seen or heard, in the open dialog if there is one.
+/// Finds elements as people do: by words that can be seen or heard, in the embed and in the open dialog if there is one.
 const FIND: &str = r#"
 (() => {
   const squeeze = (text) => (text ?? "").replace(/\s+/g, " ").trim();
-  const scope = () => [...document.querySelectorAll("dialog[open]")].at(-1) ?? document;
+  const root = () => document.querySelector("rowlock-event")?.shadowRoot?.querySelector(".embed") ?? document;
+  const scope = () => [...root().querySelectorAll("dialog[open]")].at(-1) ?? root();
   const shown = (element) => element.checkVisibility({ visibilityProperty: true });
   const closest = (all, words, text) =>
     all.find((it) => text(it) === words) ?? all.find((it) => text(it).startsWith(words));
@@ -50,7 +51,7 @@ const FIND: &str = r#"
       element.scrollIntoView({ block: "center", behavior: "instant" });
       const { left, top, width, height } = element.getBoundingClientRect();
       const [x, y] = [left + width / 2, top + height / 2];
-      const there = document.elementFromPoint(x, y);
+      const there = element.getRootNode().elementFromPoint(x, y);
       return there && (element.contains(there) || there.contains(element)) ? [x, y] : null;
     },
     fill(words, value) {

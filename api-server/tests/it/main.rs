@@ -26,6 +26,7 @@ mod desk_pages;
 mod door_links;
 mod door_page;
 mod doors;
+mod embed;
 mod event_bookings;
 mod event_times;
 mod events;

@@ -527,7 +527,7 @@ async fn visitor_can_buy_standing_places() {
     sign_up(&mut browser, "ann", &path).await;
     let page = browser.open(&path).await;
     assert!(page.text.contains(&format!("name=\"{floor}\"")), "{}", page.text);
-    assert!(page.text.contains("Pit · $250.00 · 4 left"), "{}", page.text);
+    assert!(page.text.contains("4 available"), "{}", page.text);
     let hold = format!("{path}/hold");
     for wrong in [format!("{floor}=some"), format!("{floor}=0")] {
         assert_eq!(browser.submit(&page, &hold, &wrong).await.status, 422, "{wrong}");

@@ -97,7 +97,7 @@ async fn two_buyers_race_for_seat_and_winner_lets_hold_expire() {
     quick.click("Go to checkout").await;
     quick.see("Checkout").await;
     server.cluster.advance(6_000);
-    slow.see("Somebody was quicker").await;
+    slow.see("has just gone").await;
     slow.check("quicker").await;
     quick.see("The time for these seats is over; nothing was charged.").await;
     quick.check("time-over").await;

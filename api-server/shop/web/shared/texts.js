@@ -8,8 +8,12 @@ const COOKIE = "rowlock_language";
 /** Each language by its own name. */
 export const LANGUAGES = { en: "English", de: "Deutsch" };
 
-// The user's choice comes first, then the browser's languages. The server does the same for its own pages.
-const chosen = new RegExp(`(?:^|; )${COOKIE}=(\\w+)`).exec(document.cookie)?.[1];
+/** The embed's element, on a website that is not ours. */
+const embed = customElements.get("rowlock-event");
+
+// The user's choice comes first, or the language of that website; then the browser's languages. The server does the
+// same for its own pages.
+const chosen = embed ? embed.language : new RegExp(`(?:^|; )${COOKIE}=(\\w+)`).exec(document.cookie)?.[1];
 const wanted = [chosen, ...navigator.languages].map((tag) => tag?.slice(0, 2));
 
 export const language = wanted.find((tag) => tag in LANGUAGES) ?? "en";
@@ -35,4 +39,4 @@ export function speak(tag) {
   location.reload();
 }
 
-document.documentElement.lang = language;
+if (!embed) document.documentElement.lang = language;

@@ -1,309 +1,295 @@
-// Choosing seats: keeps the map, the list under it and the summary of the choice in step.
-//
-// The form with its list is submitted. In a big hall the list has only one section: chosen seats of others go into a
-// field of their own.
+// Choosing seats, on an event's page and in the embed: keeps the map, the offers, the list and the cart in step.
 
 import { el, fill } from "../shared/dom.js";
-import { count, decimals, money as written, price } from "../shared/format.js";
+import { count, major, money, number, price } from "../shared/format.js";
 import { follow, sight } from "../shared/gestures.js";
-import { SeatMap, inkOn, lit } from "../shared/seat-map.js";
+import { COMPANION, WHEELCHAIR } from "../shared/places.js";
+import { SeatMap, inkOn, lit, luminance } from "../shared/seat-map.js";
 import { t } from "../shared/texts.js";
-import { load } from "./hall.js";
-import { walkable } from "./list.js";
+import { cart } from "./cart.js";
+import { fullScreen } from "./full-screen.js";
+import { load, watch } from "./hall.js";
+import { seatList } from "./list.js";
+import { legend, offers, standing } from "./offers.js";
 
-const place = document.getElementById("map");
-const form = place.closest("form");
-const { currency, live, stage } = place.dataset;
-const prices = place.dataset.prices.split(" ").map((price) => Number(price) / 10 ** decimals(currency));
-const canChoose = Boolean(form);
+/** Look of seats that can't be chosen. They are small and grey, so that size distinguishes them too. */
+const GONE = -1;
+const SMALL_SCREEN = matchMedia("(max-width: 46rem), (max-height: 30rem)");
 
-/** Largest number of seats that are offered side by side. */
-const TOGETHER_MAX = 20;
-
-/** Seats of this visitor, in the order in which they were chosen. */
-const chosen = new Set(place.dataset.chosen.split(".").filter(Boolean).map(Number));
-const boxes = new Map([...document.querySelectorAll("[data-place]")].map((box) => [Number(box.dataset.place), box]));
-const areas = [...document.querySelectorAll("[data-area]")];
-
-let hall = null;
-let map = null;
-let free = null;
-let wanted = 2;
-let category = null;
-/** First seats of the groups that were offered already. */
-const offered = new Set();
-
-const money = (amount) => written(amount, currency);
-const isFree = (seat) => free[seat] === 1 && !chosen.has(seat) && (category === null || hall.category[seat] === category);
-const priceOf = (seat) => prices[hall.category[seat]] ?? 0;
-
-// The choice.
-
-const others = el("input", { type: "hidden", name: "seats" });
-const basket = el("ul.plain.basket", { "aria-label": t("Chosen seats") });
-const word = el("p.word", { role: "status" });
-const output = document.getElementById("chosen");
-const hint = canChoose && el("p.hint", t("Pick your seats here"));
-
-function choose(seat, isChosen) {
-  if (isChosen) chosen.add(seat);
-  else chosen.delete(seat);
-  map.draw();
-}
-
-function tell() {
-  if (!canChoose) return;
-  for (const [seat, box] of boxes) box.checked = chosen.has(seat);
-  others.value = [...chosen].filter((seat) => !boxes.has(seat)).join(".");
-  const standing = areas.filter((area) => Number(area.value) > 0);
-  const people = standing.reduce((sum, area) => sum + Number(area.value), chosen.size);
-  const seated = [...chosen].reduce((sum, seat) => sum + priceOf(seat), 0);
-  const total = standing.reduce((sum, area) => sum + (area.value * area.dataset.price) / 10 ** decimals(currency), seated);
-  const fees = document.getElementById("fees") ? t(" plus fees") : "";
-  // On a phone the map needs the room, and an empty choice can't be submitted.
-  output.closest(".bar").classList.toggle("empty", people === 0);
-  hint.hidden = people > 0;
-  best.classList.toggle("main", people === 0);
-  fill(output, people === 0 ? t("Choose seats on the map, or take the best.") : [el("strong", money(total)), fees, el("span.dot", " · "), el("span.count", count(people, "ticket"))]);
-  fill(basket, [...chosen].map(line));
-  keepForSignIn(standing);
-}
-
-function line(seat) {
-  const marks = hall.marksOf(seat);
-  const remove = () => {
-    choose(seat, false);
-    tell();
-  };
-  return el(
-    "li",
-    el("span", hall.words(seat), marks.length > 0 && el("strong", ` (${marks.join(", ")})`)),
-    el("span.amount", money(priceOf(seat))),
-    el("button.plain", { type: "button", "aria-label": t("Remove {0}", hall.words(seat)), onclick: remove }, "×"),
-  );
-}
-
-/** Adds the choice to the sign-in links at the top, so that it is restored after signing in. */
-function keepForSignIn(standing) {
-  const choice = { seats: [...chosen].join("."), areas: standing.map((area) => `${area.dataset.area}x${area.value}`).join(".") };
-  for (const link of document.querySelectorAll("nav a[href*='next=%2Fevents']")) {
-    const there = new URL(link.href);
-    const next = new URL(there.searchParams.get("next"), location.origin);
-    for (const [name, value] of Object.entries(choice)) {
-      if (value) next.searchParams.set(name, value);
-      else next.searchParams.delete(name);
-    }
-    there.searchParams.set("next", next.pathname + next.search);
-    link.href = there;
-  }
-}
-
-// Seats together.
-
-const middle = (seats) => {
-  const sum = (of) => seats.reduce((sum, seat) => sum + of[seat], 0) / seats.length;
-  return { x: sum(hall.x), y: sum(hall.y) };
-};
-
-/** Returns the position of the best seats: at the stage, or in the middle of a hall without one. */
-const front = () => {
-  const { focus, box } = hall;
-  return focus ? { x: focus[0], y: focus[1] } : { x: (box.left + box.right) / 2, y: box.top };
-};
-
-function offerBest() {
-  chosen.clear();
-  let seats = hall.together(wanted, isFree, front(), { skip: offered });
-  if (!seats && offered.size > 0) {
-    offered.clear();
-    seats = hall.together(wanted, isFree, front());
-  }
-  if (seats) {
-    offered.add(seats[0]);
-    seats.forEach((seat) => choose(seat, true));
-    map.showSeats(seats);
-    best.textContent = t("Other seats");
-    say("");
-  } else {
-    say(t("There are no {0} free seats side by side{1}. Try fewer, or choose them one by one.", wanted, category === null ? "" : t(" at this price")));
-  }
-  tell();
-}
-
-const say = (...text) => fill(word, ...text);
-
-function tapped(at) {
-  const seat = map.seatAt(at);
-  if (seat < 0) {
-    const standing = areas[map.areaAt(at.x, at.y)];
-    if (standing) standing.focus();
-    else map.approach(at.x, at.y);
-    return;
-  }
-  if (!canChoose) return;
-  if (chosen.has(seat)) choose(seat, false);
-  else {
-    // The first tap chooses all requested seats, if there are enough free ones side by side.
-    const middle = { x: hall.x[seat], y: hall.y[seat] };
-    const group = chosen.size === 0 && wanted > 1 ? hall.together(wanted, isFree, middle, { seat }) : null;
-    (group ?? [seat]).forEach((one) => choose(one, true));
-    say(group ? "" : chosen.size < wanted && wanted > 1 ? t("Choose {0} more.", wanted - chosen.size) : "");
-  }
-  tell();
-}
-
-/** Removes chosen seats that somebody else took, and offers free ones instead. */
-function lose(seats) {
-  if (seats.length === 0) return;
-  seats.forEach((seat) => choose(seat, false));
-  const instead = hall.together(seats.length, isFree, middle(seats));
-  const take = () => {
-    instead.forEach((seat) => choose(seat, true));
-    map.showSeats([...chosen]);
-    say("");
-    tell();
-  };
-  const price = () => money(instead.reduce((sum, seat) => sum + priceOf(seat), 0));
-  say(
-    t("Somebody was quicker: {0}. ", seats.map((seat) => hall.words(seat)).join("; ")),
-    instead ? el("button", { type: "button", onclick: take }, t("Take {0} · {1}", hall.words(...instead), price())) : t("Choose others on the map."),
-  );
-}
-
-// Live changes of seats.
-
-function show(seat, letter) {
-  const isNow = letter === "A" ? 1 : 0;
-  const box = boxes.get(seat);
-  if (box) {
-    box.parentElement.dataset.status = { A: "AVAILABLE", R: "RESERVED", S: "SOLD", B: "BLOCKED" }[letter];
-    box.disabled = !canChoose || !isNow;
-  }
-  if (free[seat] === isNow) return false;
-  free[seat] = isNow;
-  map.changed(seat);
-  return !isNow && chosen.has(seat);
-}
-
-function watch() {
-  let changes = null;
-  const take = (all) => {
-    lose(all.filter(([seat, letter]) => show(seat, letter)).map(([seat]) => seat));
-    document.getElementById("seat-list").dispatchEvent(new Event("taken"));
-    tell();
-  };
-  const stop = () => {
-    changes?.close();
-    changes = null;
-  };
-  // Browsers allow few connections to one server, so hidden pages close theirs. A broken connection is restored by the
-  // browser, which reports the last event that it got.
-  const look = () => {
-    if (document.hidden) return stop();
-    if (changes) return;
-    changes = new EventSource(live);
-    changes.addEventListener("state", ({ data }) => take([...JSON.parse(data).seats].map((letter, seat) => [seat, letter])));
-    changes.addEventListener("change", ({ data }) => take(JSON.parse(data).seats));
-  };
-  document.addEventListener("visibilitychange", look);
-  // From here on, seats that are taken may be this visitor's own.
-  form?.addEventListener("submit", stop);
-  look();
-}
-
-// Controls around the map.
-
-const bestWords = () => (wanted === 1 ? t("Best seat") : t("Best seats"));
-const best = el("button", { type: "button", onclick: offerBest }, bestWords());
-
-function quantity() {
-  const shown = el("output", { "aria-live": "polite" });
-  const set = (number) => {
-    wanted = Math.min(Math.max(number, 1), TOGETHER_MAX);
-    shown.textContent = count(wanted, "ticket");
-    offered.clear();
-    best.textContent = bestWords();
-  };
-  set(wanted);
-  const step = (words, label, by) => el("button", { type: "button", "aria-label": label, onclick: () => set(wanted + by) }, words);
-  const steps = el("div.step", { role: "group", "aria-label": t("How many?") }, step("−", t("One fewer"), -1), shown, step("+", t("One more"), 1));
-  return el("div.many", steps, best);
-}
-
-/** Buttons for the prices; each shows only the seats of its price. */
-function legend() {
-  const used = new Set(hall.category);
-  const buttons = [...used].sort((one, other) => prices[other] - prices[one]).map((one) => {
-    const swatch = el("span.swatch");
-    const colour = () => (swatch.style.background = colourOf(one));
-    colour();
-    dark.addEventListener("change", colour);
-    const button = el("button.price", { type: "button", "aria-pressed": "false" }, swatch, hall.categories[one][0], el("strong", price(prices[one], currency)));
-    button.addEventListener("click", () => {
-      category = category === one ? null : one;
-      buttons.forEach((other) => other.setAttribute("aria-pressed", String(other === button && category !== null)));
-      offered.clear();
-      best.textContent = bestWords();
-      map.repaint();
-    });
-    return button;
-  });
-  return el("div.legend", { role: "group", "aria-label": t("Show one price") }, buttons, el("span", el("span.swatch.gone"), t("Taken")));
-}
+const numbers = (text) => text.split(".").filter(Boolean).map(Number);
 
 /**
- * Free seats are large and in the colour of their price; others are small and grey, so that size distinguishes them
- * too.
+ * Takes over the `.picker` that the server has rendered, until `signal` ends. It is a form if seats can be chosen.
+ * `changed({ seats, areas })` gets the choice as an address has it, and `statusChanged(status)` the event's new status.
  */
-const GONE = -1;
-const dark = matchMedia("(prefers-color-scheme: dark)");
-const colourOf = (category) => (dark.matches ? lit(hall.categories[category][1]) : hall.categories[category][1]);
-const lookOf = (seat) => (free[seat] === 1 && (category === null || hall.category[seat] === category) ? hall.category[seat] : GONE);
-const paint = (look, { gone }) => {
-  if (look === GONE) return { fill: gone, size: 0.4 };
-  const fill = colourOf(look);
-  return { fill, ink: inkOn(fill) };
-};
+export async function choosing(picker, { signal, isEmbedded = false, changed, statusChanged }) {
+  const place = picker.querySelector("#map");
+  const { currency, stage } = place.dataset;
+  const address = (path) => new URL(path, import.meta.url);
+  const hall = await load(address(place.dataset.map));
+  if (signal.aborted) return;
 
-async function begin() {
-  hall = await load(place.dataset.map);
-  free = new Uint8Array(hall.count);
-  [...place.dataset.states].forEach((letter, seat) => (free[seat] = letter === "A" ? 1 : 0));
-  for (const seat of chosen) if (!free[seat]) chosen.delete(seat);
+  const canChoose = picker.matches("form");
+  const prices = numbers(place.dataset.prices);
+  const most = Number(place.dataset.most);
+  const free = Uint8Array.from(place.dataset.states, (letter) => (letter === "A" ? 1 : 0));
+  /** Seats that this visitor has reserved. To others they are taken. */
+  const own = new Set(numbers(place.dataset.own));
+  /** Seats of this visitor, in the order in which they were chosen. */
+  const chosen = new Set(numbers(place.dataset.chosen).filter((seat) => free[seat]));
+  /** Number of seats that are offered side by side. It follows the choice. */
+  let wanted = Math.min(2, most);
+  /** The only category that is shown, or "wheelchair", or null. */
+  let filter = null;
+  /** First seats of the groups that were offered as the best already. */
+  const offered = new Set();
+
+  const isAccessible = (seat) => (hall.marks[seat] & (WHEELCHAIR | COMPANION)) !== 0;
+  const isShown = (seat) => free[seat] === 1 && (filter === null || (filter === "wheelchair" ? isAccessible(seat) : hall.category[seat] === filter));
+  // Wheelchair spaces are offered only to those who ask for them.
+  const isOffered = (seat) => isShown(seat) && !chosen.has(seat) && isAccessible(seat) === (filter === "wheelchair");
+  const amount = (units) => money(major(units, currency), currency);
+  const shortPrice = (category) => price(major(prices[category], currency), currency);
+  const { focus, box } = hall;
+  /** Position of the best seats: at the stage, or at the top of a hall without one. */
+  const front = focus ? { x: focus[0], y: focus[1] } : { x: (box.left + box.right) / 2, y: box.top };
+  const middle = (seats) => {
+    const mean = (of) => seats.reduce((sum, seat) => sum + of[seat], 0) / seats.length;
+    return { x: mean(hall.x), y: mean(hall.y) };
+  };
+
+  // The map.
+
   const canvas = el("canvas", { "aria-hidden": "true" });
   canvas.style.aspectRatio = hall.shape;
-  const words = (seat) => [hall.words(seat), ...hall.marksOf(seat), money(priceOf(seat))].join(" · ");
-  const { element, pointed } = sight(canvas, () => map, words, hint);
-  fill(place, canChoose && quantity(), legend(), element);
-  place.hidden = false;
-  map = new SeatMap(canvas, hall, { lookOf, paint, chosen, stage, canTake: (seat) => canChoose && free[seat] === 1 });
-  map.resize();
-  follow(canvas, map, { tapped, pointed });
-  const section = hall.sections.find(({ name }) => name === place.dataset.section);
-  if (section) map.showSection(section);
+  const seatWords = (seat) => [hall.words(seat), ...hall.marksOf(seat), amount(prices[hall.category[seat]])].join(" · ");
+  const colourOf = (category) => {
+    const [, colour] = hall.categories[category];
+    return isDark ? lit(colour) : colour;
+  };
+  const readsDark = () => luminance(getComputedStyle(picker).getPropertyValue("--card").trim()) < 0.2;
+  let isDark = readsDark();
 
-  // The list does the same for keyboards and screen readers.
-  const list = document.getElementById("seat-list");
-  const details = el("details.list", el("summary", t("Choose from a list")));
-  list.before(details);
-  details.append(list);
-  walkable(list, { hall, boxes, focused: (seat) => {
-    map.marked = seat;
-    map.draw();
-  } });
-  list.addEventListener("change", ({ target }) => {
-    if (target.dataset.place === undefined) return;
-    choose(Number(target.dataset.place), target.checked);
-    tell();
+  /** Returns the number of a section's available seats, and the cheapest category among them. */
+  const summary = ({ from, to }) => {
+    let [left, cheapest] = [0, -1];
+    for (let seat = from; seat < to; seat += 1) {
+      if (!isShown(seat)) continue;
+      left += 1;
+      if (cheapest < 0 || prices[hall.category[seat]] < prices[cheapest]) cheapest = hall.category[seat];
+    }
+    return { left, cheapest };
+  };
+  const sectionWords = (section) => {
+    const { left, cheapest } = summary(section);
+    return [section.name, left > 0 && t("from {0}", shortPrice(cheapest)), t("{0} available", number(left))].filter(Boolean).join(" · ");
+  };
+  // Formatting is slow, and shapes are labelled in every frame.
+  const labels = prices.map((_, category) => shortPrice(category));
+  const hint = el("p.hint", canChoose ? t("Tap the map to pick seats") : "");
+  const { element: frame, pointed } = sight(canvas, () => map, seatWords, hint, sectionWords);
+  const map = new SeatMap(canvas, hall, {
+    chosen,
+    stage,
+    hasOverview: true,
+    canTake: (seat) => canChoose && free[seat] === 1,
+    lookOf: (seat) => (isShown(seat) ? hall.category[seat] : GONE),
+    paint: (look, { gone }) => (look === GONE ? { fill: gone, size: 0.4 } : { fill: colourOf(look), ink: inkOn(colourOf(look)) }),
+    areaWords: (area) => [hall.areas[area][0], labels[hall.areas[area][1]]],
+    sectionLook(section, { line, soft }) {
+      const { left, cheapest } = summary(section);
+      if (left === 0) return { fill: line, ink: soft, price: filter === null ? t("Sold out") : "", isOpen: false };
+      return { fill: colourOf(cheapest), ink: inkOn(colourOf(cheapest)), price: labels[cheapest], isOpen: true };
+    },
   });
-  if (canChoose) {
-    const bar = output.closest(".bar");
-    bar.hidden = false;
-    bar.prepend(word, basket, others);
-    areas.forEach((area) => area.addEventListener("input", tell));
+
+  function tapped(at) {
+    if (map.hasOverviewAt(at.x, at.y)) return map.showAll();
+    const seat = map.seatAt(at);
+    if (seat >= 0) return toggle(seat);
+    const area = map.areaAt(at.x, at.y);
+    if (area >= 0 && canChoose) return areas.add(area);
+    if (map.isNear(false)) return;
+    const there = map.at(at.x, at.y);
+    if (SMALL_SCREEN.matches) screen.open();
+    map.approach(...map.onScreen(...there), at.isFine);
+  }
+
+  // The choice.
+
+  const people = () => chosen.size + areas.chosen().reduce((sum, { quantity }) => sum + quantity, 0);
+  const isFull = () => {
+    if (people() >= most) basket.say(t("You can buy up to {0} at a time.", count(most, "ticket")));
+    return people() >= most;
+  };
+
+  function tell() {
+    if (chosen.size > 0 && chosen.size !== wanted) want(chosen.size);
+    hint.hidden = chosen.size > 0;
+    best.classList.toggle("main", people() === 0);
+    basket?.show([...chosen], areas.chosen());
+    list.draw();
+    goods.draw();
+    map.draw();
+    changed?.({ seats: [...chosen].join("."), areas: areas.chosen().map(({ area, quantity }) => `${area}x${quantity}`).join(".") });
+  }
+
+  function toggle(seat) {
+    basket.say();
+    if (!chosen.delete(seat) && !isFull()) chosen.add(seat);
     tell();
   }
-  watch();
-}
 
-begin();
+  /** Adds seats to the choice, and brings them into view. */
+  function take(seats) {
+    for (const seat of seats) if (free[seat]) chosen.add(seat);
+    basket.say();
+    if (!map.isWhole) map.showSeats([...chosen]);
+    tell();
+  }
+
+  function takeOnly(seats) {
+    chosen.clear();
+    take(seats);
+  }
+
+  function takeBest() {
+    const fits = (seat) => isShown(seat) && isAccessible(seat) === (filter === "wheelchair");
+    let seats = hall.together(wanted, isOffered, front, { skip: offered });
+    if (!seats) {
+      offered.clear();
+      seats = hall.together(wanted, fits, front);
+    }
+    if (!seats) return basket.say(t("We can't find {0} together. Try fewer, or pick them one by one.", count(wanted, "seat")));
+    offered.add(seats[0]);
+    takeOnly(seats);
+    best.textContent = t("Other seats");
+  }
+
+  /** Removes chosen seats that somebody else took, and offers the nearest ones instead. */
+  function lose(seats) {
+    for (const seat of seats) chosen.delete(seat);
+    const instead = hall.together(seats.length, isOffered, middle(seats));
+    basket.say(
+      t(seats.length > 1 ? "Sorry, these have just gone: {0}." : "Sorry, this has just gone: {0}.", hall.allWords(seats)),
+      instead ? el("button", { type: "button", onclick: () => take(instead) }, t("Take {0}", hall.words(...instead))) : ` ${t("Pick others on the map.")}`,
+    );
+  }
+
+  // The counter shows the number of chosen seats, and changes it.
+
+  const counter = el("output", { "aria-live": "polite" });
+  const best = el("button", { type: "button", onclick: takeBest });
+
+  function want(seats) {
+    wanted = Math.min(Math.max(seats, 1), most);
+    counter.textContent = count(wanted, "seat");
+    best.textContent = wanted === 1 ? t("Best seat") : t("Best seats");
+    offered.clear();
+  }
+
+  function oneMore() {
+    if (chosen.size === 0) want(wanted + 1);
+    else if (!isFull()) {
+      const last = [...chosen].at(-1);
+      const fits = (seat) => isOffered(seat) && hall.category[seat] === hall.category[last];
+      const inRow = (seat) => fits(seat) && hall.rowOf[seat] === hall.rowOf[last];
+      const next = [inRow, fits, isOffered].map((rule) => hall.nearest(hall.x[last], hall.y[last], Infinity, rule)).find((seat) => seat >= 0);
+      if (next === undefined) return basket.say(t("No more seats are available."));
+      take([next]);
+    }
+    tell();
+  }
+
+  function oneFewer() {
+    if (chosen.size === 0) want(wanted - 1);
+    chosen.delete([...chosen].at(-1));
+    basket.say();
+    tell();
+  }
+
+  const step = (sign, label, onclick) => el("button", { type: "button", "aria-label": label, onclick }, sign);
+  const many = el("div.many", el("div.step", { role: "group", "aria-label": t("How many?") }, step("−", t("One fewer"), oneFewer), counter, step("+", t("One more"), oneMore)), best);
+
+  // The parts around the map.
+
+  const basket = canChoose ? cart(picker, { hall, prices, amount, addsUp: "addsUp" in place.dataset, quote: address(place.dataset.quote), remove: toggle }) : null;
+  const areas = standing(picker, { hall, isFull, changed: tell });
+  const goods = offers(picker, {
+    hall,
+    chosen,
+    colourOf,
+    take: canChoose && takeOnly,
+    wanted: () => wanted,
+    find: (category) => hall.together(wanted, (seat) => free[seat] === 1 && hall.category[seat] === category && !isAccessible(seat), front),
+  });
+  const key = legend({
+    hall,
+    prices,
+    labels,
+    colourOf,
+    filtered(now) {
+      filter = now;
+      want(wanted);
+      map.repaint();
+    },
+  });
+  const list = seatList({
+    hall,
+    free,
+    chosen,
+    colourOf,
+    seatWords,
+    sectionWords,
+    toggle: canChoose && toggle,
+    section: place.dataset.section,
+    focused(seat) {
+      map.marked = seat;
+      map.draw();
+    },
+  });
+  const screen = fullScreen(picker, place, map);
+  matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
+    isDark = readsDark();
+    for (const part of [key, goods, list]) part.recolour();
+  }, { signal });
+
+  picker.querySelector("#seat-list")?.remove();
+  if (hall.count > 0) {
+    frame.querySelector(".tools").append(screen.button);
+    fill(place, key.element, frame);
+    place.hidden = false;
+    place.after(list.element);
+    if (canChoose) picker.prepend(many);
+    map.resize();
+    follow(canvas, map, { tapped, pointed, wheelZooms: () => !isEmbedded || screen.isOpen() });
+    // A map that was pinched on a small screen needs all of it, or it would stand in the way of scrolling.
+    canvas.addEventListener("touchend", ({ touches }) => touches.length === 0 && !map.isWhole && SMALL_SCREEN.matches && screen.open());
+    const section = hall.sections.find(({ name }) => name === place.dataset.section);
+    if (section && !SMALL_SCREEN.matches) map.showSection(section);
+  }
+  picker.classList.add("ready");
+  want(wanted);
+  tell();
+
+  // Live changes.
+
+  watch(address(place.dataset.live), { signal, element: isEmbedded && picker }, ({ seats, areas: left, status }) => {
+    // Seats that are taken while the form is on its way may be this visitor's own.
+    if (picker.hasAttribute("aria-busy")) return;
+    const moved = [];
+    for (const [seat, letter] of seats) {
+      if (letter !== "R") own.delete(seat);
+      const isFree = letter === "A" || own.has(seat) ? 1 : 0;
+      if (free[seat] === isFree) continue;
+      free[seat] = isFree;
+      map.changed(seat);
+      moved.push(seat);
+    }
+    const lost = moved.filter((seat) => chosen.has(seat) && !free[seat]);
+    if (lost.length > 0) lose(lost);
+    goods.changed(moved, free);
+    if (areas.changed(left) || moved.length > 0) tell();
+    if (status && status !== place.dataset.status) statusChanged?.(status);
+  });
+}

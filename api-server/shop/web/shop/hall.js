@@ -1,4 +1,4 @@
-// Decodes the shop's compact format of a hall (`src/hall.rs`), which loads fast on phones.
+// Loads a hall in the shop's compact format (`src/hall.rs`), which is fast on phones, and follows its seats.
 
 import { Places } from "../shared/places.js";
 
@@ -22,4 +22,38 @@ export async function load(url) {
   if (!response.ok) throw new Error(`the map can't be read: ${response.status}`);
   const { sections, ...others } = await response.json();
   return new Places({ ...others, sections: sections.map(({ name, rows }) => ({ name, rows: rows.map(row) })) });
+}
+
+/**
+ * Calls `changed({ seats, areas, status })` for each live change, with `seats` as pairs of index and letter. Browsers
+ * allow few connections to one server, so there is none while the page is hidden, or `element` is out of view.
+ */
+export function watch(url, { signal, element }, changed) {
+  let stream = null;
+  let isInView = true;
+  const take = ({ data }) => {
+    const { seats, areas = [], status } = JSON.parse(data);
+    changed({ seats: typeof seats === "string" ? [...seats].map((letter, seat) => [seat, letter]) : seats, areas, status });
+  };
+  // The browser restores a broken connection by itself, and reports the last event that it got.
+  const look = () => {
+    if (document.hidden || !isInView || signal.aborted) {
+      stream?.close();
+      stream = null;
+    } else if (!stream) {
+      stream = new EventSource(url);
+      for (const kind of ["state", "change"]) stream.addEventListener(kind, take);
+    }
+  };
+  const observer = new IntersectionObserver((entries) => {
+    isInView = entries.at(-1).isIntersecting;
+    look();
+  });
+  if (element) observer.observe(element);
+  document.addEventListener("visibilitychange", look, { signal });
+  signal.addEventListener("abort", () => {
+    observer.disconnect();
+    look();
+  });
+  look();
 }

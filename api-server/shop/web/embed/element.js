@@ -1,0 +1,155 @@
+// The element <rowlock-event>: an event's live seat map on another website (`src/embed.rs`).
+//
+// It shows what the server renders, in a shadow root, and runs the scripts of the event's page on it. No request has
+// cookies. Until the map is there, and if it can't be loaded, the element's own content stays in view.
+
+const NAME = "rowlock-event";
+const STYLES = ["../shared/rowlock.css", "../shop/shop.css", "../shop/event.css", "./embed.css"];
+/** Longest wait before an opened sale is loaded, so that all who wait don't ask at once. */
+const SPREAD_MS = 5_000;
+const DARK = { light: "not all", dark: "all", auto: "(prefers-color-scheme: dark)" };
+
+const address = (path) => new URL(path, import.meta.url).href;
+const ask = (path, options) => fetch(address(path), { credentials: "omit", ...options });
+
+let styles = null;
+
+/** Returns the shop's styles for a shadow root: independent of the website's font size, and light or dark as asked. */
+async function sheetOf(theme, brand) {
+  styles ??= Promise.all(STYLES.map(async (path) => (await ask(path)).text()));
+  const text = [...(await styles), brand]
+    .join("\n")
+    .replaceAll(":root", ":host")
+    .replaceAll("(prefers-color-scheme: dark)", DARK[theme])
+    .replace(/(\d*\.?\d+)rem\b/g, (_, size) => `${size * 16}px`);
+  const sheet = new CSSStyleSheet();
+  sheet.replaceSync(`${text}\n.embed { color-scheme: ${theme === "auto" ? "light dark" : theme}; }`);
+  return sheet;
+}
+
+/** Reads, or with a `token` writes, the reservation that this tab last made for an event. Storage may be forbidden. */
+function reservation(event, token) {
+  try {
+    if (token) sessionStorage.setItem(`rowlock.${event}`, token);
+    return sessionStorage.getItem(`rowlock.${event}`);
+  } catch {
+    return null;
+  }
+}
+
+class RowlockEvent extends HTMLElement {
+  static observedAttributes = ["event", "theme"];
+  /** Language of the first element, which `texts.js` reads. */
+  static language = null;
+
+  #root = this.attachShadow({ mode: "open" });
+  #shown = null;
+
+  connectedCallback() {
+    RowlockEvent.language ??= this.closest("[lang]")?.lang.toLowerCase() ?? "";
+    if (!this.#root.firstChild) this.#root.append(document.createElement("slot"));
+    this.#show();
+  }
+
+  disconnectedCallback() {
+    this.#shown.abort();
+    this.#shown = null;
+  }
+
+  attributeChangedCallback() {
+    if (this.#shown) this.#show();
+  }
+
+  /** Loads and shows the event. `refusal` is a message to show with it. */
+  async #show(choice = {}, refusal = "") {
+    this.#shown?.abort();
+    this.#shown = new AbortController();
+    const { signal } = this.#shown;
+    // A page that the browser has kept doesn't know of the reservation that was made from it.
+    addEventListener("pageshow", ({ persisted }) => persisted && this.#show(), { signal });
+    try {
+      await this.#load(choice, refusal, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      console.warn(`<${NAME}>: ${error.message}`);
+      styles = null;
+      await this.#fail(signal);
+    }
+  }
+
+  async #load(choice, refusal, signal) {
+    const event = (this.getAttribute("event") ?? "").trim();
+    const scripts = import("../shop/choosing.js");
+    const [{ language, t }, { el }] = await Promise.all([import("../shared/texts.js"), import("../shared/dom.js")]);
+    const token = reservation(event);
+    const headers = { "accept-language": language, ...(token && { authorization: `Bearer ${token}` }) };
+    const path = `/events/${encodeURIComponent(event || "-")}/embed`;
+    const answer = await ask(`${path}?${new URLSearchParams(choice)}`, { headers, signal });
+    // The server answers for a draft as for an event that doesn't exist.
+    if (answer.status === 404) console.warn(`<${NAME}>: the event "${event}" is not published, or its id is wrong`);
+    else if (!answer.ok) throw new Error(`the shop answered ${answer.status}`);
+    const content = answer.ok
+      ? new DOMParser().parseFromString(await answer.text(), "text/html").querySelector(".embed")
+      : el("div.embed", el("p.notice", t("Tickets aren't on sale yet. Please come back later.")));
+    for (const name of ["href", "src", "action"]) {
+      for (const it of content.querySelectorAll(`[${name}]`)) it.setAttribute(name, address(it.getAttribute(name)));
+    }
+    const theme = this.getAttribute("theme");
+    const [sheet, { choosing }] = await Promise.all([sheetOf(Object.hasOwn(DARK, theme) ? theme : "light", content.dataset.colours ?? ""), scripts]);
+    signal.throwIfAborted();
+    content.lang = language;
+    this.#root.adoptedStyleSheets = [sheet];
+    this.#root.replaceChildren(content);
+    content.querySelector(".dates")?.addEventListener("click", (click) => this.#changeDate(click));
+
+    const picker = content.querySelector(".picker");
+    if (!picker) return;
+    let now = choice;
+    picker.addEventListener("submit", async (submit) => {
+      if (submit.target !== picker) return;
+      submit.preventDefault();
+      if (picker.hasAttribute("aria-busy")) return;
+      picker.setAttribute("aria-busy", "true");
+      const body = new URLSearchParams(new FormData(picker));
+      const held = await ask(path, { method: "POST", headers, body }).then((it) => it.json()).catch(() => ({}));
+      if (held.token) reservation(event, held.token);
+      if (held.next) location.assign(address(held.next));
+      else if (held.message) this.#show({ ...now, code: body.get("code") ?? "" }, held.message);
+      else {
+        // The same form can be sent again: it makes no second reservation.
+        picker.removeAttribute("aria-busy");
+        picker.querySelector(".word").textContent = t("We can't reach the shop right now. Please try again.");
+      }
+    });
+    let opening = null;
+    const statusChanged = (status) => {
+      if (status === "ON_SALE" && !picker.matches("form")) opening ??= setTimeout(() => signal.aborted || this.#show(), Math.random() * SPREAD_MS);
+    };
+    await choosing(picker, { signal, isEmbedded: true, changed: (it) => (now = it), statusChanged });
+    if (!refusal) return;
+    const word = picker.querySelector(".word");
+    if (word) word.textContent = refusal;
+    else picker.before(el("p.notice.warn", { role: "alert" }, refusal));
+  }
+
+  /** Shows another date of the run in place. */
+  #changeDate(click) {
+    const link = click.target.closest("a");
+    if (!link || click.ctrlKey || click.metaKey || click.shiftKey) return;
+    click.preventDefault();
+    this.setAttribute("event", link.pathname.split("/").at(-1));
+  }
+
+  /** Shows the element's own content, or else a link to the event in the shop. */
+  async #fail(signal) {
+    const texts = await import("../shared/texts.js").catch(() => null);
+    if (signal.aborted) return;
+    const href = address(`/events/${encodeURIComponent(this.getAttribute("event"))}`);
+    const slot = document.createElement("slot");
+    slot.append(Object.assign(document.createElement("a"), { href, textContent: texts?.t("Tickets") ?? "Tickets" }));
+    this.#root.adoptedStyleSheets = [];
+    this.#root.replaceChildren(slot);
+  }
+}
+
+if (!customElements.get(NAME)) customElements.define(NAME, RowlockEvent);

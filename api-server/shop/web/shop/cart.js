@@ -1,0 +1,74 @@
+// The cart beside the map: the chosen places, their full price, and messages about them.
+
+import { el, fill } from "../shared/dom.js";
+import { count, money } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+
+/**
+ * `prices` are those of single tickets, in minor units. Unless an order's price `addsUp` from them, the total comes from
+ * the address `quote`.
+ */
+export function cart(form, { hall, prices, amount, addsUp, quote, remove }) {
+  const bar = form.querySelector(".bar");
+  const output = bar.querySelector("output");
+  const field = el("input", { type: "hidden", name: "seats" });
+  const lines = el("ul.plain.basket", { "aria-label": t("Chosen seats") });
+  const word = el("p.word", { role: "status" });
+  const total = el("strong");
+  /** Totals by the categories of their tickets. */
+  const quotes = new Map();
+  let asked = "";
+  let shown = null;
+  bar.hidden = false;
+  bar.before(lines);
+  bar.prepend(word, field);
+
+  async function showTotal(categories) {
+    const sum = amount(categories.reduce((sum, category) => sum + prices[category], 0));
+    const query = new URLSearchParams(categories.sort().map((category) => ["category", hall.categories[category][0]])).toString();
+    asked = query;
+    total.textContent = addsUp || categories.length === 1 ? sum : (quotes.get(query) ?? "…");
+    if (total.textContent !== "…") return;
+    const found = await fetch(`${quote}?${query}`).then((answer) => (answer.ok ? answer.json() : null)).catch(() => null);
+    if (found) quotes.set(query, money(found.totalAmount, found.currency));
+    if (asked === query) total.textContent = quotes.get(query) ?? t("about {0}", sum);
+  }
+
+  function line(seat) {
+    const marks = hall.marksOf(seat);
+    const onclick = () => {
+      remove(seat);
+      // The button is gone, and the focus would be lost with it.
+      (lines.querySelector("button") ?? form.querySelector(".many > button")).focus({ preventScroll: true });
+    };
+    return el(
+      "li",
+      el("span", hall.words(seat), marks.length > 0 && el("strong", ` (${marks.join(", ")})`)),
+      addsUp && el("span.number", amount(prices[hall.category[seat]])),
+      el("button", { type: "button", "aria-label": t("Remove {0}", hall.words(seat)), onclick }, "×"),
+    );
+  }
+
+  return {
+    say: (...text) => fill(word, ...text),
+    /** `standing` has an `area` and a `quantity` for each chosen area. */
+    show(seats, standing) {
+      // Other people's purchases must not rebuild the buttons, or make a screen reader repeat the total.
+      const now = JSON.stringify([seats, standing]);
+      if (now === shown) return;
+      shown = now;
+      const categories = [...seats.map((seat) => hall.category[seat]), ...standing.flatMap(({ area, quantity }) => Array(quantity).fill(hall.areas[area][1]))];
+      field.value = seats.join(".");
+      fill(lines, seats.map(line));
+      bar.classList.toggle("bare", categories.length === 0);
+      if (categories.length === 0) {
+        fill(output, hall.count > 0 ? t("Pick seats on the map, or let us find the best.") : t("How many tickets would you like?"));
+        return;
+      }
+      const marks = new Set(seats.flatMap((seat) => hall.marksOf(seat)));
+      const where = [...marks, hall.allWords(seats), ...standing.map(({ area, quantity }) => `${hall.areas[area][0]} × ${quantity}`)];
+      fill(output, el("span.nowrap", total, ` · ${count(categories.length, "ticket")}`), " ", el("span.where", where.filter(Boolean).join("; ")));
+      showTotal(categories);
+    },
+  };
+}

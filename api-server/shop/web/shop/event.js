@@ -1,0 +1,26 @@
+// The script of an event's page. Without it, or if the map can't be loaded, the page has the seats as check boxes.
+
+import { choosing } from "./choosing.js";
+
+/** Adds the choice to the sign-in links, so that it is restored after signing in. */
+function keepForSignIn(choice) {
+  for (const link of document.querySelectorAll("a[href*='next=%2Fevents']")) {
+    const there = new URL(link.href);
+    const next = new URL(there.searchParams.get("next"), location.origin);
+    for (const [name, value] of Object.entries(choice)) {
+      if (value) next.searchParams.set(name, value);
+      else next.searchParams.delete(name);
+    }
+    there.searchParams.set("next", next.pathname + next.search);
+    link.href = there;
+  }
+}
+
+const picker = document.querySelector(".picker");
+picker.addEventListener("submit", () => picker.setAttribute("aria-busy", "true"));
+// A page that the browser has kept doesn't know of the reservation that was made from it.
+addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
+choosing(picker, { signal: new AbortController().signal, changed: keepForSignIn }).catch((error) => {
+  picker.classList.add("failed");
+  throw error;
+});
