@@ -13,8 +13,8 @@ use crate::app::App;
 use crate::auth::orders;
 use crate::guest_holds::{Claim, longest_life};
 use crate::http::Caller;
-use crate::risk_checks;
 use crate::tokens::Role;
+use crate::{language, risk_checks};
 
 /// Timeout of `rules_best_effort`.
 const OPTIONAL_READ_TIME_MAX: Duration = Duration::from_millis(250);
@@ -62,12 +62,14 @@ pub async fn require_eligible(app: &App, caller: &Caller, event: EventId) -> Res
     Ok(())
 }
 
-/// Prepares the payment of the caller's hold, so that the cluster can count it by an email address.
+/// Prepares the payment of the caller's hold, so that the cluster can count it by an email address, and its emails
+/// are in the buyer's language.
 pub async fn before_purchase(app: &App, caller: &Caller, booking: &Booking) -> Result<(), Problem> {
     if booking.state != BookingState::Held {
         return Ok(());
     }
     let event = app.events.get(&app.inventory, booking.event).await?;
+    Box::pin(language::note_purchase(app, &event, booking)).await;
     if let Some(email) = orders::buyer_email(booking) {
         return match caller.is_guest() {
             true => orders::check_purchase_limit(app, email, &event, booking).await,

@@ -13,6 +13,7 @@
 //!   has accepted another, so that it holds up nothing.
 //! - This process stops: the queue is loaded from its directory at the next start. Without a directory it is lost.
 //! - The reply that accepts an email is lost: the retry has the same Message-ID.
+//! - The queue grows: further emails are kept as text alone, which links to the tickets, so that many more fit.
 //! - The queue is full: new emails are refused. Organisers' messages can't fill it, or take all connections.
 
 use std::collections::HashMap;
@@ -36,7 +37,9 @@ use crate::metrics::EmailMetrics;
 /// Size of the queue, and the part of it up to which organisers' messages are admitted.
 const BYTES_MAX: usize = 64 << 20;
 const MESSAGE_BYTES_MAX: usize = 48 << 20;
-/// Size of an email without its text: the headers, and the task that retries it.
+/// Size of the queue up to which emails keep their HTML and attachments.
+const ATTACHMENT_BYTES_MAX: usize = 16 << 20;
+/// Size of an email without its content: the headers, and the task that retries it.
 const OVERHEAD_BYTES: usize = 1 << 10;
 /// Limits of concurrent attempts. Together they leave some of the mailer's connections to new emails.
 const RETRIES_MAX: usize = 3;
@@ -75,8 +78,8 @@ struct Entry {
 }
 
 impl Entry {
-    const fn bytes(&self) -> usize {
-        OVERHEAD_BYTES + self.email.text.len()
+    fn bytes(&self) -> usize {
+        OVERHEAD_BYTES + self.email.content_bytes()
     }
 }
 
@@ -246,6 +249,9 @@ impl EmailQueue {
         tried: Option<oneshot::Sender<()>>,
     ) -> bool {
         email.dedup_key.get_or_insert_with(unique_name);
+        if self.bytes.load(Ordering::Relaxed) + email.content_bytes() > ATTACHMENT_BYTES_MAX {
+            email = email.into_text_only();
+        }
         let entry = Entry { email, priority, queued_ms: time::now_ms() };
         let bytes_max = if priority == Priority::Bulk { MESSAGE_BYTES_MAX } else { BYTES_MAX };
         if self.bytes.load(Ordering::Relaxed) + entry.bytes() > bytes_max {

@@ -1,21 +1,29 @@
-//! Chooses the language of emails and printed tickets for an event.
+//! Chooses the language of emails and printed tickets: that of the purchase, or else the organisation's.
 
 use std::time::Duration;
 
 use api_base::i18n::Language;
-use rowlock_client::types::Event;
+use rowlock_client::attributes::AttributePatch;
+use rowlock_client::types::{Booking, Event};
+use tokio::time::timeout;
 
 use crate::app::App;
 
-/// Timeout for reading the language that an organisation has chosen, after which emails and tickets use the fallback.
+/// Timeout for reading or storing a language, after which emails and tickets use the fallback.
 const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
+/// Attribute of a booking with the language of its purchase. Most bookings lack it, since they have the fallback.
+const KEY: &str = "language";
 
 /// Returns the language that the event's organisation has chosen. Returns `None` if it has chosen none, or can't be
 /// read now.
 async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
     let asked = app.members.get(&app.inventory, event.spec.organisation?);
-    let found = tokio::time::timeout(CHOICE_TIME_MAX, asked).await;
+    let found = timeout(CHOICE_TIME_MAX, asked).await;
     Language::parse(&found.ok()?.ok()??.language)
+}
+
+async fn purchase_language(app: &App, booking: &Booking) -> Option<Language> {
+    Language::parse(app.attributes_or_empty(booking.id).await.get(KEY)?)
 }
 
 /// Returns the language of emails about an event, whose recipients' language is unknown.
@@ -23,7 +31,43 @@ pub async fn email_language(app: &App, event: &Event) -> Language {
     chosen_language(app, event).await.unwrap_or_else(|| Language::of_venue(event))
 }
 
-/// Returns the language of printed tickets: the organisation's choice, or else the language of the current request.
-pub async fn print_language(app: &App, event: &Event) -> Language {
-    chosen_language(app, event).await.unwrap_or_else(Language::current)
+/// Returns the language of emails and SMS about an order.
+pub async fn order_language(app: &App, event: &Event, booking: &Booking) -> Language {
+    match purchase_language(app, booking).await {
+        Some(language) => language,
+        None => email_language(app, event).await,
+    }
+}
+
+/// Returns the language of downloaded tickets. It is the current request's if neither the purchase nor the organisation
+/// has one.
+pub async fn print_language(app: &App, event: &Event, booking: &Booking) -> Language {
+    match purchase_language(app, booking).await {
+        Some(language) => language,
+        None => chosen_language(app, event).await.unwrap_or_else(Language::current),
+    }
+}
+
+/// Stores the language of the current request with a hold that is about to be paid. That takes a log entry, so it is
+/// skipped where the fallback gives the same.
+pub(crate) async fn note_purchase(app: &App, event: &Event, booking: &Booking) {
+    let Some(language) = Language::asked_for() else { return };
+    // An earlier attempt may have stored another language.
+    if booking.attempt > 0 || language != email_language(app, event).await {
+        store(app, booking, language).await;
+    }
+}
+
+/// Gives an order the language of the one that it replaces. Call it before the sale.
+pub async fn carry_over(app: &App, old: &Booking, new: &Booking) {
+    if let Some(language) = purchase_language(app, old).await {
+        store(app, new, language).await;
+    }
+}
+
+/// A sale must not fail for its language, so errors are ignored. Cluster version 1 refuses the command.
+async fn store(app: &App, booking: &Booking, language: Language) {
+    let patch = AttributePatch::default().set(KEY, language.tag());
+    let stored = Box::pin(app.set_attributes(booking.id, patch, booking.user));
+    drop(timeout(CHOICE_TIME_MAX, stored).await);
 }

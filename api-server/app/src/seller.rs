@@ -1,4 +1,4 @@
-//! The seller of an event, as shown at checkout with the terms of sale, and on tickets.
+//! The seller of an event, as shown at checkout with the terms of sale, on tickets and in emails.
 
 use api_base::i18n::t;
 use maud::{Markup, html};
@@ -10,6 +10,8 @@ use crate::app::App;
 #[derive(Clone, Debug, Default)]
 pub struct Seller {
     name: String,
+    /// Postal address, on one line.
+    address: String,
     email: String,
     terms_url: String,
 }
@@ -24,9 +26,13 @@ impl Seller {
                 let legal = &organisation.legal;
                 let name =
                     if legal.name.is_empty() { &organisation.name } else { &legal.name }.clone();
-                Self { name, email: legal.email.clone(), terms_url: legal.terms_url.clone() }
+                let (email, terms_url) = (legal.email.clone(), legal.terms_url.clone());
+                Self { name, address: one_line(&legal.address), email, terms_url }
             }
-            None => Self { name: app.seller.lines().next()?.trim().to_owned(), ..Self::default() },
+            None => {
+                let (name, rest) = app.seller.split_once('\n').unwrap_or((&app.seller, ""));
+                Self { name: name.trim().to_owned(), address: one_line(rest), ..Self::default() }
+            }
         };
         Some(seller).filter(|seller| !seller.name.is_empty())
     }
@@ -34,6 +40,25 @@ impl Seller {
     /// Returns the line that names the seller, such as `Sold by Quay Theatre Ltd.`
     pub fn name(&self) -> String {
         t!("Sold by {0}", self.name)
+    }
+
+    pub fn legal_name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the line that names the seller, and those with the postal and the email address.
+    pub fn lines(&self) -> Vec<String> {
+        let lines = [self.name(), self.address.clone(), self.email.clone()];
+        lines.into_iter().filter(|line| !line.is_empty()).collect()
+    }
+
+    pub fn terms_url(&self) -> Option<&str> {
+        Some(self.terms_url.as_str()).filter(|url| !url.is_empty())
+    }
+
+    /// Returns the address of the terms as a line to print.
+    pub fn terms_line(&self) -> Option<String> {
+        Some(format!("{}: {}", t!("Terms of sale"), self.terms_url()?))
     }
 
     /// Links to the terms and to an address for questions, if there are any.
@@ -49,4 +74,10 @@ impl Seller {
             }
         }
     }
+}
+
+/// Joins the lines of a postal address with commas.
+pub fn one_line(address: &str) -> String {
+    let lines = address.lines().map(|line| line.trim().trim_end_matches(','));
+    lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join(", ")
 }

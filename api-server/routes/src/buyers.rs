@@ -8,7 +8,7 @@ use api_app::auth::{emails, orders};
 use api_app::email_budget::BookingEmail;
 use api_app::http::rate_limit::{self, Policy};
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
-use api_app::personal_data;
+use api_app::{notify, personal_data};
 use api_base::problem::Problem;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -232,19 +232,20 @@ async fn follow_change(
     let is_sold = after.state == BookingState::Confirmed;
     if old != new {
         report_change(app, caller, before, after);
-        if is_sold {
-            emails::send_booking_link(app, after);
-        }
     }
     let shard = app.inventory.shard_of(after.id.slot());
     // From version 2 on, the cluster replaces the codes together with the address.
     let needs_codes = is_sold
         && old.zip(new).is_some_and(|(old, new)| old != new)
         && app.inventory.cluster_version(shard).await? == ClusterVersion::V1;
-    if needs_codes {
-        let tickets = new_codes::tickets_of(after, after.user);
-        new_codes::raise_versions(app, after, after.user, &tickets, key::request_key()).await?;
+    let tickets = if needs_codes { new_codes::tickets_of(after, after.user) } else { Vec::new() };
+    let raised =
+        new_codes::raise_versions(app, after, after.user, &tickets, key::request_key()).await;
+    if is_sold && new.is_some() && old != new {
+        // The email comes after the new codes, which it carries. If it fails, the seller can send the tickets again.
+        drop(notify::send_tickets(app, after.id));
     }
+    raised?;
     if is_sold && new.is_some() {
         // List the booking under its buyer's address even if the address is unchanged: this may be
         // a retry of a request that failed at this step.
@@ -269,7 +270,7 @@ fn report_change(app: &App, caller: &Caller, before: &Order, after: &Booking) {
 
 /// Send the tickets of a booking again.
 ///
-/// Sends the buyer a link to the tickets. The caller doesn't need to know the address. Sellers can do this five
+/// Emails the buyer the tickets that they hold. The caller doesn't need to know the address. Sellers can do this five
 /// times a day for a booking, within their organisation's budget of emails.
 #[utoipa::path(post, path = "/bookings/{bookingId}/resend", tag = "bookings", security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference")),
@@ -292,7 +293,7 @@ pub(crate) async fn resend(
         let to = orders::buyer_email(&found.value).unwrap_or(&user);
         rate_limit::check_account(&app.limiter, Policy::MailAccount, to)?;
     }
-    emails::send_tickets(&app, &found.value, is_staff).await?;
+    notify::send_tickets_again(&app, &found.value, is_staff).await?;
     Ok(StatusCode::ACCEPTED)
 }
 

@@ -69,6 +69,7 @@ mod taxes;
 mod terms;
 pub mod three_d_secure;
 pub mod ticket_downloads;
+pub mod ticket_links;
 mod ticket_types;
 pub mod tickets;
 pub mod transfers;

@@ -12,14 +12,16 @@ use std::collections::BTreeMap;
 use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::auth::emails::require_mailer;
-use api_app::auth::orders;
+use api_app::auth::{orders, ticket_links};
+use api_app::brand::Brand;
+use api_app::email_body::with_html;
 use api_app::email_queue::Priority;
-use api_app::find;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::language::email_language;
+use api_app::{find, friends};
 use api_base::email::Email;
 use api_base::i18n::{Language, t};
-use api_base::places::{places, ticket_item};
+use api_base::places::places;
 use api_base::problem::Problem;
 use api_base::time;
 use axum::extract::State;
@@ -154,6 +156,7 @@ struct Mailing<'a> {
     message: &'a NewMessage,
     event: &'a Event,
     author: Author,
+    brand: Brand,
     language: Language,
 }
 
@@ -197,7 +200,9 @@ impl Mailing<'_> {
                 reply_to: self.author.reply_to.clone(),
                 subject: subject.to_owned(),
                 text: self.text(&link),
+                ..Email::default()
             };
+            let email = self.language.sync_scope(|| with_html(email, &self.brand, &app.public_url));
             app.email_queue.submit(email, Priority::Bulk)
         });
         try_join_all(emails).await?;
@@ -213,7 +218,7 @@ type Recipients = BTreeMap<String, String>;
 
 async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> {
     match app.inventory.user(user).await {
-        Ok(found) => Ok(Some(found.value.user.email)),
+        Ok(found) => Ok(Some(friends::address(&found.value.user).to_owned())),
         // Users of an external identity provider have no stored address.
         Err(Error::Refused(_)) => Ok(None),
         Err(error) => Err(error.into()),
@@ -228,6 +233,7 @@ async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipient
         return Ok(recipients);
     }
     let is_desk = app.inventory.order(booking.id).await?.value.desk;
+    let mut by_address: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for place in places(booking) {
         let holder = place.holder(booking);
         let is_buyer = holder == booking.user;
@@ -239,14 +245,13 @@ async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipient
         if is_buyer && is_desk {
             continue;
         }
-        let page = if is_buyer {
-            format!("bookings/{}", booking.id)
-        } else {
-            format!("tickets/{}", booking.id.ticket(ticket_item(place.number)))
-        };
         if let Some(address) = address_of(app, holder).await? {
-            recipients.entry(address).or_insert_with(|| format!("{}/{page}", app.public_url));
+            by_address.entry(address).or_default().push(place);
         }
+    }
+    for (address, held) in by_address {
+        let token = ticket_links::token(app, booking.id, &held);
+        recipients.entry(address).or_insert_with(|| format!("{}/t/{token}", app.public_url));
     }
     Ok(recipients)
 }
@@ -286,7 +291,8 @@ pub(crate) async fn send(
     let (app, all, slot) = (&app, page.bookings.len(), message.slot());
     let (author, language) =
         (Author::of(app, event, &caller).await?, email_language(app, event).await);
-    let mailing = &Mailing { message, event, author, language };
+    let brand = app.brand(event.spec.organisation).await;
+    let mailing = &Mailing { message, event, author, brand, language };
     let reads = stream::iter(page.bookings).map(|booking| async move {
         recipients(app, &booking, slot).await.map(|recipients| (booking.id, recipients))
     });

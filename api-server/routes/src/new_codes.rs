@@ -4,6 +4,7 @@ use api_app::app::App;
 use api_app::http::idempotency::Request;
 use api_app::http::rate_limit::{self, Policy};
 use api_app::http::{Caller, IdempotencyKey, Path};
+use api_app::tickets::places_held_by;
 use api_app::{access, find};
 use api_base::places::ticket_item;
 use api_base::problem::Problem;
@@ -15,7 +16,6 @@ use rowlock_proto::ErrorCode;
 
 use crate::booking_view::{BookingView, order_response};
 use crate::endpoint::endpoints;
-use crate::ticket_downloads::places_held_by;
 
 endpoints![create];
 

@@ -129,5 +129,6 @@ pub async fn pdf_download(
     let issued = all.iter().find(|issued| issued.subject == subject).ok_or_else(|| {
         Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund or payment")
     })?;
-    Ok(attachment("application/pdf", &format!("{}.pdf", issued.number), issued.pdf()))
+    let pdf = Box::pin(issued.pdf(app, found.value.event)).await?;
+    Ok(attachment("application/pdf", &format!("{}.pdf", issued.number), pdf))
 }

@@ -50,6 +50,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::terms::RESOURCE,
     crate::three_d_secure::RESOURCE,
     crate::ticket_downloads::RESOURCE,
+    crate::ticket_links::RESOURCE,
     crate::ticket_types::RESOURCE,
     crate::tickets::RESOURCE,
     crate::transfers::RESOURCE,

@@ -5,17 +5,16 @@ use std::time::Duration;
 use api_app::app::App;
 use api_app::http::{Caller, Path, reply};
 use api_app::language::print_language;
-use api_app::layout::{Layout, SeatLabel};
 use api_app::seller::Seller;
+use api_app::tickets::{Printer, places_held_by};
 use api_app::{access, find};
 use api_base::i18n::{Language, t};
-use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item};
+use api_base::places::{BookedPlace, places};
 use api_base::problem::Problem;
 use api_base::query::Query;
-use api_base::ticket_days::{DaysByType, TicketDays};
+use api_base::ticket_days::DaysByType;
 use api_base::time;
-use api_documents::tickets::calendar::{self, Entry};
-use api_documents::tickets::pdf::{self, PageSize};
+use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
 use api_documents::tickets::wallet::PassDetails;
 use api_documents::tickets::{self, RenderError, apple};
@@ -24,12 +23,12 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
 use rowlock_client::Answered;
-use rowlock_client::types::{Booking, BookingState, Event, EventState, TicketId, UserId};
+use rowlock_client::types::{Booking, Event, EventState, TicketId, UserId};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::endpoint::endpoints;
-use crate::tickets::{TicketView, code_payload, is_void, require_valid_ticket, ticket_view};
+use crate::tickets::{TicketView, require_valid_ticket, ticket_view};
 use crate::values;
 
 endpoints![download_ticket, download_booking];
@@ -62,31 +61,18 @@ pub(crate) async fn download_ticket(
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let (Answered { value: booking, .. }, holder) =
         access::ticket_with_holder(&app, ticket, &caller).await?;
-    let found = app.inventory.event(booking.event).await?;
-    let number = u32::from(ticket.item());
-    let by_type = DaysByType::read(&app.inventory, &booking).await?;
-    let days = by_type.of(places(&booking).filter(|place| place.number == number));
+    let (printer, language) = read_printer(&app, booking).await?;
+    let (booking, number) = (&printer.booking, u32::from(ticket.item()));
     if format == "ics"
-        && was_holder_at_cancelled_event(&booking, &found.value, holder, Some(number))
+        && was_holder_at_cancelled_event(booking, &printer.event, holder, Some(number))
     {
-        return Ok(calendar_response(
-            &found,
-            &days,
-            &id,
-            vec![t!("Booking {0}", booking.id.reference())],
-        ));
+        let had: Vec<_> = places(booking).filter(|place| place.number == number).collect();
+        return file(&app, (&printer, language), &had, &id, format, paper);
     }
-    let event = &found.value;
-    let place = require_valid_ticket(&booking, ticket, holder)?;
-    let layout = find::layout_of(&app, booking.event).await?;
-    let language = print_language(&app, event).await;
-    let printed =
-        language.sync_scope(|| printable_ticket(&app, event, &booking, &layout, (place, &days)));
+    let place = require_valid_ticket(booking, ticket, holder)?;
+    let printed = language.sync_scope(|| printer.ticket(&app.tickets, place));
     match format {
-        "pdf" => language.sync_scope(|| {
-            let title = format!("{} · {}", printed.event, printed.place());
-            pdf_response(&[printed], &title, paper, &id)
-        }),
+        "pdf" | "ics" => file(&app, (&printer, language), &[place], &id, format, paper),
         "svg" => {
             let drawn = tickets::svg(&printed.code).map_err(render_failed)?;
             Ok(attachment("image/svg+xml", &format!("{id}.svg"), drawn.into_bytes()))
@@ -99,7 +85,7 @@ pub(crate) async fn download_ticket(
             let wallet = app.wallet.as_ref().ok_or_else(|| {
                 Problem::field("format", "can't be google-wallet: this server has no key for it")
             })?;
-            let visit = wallet_details(event, (place, &days), &printed);
+            let visit = wallet_details(&printer, place, &printed);
             let link = wallet.link(&visit, time::now_ms() / 1_000).await.map_err(|error| {
                 tracing::error!(%error, "failed to create a Google Wallet pass");
                 let detail =
@@ -119,18 +105,12 @@ pub(crate) async fn download_ticket(
                 )
             })?;
             let now = Duration::from_millis(time::now_ms());
-            let pass = wallet.pass(&wallet_details(event, (place, &days), &printed), now).map_err(
-                |error| {
+            let pass =
+                wallet.pass(&wallet_details(&printer, place, &printed), now).map_err(|error| {
                     tracing::error!(%error, "failed to create an Apple Wallet pass");
                     Problem::internal()
-                },
-            )?;
+                })?;
             Ok(attachment(apple::MEDIA_TYPE, &format!("{id}.pkpass"), pass))
-        }
-        "ics" => {
-            let notes =
-                language.sync_scope(|| vec![printed.place(), t!("Booking {0}", printed.reference)]);
-            Ok(calendar_response(&found, &days, &id, notes))
         }
         _ => {
             let detail = "must be html, pdf, svg, png, ics, google-wallet or apple-wallet";
@@ -140,10 +120,11 @@ pub(crate) async fn download_ticket(
 }
 
 fn wallet_details<'a>(
-    event: &Event,
-    (place, days): (BookedPlace<'_>, &TicketDays),
+    printer: &Printer,
+    place: BookedPlace<'_>,
     printed: &'a PrintedTicket,
 ) -> PassDetails<'a> {
+    let (event, days) = (&printer.event, printer.days.of([place]));
     let local = |ms| time::local_rfc3339(ms, &event.spec.time_zone);
     let attendances = days.attendances(event);
     let starts = local(attendances.first().map_or(event.spec.date_ms, |it| it.starts_ms));
@@ -263,7 +244,7 @@ fn render_ticket(
                             }
                         }
                         @if let Some(seller) = seller { small { (seller.name()) } }
-                        small { (t!("Booking {0}", booking.id.reference())) }
+                        small { (t!("Order {0}", booking.id.reference())) }
                         small { (view.ticket_id) }
                     }
                 }
@@ -282,50 +263,51 @@ pub async fn booking_file(
 ) -> Result<Response, Problem> {
     let order = find::order(app, id).await?.value;
     let (holder, booking) = (access::holder(app, caller, &order).await?, order.booking);
-    let found = app.inventory.event(booking.event).await?;
-    let reference = booking.id.reference().to_string();
-    let by_type = DaysByType::read(&app.inventory, &booking).await?;
-    if format == "ics" && was_holder_at_cancelled_event(&booking, &found.value, holder, None) {
-        let had = places(&booking).filter(|place| place.holder(&booking) == holder);
-        return Ok(calendar_response(
-            &found,
-            &by_type.of(had),
-            &reference,
-            vec![t!("Booking {0}", reference)],
-        ));
+    let (printer, language) = read_printer(app, booking).await?;
+    let (booking, reference) = (&printer.booking, printer.booking.id.reference().to_string());
+    if format == "ics" && was_holder_at_cancelled_event(booking, &printer.event, holder, None) {
+        let had: Vec<_> = places(booking).filter(|it| it.holder(booking) == holder).collect();
+        return file(app, (&printer, language), &had, &reference, format, paper);
     }
-    let held: Vec<_> = places_held_by(&booking, holder).collect();
+    let held: Vec<_> = places_held_by(booking, holder).collect();
     if held.is_empty() && booking.user != holder {
         return Err(Problem::booking_not_found());
     }
-    if booking.state != BookingState::Confirmed || held.is_empty() {
+    if held.is_empty() {
         let detail = "the booking has no valid tickets that you hold";
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
-    let event = &found.value;
-    let layout = find::layout_of(app, booking.event).await?;
-    print_language(app, event).await.sync_scope(|| {
-        let printed: Vec<_> = held
-            .iter()
-            .map(|&place| {
-                printable_ticket(app, event, &booking, &layout, (place, &by_type.of([place])))
-            })
-            .collect();
-        match format {
-            "pdf" => pdf_response(
-                &printed,
-                &format!("{} · {reference}", event.spec.name),
-                paper,
-                &reference,
-            ),
-            "ics" => {
-                let mut notes: Vec<_> = printed.iter().map(PrintedTicket::place).collect();
-                notes.push(t!("Booking {0}", reference));
-                Ok(calendar_response(&found, &by_type.of(held), &reference, notes))
-            }
-            _ => Err(Problem::field("format", "must be pdf or ics")),
-        }
-    })
+    file(app, (&printer, language), &held, &reference, format, paper)
+}
+
+/// Reads what the tickets of a booking name, and the language in which they are printed.
+pub(crate) async fn read_printer(
+    app: &App,
+    booking: Booking,
+) -> Result<(Printer, Language), Problem> {
+    let event = app.inventory.event(booking.event).await?.value;
+    let language = Box::pin(print_language(app, &event, &booking)).await;
+    Ok((Box::pin(Printer::read(app, event, booking)).await?, language))
+}
+
+/// Returns these places as one PDF or calendar entry.
+pub(crate) fn file(
+    app: &App,
+    (printer, language): (&Printer, Language),
+    places: &[BookedPlace<'_>],
+    name: &str,
+    format: &str,
+    paper: PageSize,
+) -> Result<Response, Problem> {
+    let (kind, bytes) = language.sync_scope(|| match format {
+        "pdf" => Ok((
+            "application/pdf",
+            printer.pdf(&app.tickets, places, paper).map_err(render_failed)?,
+        )),
+        "ics" => Ok(("text/calendar; charset=utf-8", printer.calendar(name, places))),
+        _ => Err(Problem::field("format", "must be pdf or ics")),
+    })?;
+    Ok(attachment(kind, &format!("{name}.{format}"), bytes))
 }
 
 /// Returns true if the event was cancelled and `user` held a ticket of the booking (the ticket for
@@ -348,77 +330,9 @@ fn was_holder_at_cancelled_event(
     event.state == EventState::Cancelled && booking.confirmed_ms != 0 && had
 }
 
-/// Returns the places whose valid tickets this user holds.
-pub(crate) fn places_held_by(
-    booking: &Booking,
-    user: UserId,
-) -> impl Iterator<Item = BookedPlace<'_>> {
-    let valid = booking.state == BookingState::Confirmed && !are_tickets_withheld(booking);
-    places(booking).filter(move |place| {
-        valid && place.holder(booking) == user && !is_void(booking, place.number)
-    })
-}
-
 pub fn parse_paper_size(query: &Query) -> Result<PageSize, Problem> {
     PageSize::parse(query.get("paper").unwrap_or("a4"))
         .ok_or_else(|| Problem::field("paper", "must be a4 or phone"))
-}
-
-fn printable_ticket(
-    app: &App,
-    event: &Event,
-    booking: &Booking,
-    layout: &Layout,
-    (place, days): (BookedPlace<'_>, &TicketDays),
-) -> PrintedTicket {
-    let stub = code_payload(booking, place);
-    let seat = SeatLabel::of_place(layout, place.kind);
-    PrintedTicket {
-        event: event.spec.name.clone(),
-        when: days.display(event),
-        venue: event.spec.venue_name.clone(),
-        city: event.spec.city.clone(),
-        section: seat.section,
-        row: seat.row,
-        seat: seat.number_with_notes,
-        ticket_type: place.ticket_type.to_owned(),
-        reference: booking.id.reference().to_string(),
-        ticket: booking.id.ticket(ticket_item(place.number)).to_string(),
-        code: app.tickets.code(&stub),
-        test: stub.test,
-    }
-}
-
-fn pdf_response(
-    printed: &[PrintedTicket],
-    title: &str,
-    paper: PageSize,
-    name: &str,
-) -> Result<Response, Problem> {
-    let bytes = pdf::pdf(printed, title, paper).map_err(|error| render_failed(error.into()))?;
-    Ok(attachment("application/pdf", &format!("{name}.pdf"), bytes))
-}
-
-fn calendar_response(
-    found: &Answered<Event>,
-    days: &TicketDays,
-    name: &str,
-    notes: Vec<String>,
-) -> Response {
-    let event = &found.value;
-    let visit = Entry {
-        uid: format!("{name}@rowlock"),
-        revision: event.revision,
-        created_ms: found.at.log_time_ms,
-        attendances: days.attendances(event),
-        event: &event.spec.name,
-        venue: &event.spec.venue_name,
-        city: &event.spec.city,
-        notes,
-        cancelled: event.state == EventState::Cancelled,
-    };
-    let text = calendar::ics(&visit).into_bytes();
-    attachment("text/calendar; charset=utf-8", &format!("{name}.ics"), text)
 }
 
 fn render_failed(error: RenderError) -> Problem {

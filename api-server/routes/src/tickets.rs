@@ -5,6 +5,7 @@ use api_app::http::idempotency::Request;
 use api_app::http::path::BASE;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::layout::{Layout, SeatLabel};
+pub(crate) use api_app::tickets::{code_payload, is_void};
 use api_app::{access, find, friends};
 use api_base::places::{BookedPlace, are_tickets_withheld, places, ticket_item, ticket_type_name};
 use api_base::problem::Problem;
@@ -168,25 +169,10 @@ pub(crate) fn is_test_ticket_in_live_mode(app: &App, stub: &Payload, booking: &B
     (stub.test || is_test_payment(&booking.intent)) && !app.provider.is_test()
 }
 
-/// Returns the payload of the ticket's QR code.
-pub(crate) fn code_payload(booking: &Booking, place: BookedPlace<'_>) -> Payload {
-    Payload {
-        ticket: booking.id.ticket(ticket_item(place.number)),
-        event: booking.event,
-        seat: place.kind.seat_in_code(),
-        version: place.version(),
-        test: is_test_payment(&booking.intent),
-    }
-}
-
 /// Returns the place of a ticket, if its booking is confirmed.
 pub(crate) fn place_of(booking: &Booking, ticket: TicketId) -> Option<BookedPlace<'_>> {
     let valid = booking.state == BookingState::Confirmed;
     places(booking).find(|place| valid && place.number == u32::from(ticket.item()))
-}
-
-pub(crate) fn is_void(booking: &Booking, place: u32) -> bool {
-    booking.extras.voids.iter().any(|void| void.place == place)
 }
 
 /// True if doors refuse the ticket: it was voided, by itself or by a chargeback that is not reversed.

@@ -4,7 +4,7 @@ use api_app::app::App;
 use api_app::auth::orders;
 use api_app::http::Caller;
 use api_app::seller::Seller;
-use api_app::{access, bill, find};
+use api_app::{access, bill, find, refund_rule};
 use api_base::i18n::t;
 use api_base::places::places;
 use api_base::problem::Problem;
@@ -17,7 +17,7 @@ use rowlock_client::types::{Booking, BookingState, Event};
 
 use crate::template::{self, Notice};
 use crate::visitor::Visitor;
-use crate::{card_form, checkout, order_page, order_summary, returns};
+use crate::{card_form, checkout, order_page, order_summary};
 
 pub(crate) async fn render(
     app: &App,
@@ -53,7 +53,7 @@ pub(crate) async fn render(
             let order = html! {
                 (head) (bill) (promotion_form(visitor, booking))
                 div.stack.tight {
-                    p.small.soft { (returns::policy_text(booking, &event)) }
+                    p.small.soft { (refund_rule::text(booking, &event)) }
                     @if let Some(seller) = &seller { (seller.terms()) }
                 }
             };

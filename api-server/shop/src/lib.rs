@@ -48,6 +48,7 @@ mod template;
 mod theme;
 mod three_d_secure;
 mod ticket_cards;
+mod ticket_link;
 mod ticket_pages;
 mod ticket_types;
 mod visitor;
@@ -160,6 +161,9 @@ pub fn router(app: &App) -> Router<App> {
             get(redirects::to_parent).merge(post(personal_data::delete_account)),
         )
         .route("/orders/{token}", get(guest::open))
+        .route("/t/{token}", get(ticket_link::show))
+        .route("/t/{token}/tickets.pdf", get(ticket_link::pdf))
+        .route("/t/{token}/visit.ics", get(ticket_link::calendar_entry))
         .route("/find-booking", get(guest::find_form).merge(post(guest::find)))
         .route(RETURN_PATH, get(payment_return::resume))
         .route("/tickets/{ticketId}", get(ticket_pages::show))

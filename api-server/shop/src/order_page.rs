@@ -6,7 +6,7 @@ use api_app::http::Caller;
 use api_app::layout::Layout;
 use api_app::receipts::{Subject, subjects};
 use api_app::seller::Seller;
-use api_app::{bill, find, friends};
+use api_app::{bill, find, friends, refund_rule};
 use api_base::i18n::t;
 use api_base::money;
 use api_base::places::places;
@@ -89,7 +89,7 @@ async fn confirmed(
                 @if !is_desk {
                     section.card.stack {
                         h2 { @if can_return { (t!("Can't come?")) } @else { (t!("Refunds")) } }
-                        p { (returns::policy_text(booking, event)) }
+                        p { (refund_rule::text(booking, event)) }
                         @if can_return { a.button href={ (path) "/return" } { (t!("Return tickets")) } }
                     }
                 }

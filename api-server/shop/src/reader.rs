@@ -17,7 +17,7 @@ const PROBLEM_BYTES_MAX: usize = 256 << 10;
 #[derive(Clone, Copy, Debug)]
 pub struct Reader {
     /// The language of pages, emails and documents. The API's responses don't depend on it.
-    language: Language,
+    language: Option<Language>,
     /// True if the request is outside the API, and its client accepts HTML.
     wants_page: bool,
 }
@@ -35,12 +35,12 @@ impl Reader {
 
     /// Awaits a response in the reader's language. A problem becomes an error page if the reader wants pages.
     pub async fn serve(self, answering: impl Future<Output = Response>) -> Response {
-        let response = self.language.scope(answering).await;
+        let response = Language::scope_of_request(self.language, answering).await;
         if !self.wants_page || !is_problem(&response) {
             return response;
         }
         // Boxed, so that it does not enlarge the future of every request.
-        Box::pin(problem_as_page(response, self.language)).await
+        Box::pin(problem_as_page(response, self.language.unwrap_or_default())).await
     }
 }
 

@@ -5,7 +5,7 @@ use api_app::auth::orders;
 use api_app::http::{IdempotencyKey, Path};
 use api_app::payment::refunds::pay_owed;
 use api_app::receipts::note_refund;
-use api_app::{access, find};
+use api_app::{access, find, refund_rule};
 use api_base::i18n::t;
 use api_base::money;
 use api_base::places::places;
@@ -70,7 +70,7 @@ async fn choice_page(
     }
     let title = t!("Return tickets");
     let card = html! {
-        p { (returns::policy_text(booking, &event)) }
+        p { (refund_rule::text(booking, &event)) }
         form.stack method="post" action={ "/bookings/" (booking.id) "/return-sum" } {
             (template::form_token_field(visitor))
             fieldset {
@@ -141,7 +141,7 @@ async fn question_page(
                     }
                 }
             }
-            None => { p { (returns::policy_text(booking, &event)) } }
+            None => { p { (refund_rule::text(booking, &event)) } }
         }
         p { (t!("The money goes back the way you paid. Returned tickets stop working, and this can't be undone.")) }
         form.stack.tight method="post" action={ "/bookings/" (booking.id) "/return" } {

@@ -1,40 +1,14 @@
-//! Ticket returns: the rule, and the tickets that it covers.
+//! Ticket returns: until when they are open, and for which tickets.
 
-use api_base::i18n::{decimal, t};
-use api_base::{money, time};
+use api_app::refund_rule;
+use api_base::time;
 use api_routes::tickets::TicketView;
-use rowlock_client::returns::RefundPolicy;
-use rowlock_client::terms::Sum;
 use rowlock_client::types::{Booking, Event};
-
-fn return_deadline_ms(policy: &RefundPolicy, event: &Event) -> u64 {
-    event.spec.date_ms.saturating_sub(policy.notice_ms)
-}
-
-/// Describes the refund policy to the buyer.
-pub(crate) fn policy_text(booking: &Booking, event: &Event) -> String {
-    let Some(policy) = &booking.extras.refund_policy else {
-        return t!("These tickets can't be refunded.").to_owned();
-    };
-    let minor = |fee: u64| money::display(fee, &booking.currency);
-    let until = time::display(return_deadline_ms(policy, event), &event.spec.time_zone);
-    match policy.fee {
-        Sum::PerPlace(0) | Sum::PerBooking(0) | Sum::Share(0) | Sum::RoundedShare(0) => {
-            t!("Refunds until {0}, with all of your money back.", until)
-        }
-        Sum::PerPlace(fee) => t!("Refunds until {0}, minus {1} per ticket.", until, minor(fee)),
-        Sum::PerBooking(fee) => t!("Refunds until {0}, minus {1} each time.", until, minor(fee)),
-        Sum::Share(part) | Sum::RoundedShare(part) => {
-            let part = decimal(&money::percentage(part));
-            t!("Refunds until {0}, minus {1} % of their price.", until, part)
-        }
-    }
-}
 
 /// True until the deadline for returns, if the order has one.
 pub(crate) fn is_open(booking: &Booking, event: &Event) -> bool {
     let policy = booking.extras.refund_policy.as_ref();
-    policy.is_some_and(|policy| time::now_ms() < return_deadline_ms(policy, event))
+    policy.is_some_and(|policy| time::now_ms() < refund_rule::deadline_ms(policy, event))
 }
 
 /// True for a ticket that the buyer still holds, and that is neither used nor void.

@@ -283,7 +283,7 @@ async fn removed_clerk_loses_desk_sales_and_the_organisation_keeps_them() {
     let second = format!("/tickets/{}/transfer", sold.text_at("/tickets/1/ticketId"));
     assert_eq!(server.post(&second, "sam", json!({"userId": "alice"})).await.status, 200);
     settle(server).await;
-    assert!(has_email(server, BEA, "A ticket was passed on"));
+    assert!(has_email(server, BEA, "A ticket was sent on"));
     assert!(!has_email(server, "sam@example.org", "Your tickets"));
     assert_eq!(server.get("/users/me/bookings", "sam").await.at("/bookings"), &json!([]));
     for list in [
@@ -323,7 +323,7 @@ async fn removed_clerk_loses_desk_sales_and_the_organisation_keeps_them() {
 }
 
 #[tokio::test]
-async fn buyer_is_told_of_exchanges_and_voids_by_others_only() {
+async fn buyer_is_told_of_own_exchanges_and_of_voids() {
     let server = Server::new();
     let event = server.event().await;
     let seats = server.seats(&event).await;
@@ -333,13 +333,12 @@ async fn buyer_is_told_of_exchanges_and_voids_by_others_only() {
         as_guest(&server, &held, Method::POST, "/exchange", json!({"seatIds": [seats[1]]})).await;
     assert_eq!(own.status, 200, "{}", own.text);
     settle(&server).await;
-    assert!(!has_email(&server, BEA, "Your seats have changed"));
+    assert!(has_email(&server, BEA, "Your seats have changed"));
     let exchange = path_of(&held) + "/exchange";
     let moved = server.post(&exchange, "organiser", json!({"seatIds": [seats[0]]})).await;
     let void = format!("/tickets/{}/void", moved.text_at("/tickets/0/ticketId"));
     assert_eq!(server.post(&void, "organiser", json!({"reason": "resold"})).await.status, 200);
     settle(&server).await;
-    assert!(has_email(&server, BEA, "Your seats have changed"));
     assert!(has_email(&server, BEA, "A ticket is no longer valid"));
 }
 

@@ -262,7 +262,7 @@ async fn moved_festival_admits_and_sells_on_its_new_days() {
     let list = show.server.get(&show.path("/door-list"), "door").await;
     let day = json!([{"from": "2099-03-29T04:00:00Z", "until": "2099-03-30T04:00:00Z"}]);
     assert_eq!(list.at("/tickets/0/days"), &day, "{}", list.text);
-    assert_has(&show.email(2, "Another date").await, &["Sunday, 29 March 2099", "Pit · Day 2"]);
+    assert_has(&show.email(2, "New date").await, &["Sunday, 29 March 2099", "Pit · Day 2"]);
     let after = show.download(&paid, "ics").await;
     let value = |text: &str, name: &str| {
         text.lines().find_map(|line| line.strip_prefix(name)).unwrap().to_owned()

@@ -136,7 +136,7 @@ async fn guest_bookings_are_visible_only_to_owner_of_address() {
     ask("nobody@example.org").await;
     ask("bea@example.org").await;
     server.until_emails(emails.len() + 1).await;
-    assert!(server.emails().iter().any(|message| message.contains("Subject: Your bookings")));
+    assert!(server.emails().iter().any(|message| message.contains("Subject: Your orders")));
     assert!(!server.emails().iter().any(|message| message.contains("nobody@example.org")));
 }
 

@@ -54,7 +54,7 @@ async fn message_names_the_organiser_and_replies_go_to_them() {
         let body = format!("\r\n\r\nFrom Apex, because you have tickets for Tosca:\r\n\r\n{text}");
         let email = emails.iter().find(|email| email.contains(&body)).expect(text);
         assert!(email.contains(&format!("\r\nReply-To: {address}\r\n")), "{email}");
-        assert!(email.ends_with(&format!("write to {address}.\r\n")), "{email}");
+        assert!(email.contains(&format!("write to {address}.\r\n")), "{email}");
     }
 }
 

@@ -374,7 +374,7 @@ async fn lines_and_taxes_add_up_for_every_kind_of_sale_and_refund() {
                 let description = line["description"].as_str().unwrap();
                 let needs = match description {
                     "Already paid back by the bank (chargeback)" => Step::Chargeback,
-                    "Places that were returned or exchanged since" | "Returned places" => {
+                    "Tickets that were returned or exchanged since" | "Returned tickets" => {
                         Step::ReturnOverGrpc
                     }
                     "Refunded with another credit note" => Step::ExchangeDearer,

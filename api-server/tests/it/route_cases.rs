@@ -98,6 +98,7 @@ impl RouteCase {
                 "{ticketId}",
                 if ends("/unredeem") { &world.used_ticket } else { &world.ticket },
             )
+            .replace("{token}", &world.ticket_link)
             .replace("{venueId}", &world.venue)
             .replace("{channel}", "Fans")
             .replace("{keyId}", if is_of_user { &world.user_key } else { &world.organisation_key })
@@ -569,6 +570,8 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         ),
         case(GET, "/tickets/{ticketId}", Owner, &[200], none),
         case(POST, "/tickets/{ticketId}/void", Organiser, &[200], |_| json!({"reason": "stolen"})),
+        case(GET, "/ticket-links/{token}", All, &[200], none),
+        case(GET, "/ticket-links/{token}/download", All, &[200], none),
         case(GET, "/tickets/{ticketId}/download", Owner, &[200], none),
         case(POST, "/tickets/{ticketId}/transfer", Owner, &[200], |_| json!({"userId": "zoe"})),
         case(

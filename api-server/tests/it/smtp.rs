@@ -241,7 +241,7 @@ async fn every_email_arrives_after_the_server_hangs_and_then_reports_its_quota()
         ("ann@example.org", "Your tickets"),
         ("ann@example.org", "North entrance"),
         ("bob@example.org", "Confirm your email address"),
-        ("bob@example.org", "A new password"),
+        ("bob@example.org", "Reset your password"),
         ("cleo@example.org", "Your tickets"),
     ] {
         post.until_arrived(to, subject).await;

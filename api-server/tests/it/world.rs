@@ -4,6 +4,8 @@
 
 use std::ops::Deref;
 
+use api_app::auth::ticket_links;
+use api_base::places::places;
 use argon2::password_hash::PasswordHasher;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::{Algorithm, Argon2, Params, Version};
@@ -64,6 +66,8 @@ pub(crate) struct Fixtures {
     pub(crate) free: String,
     pub(crate) paid: String,
     pub(crate) ticket: String,
+    /// Token of the link that shows the ticket without a password.
+    pub(crate) ticket_link: String,
     /// Code of the ticket, for the door.
     pub(crate) code: String,
     /// Paid; its ticket was used, and a bank took the money back.
@@ -265,6 +269,9 @@ impl Builder<'_> {
         (fixtures.held, fixtures.free, fixtures.paid) = (held, free, id(&paid));
         fixtures.ticket = paid.text_at("/tickets/0/ticketId").to_owned();
         fixtures.code = paid.text_at("/tickets/0/code").to_owned();
+        let order = self.server.cluster.booking_now(fixtures.paid.parse().unwrap()).await;
+        let tickets: Vec<_> = places(&order).collect();
+        fixtures.ticket_link = ticket_links::token(&self.server.app, order.id, &tickets);
 
         fixtures.disputed = id(&disputed);
         fixtures.used_ticket = disputed.text_at("/tickets/0/ticketId").to_owned();

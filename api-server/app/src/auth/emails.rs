@@ -1,4 +1,4 @@
-//! Account emails: links that verify an address or reset a password, ticket links, invitations and alerts.
+//! Account emails: links that verify an address or reset a password, links to orders, invitations and alerts.
 //!
 //! A request for an email does not reveal whether the account exists: the response is sent before the lookup.
 
@@ -9,7 +9,6 @@ use api_base::query::encode;
 use api_base::time;
 use axum::http::Uri;
 use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
-use rowlock_client::buyers::Order;
 use rowlock_client::organisations::{MemberRole, Organisation};
 use rowlock_client::types::{Booking, BookingState, EventId, UserEntry, UserId};
 use rowlock_client::{Error, key};
@@ -18,12 +17,11 @@ use rowlock_proto::ErrorCode;
 use super::secrets::{EmailToken, hash};
 use super::{orders, person, sessions};
 use crate::app::App;
-use crate::email_budget::BookingEmail;
 use crate::email_queue::Priority;
 use crate::http::Caller;
 use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
-use crate::{language, passwords};
+use crate::{email_body, language, passwords};
 
 const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
@@ -73,7 +71,7 @@ pub fn require_mailer(app: &App) -> Result<(), Problem> {
     Err(Problem::new(ErrorCode::Unavailable, "this server sends no email"))
 }
 
-fn send_in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
+pub(crate) fn send_in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
@@ -112,20 +110,19 @@ async fn send_link(
         LinkPurpose::Verify => (
             t!("Confirm your email address"),
             t!(
-                "Somebody opened an account at {0} with this address. If it was you, confirm your \
-                 address here, within three days:\n\n{0}/verify-email?token={1}\n\nIf it was not \
-                 you, don't confirm it. To take the account over, set a new password for \
-                 it:\n\n{0}/forgotten-password\n",
+                "An account at {0} was opened with this address. If that was you, confirm your \
+                 address within three days:\n\n{0}/verify-email?token={1}\n\nIf this wasn't you, \
+                 reset the password here:\n\n{0}/forgotten-password\n",
                 base,
                 token
             ),
         ),
         LinkPurpose::Reset => (
-            t!("A new password"),
+            t!("Reset your password"),
             t!(
-                "Somebody, you we hope, wants to set a new password for your account. It is done here, \
-                 within an hour, once:\n\n{0}/reset-password?token={1}{2}\n\nIf it was not you, do \
-                 nothing: your password stays as it is.\n",
+                "Use this link to set a new password for your account. It works once, within an \
+                 hour:\n\n{0}/reset-password?token={1}{2}\n\nIf you didn't ask for it, ignore this \
+                 email. Your password stays as it is.\n",
                 base,
                 token,
                 next
@@ -181,96 +178,37 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     }));
 }
 
-/// Emails a booking's link to its buyer.
-pub fn send_booking_link(app: &App, booking: &Booking) {
-    if let Some((to, link)) = orders::buyer_email(booking).zip(orders::link(app, booking)) {
-        send_ticket_link(app, booking, to.to_owned(), link);
-    }
-}
-
-fn send_ticket_link(app: &App, booking: &Booking, to: String, link: String) {
-    let (id, reference) = (booking.event, booking.id.reference());
-    drop(send_in_background(app, move |app| async move {
-        let event = app.events.get(&app.inventory, id).await?;
-        let name = &event.spec.name;
-        let language = language::email_language(&app, &event).await;
-        let (subject, text) = language.sync_scope(|| {
-            let text = t!(
-                "Your tickets for {0}, booking {1}, are here, to print or to show:\n\n{2}\n\nWhoever has this \
-                 link can use the tickets.\n",
-                name,
-                reference,
-                link
-            );
-            (t!("Your tickets: {0}", name), text)
-        });
-        send_email(&app, to, &subject, text).await
-    }));
-}
-
 /// Tells the previous address of a booking's buyer, `before`, that it was replaced or deleted.
 pub fn send_address_change(app: &App, booking: &Booking, before: &str) {
-    let (id, reference, to) = (booking.event, booking.id.reference(), before.to_owned());
-    let is_replaced = orders::buyer_email(booking).is_some();
+    let (booking, to) = (booking.clone(), before.to_owned());
     drop(send_in_background(app, move |app| async move {
-        let event = app.events.get(&app.inventory, id).await?;
-        let name = &event.spec.name;
-        let language = language::email_language(&app, &event).await;
-        let (subject, text) = language.sync_scope(|| {
-            if is_replaced {
+        let event = app.events.get(&app.inventory, booking.event).await?;
+        let (name, reference) = (&event.spec.name, booking.id.reference());
+        let brand = app.brand(event.spec.organisation).await;
+        let email = language::order_language(&app, &event, &booking).await.sync_scope(|| {
+            let (subject, text) = if orders::buyer_email(&booking).is_some() {
                 let text = t!(
-                    "The tickets for {0}, booking {1}, now go to another address. Your link and the codes that you \
-                     have no longer work. If that is wrong, ask whoever sold you the tickets.\n",
+                    "The tickets for {0}, order {1}, now go to another address. Your link and your codes no longer \
+                     work. If that is a mistake, contact the organiser.\n",
                     name,
                     reference
                 );
-                return (t!("Another address"), text);
-            }
-            let text = t!(
-                "Your email address was removed from the tickets for {0}, booking {1}. Your link no longer works. If \
-                 another address is entered, the tickets go there, and yours stop working. If that is wrong, ask \
-                 whoever sold you the tickets.\n",
-                name,
-                reference
-            );
-            (t!("Your address was removed"), text)
+                (t!("Another address"), text)
+            } else {
+                let text = t!(
+                    "Your email address was removed from the tickets for {0}, order {1}. Your link no longer works. \
+                     If another address is entered, the tickets go there, and yours stop working. If that is a \
+                     mistake, contact the organiser.\n",
+                    name,
+                    reference
+                );
+                (t!("Your address was removed"), text)
+            };
+            let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
+            email_body::with_html(email, &brand, &app.public_url)
         });
-        send_email(&app, to, subject, text).await
+        app.email_queue.submit(email, Priority::Personal).await
     }));
-}
-
-/// Sends a booking's buyer the link to its tickets again. If `by_staff` is true, it counts against the seller's budget.
-pub async fn send_tickets(app: &App, booking: &Order, by_staff: bool) -> Result<(), Problem> {
-    let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
-    if booking.state != BookingState::Confirmed {
-        return Err(conflict("the booking has no tickets"));
-    }
-    let spend = async {
-        if !by_staff {
-            return Ok(());
-        }
-        let event = app.events.get(&app.inventory, booking.event).await?;
-        app.email_budget.spend_on_booking(&event, booking.id, BookingEmail::Resent).await
-    };
-    if orders::buyer_email(booking).is_some() {
-        spend.await?;
-        send_booking_link(app, booking);
-        return Ok(());
-    }
-    if booking.desk {
-        return Err(conflict(
-            "the buyer has no email address; add one, and the tickets are sent there",
-        ));
-    }
-    let to = match app.inventory.user(booking.user).await {
-        Ok(found) => found.value.user.email,
-        Err(Error::Refused(_)) => return Err(conflict("the buyer has no email address")),
-        Err(error) => return Err(error.into()),
-    };
-    spend.await?;
-    let link = format!("{}/bookings/{}", app.public_url, booking.id);
-    send_ticket_link(app, booking, to, link);
-    Ok(())
 }
 
 /// Tells a friend without an account that the sender has taken their ticket back.
@@ -305,10 +243,10 @@ pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
             return Ok(());
         }
         let text = t!(
-            "What you bought, and its tickets:\n\n{0}Whoever has a link can use its tickets.\n",
+            "Here are your orders and their tickets:\n\n{0}Don't forward this email: anyone who has it can use the tickets.\n",
             lines
         );
-        send_email(&app, email, t!("Your bookings"), text).await
+        send_email(&app, email, t!("Your orders"), text).await
     })
 }
 
@@ -422,8 +360,9 @@ pub(crate) async fn send_invitation(
         other => other,
     };
     let text = t!(
-        "You are asked to work with {0}, as {1}. If you want to, say so here within a week, \
-         signed in with this address:\n\n{2}/join?token={3}\n\nIf you don't, do nothing.\n",
+        "You are invited to join the team of {0}, with the role {1}. To accept, sign in with this \
+         address and open this link within a week:\n\n{2}/join?token={3}\n\nIf you don't want to join, \
+         ignore this email.\n",
         format!("{organisation:?}"),
         role,
         base,
@@ -434,6 +373,7 @@ pub(crate) async fn send_invitation(
 
 async fn send_email(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
     let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
+    let email = email_body::with_html(email, &app.brand(None).await, &app.public_url);
     app.email_queue.submit(email, Priority::Personal).await
 }
 

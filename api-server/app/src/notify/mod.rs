@@ -15,6 +15,8 @@
 //! - A transport is down: the feed is retained, and notifications that still apply are sent once it is back.
 //! - An address or number is refused permanently: it is skipped. `email_queue` retries deferred emails without
 //!   delaying other users.
+//! - A ticket was sent on, returned or withheld since the change: address and codes come from one read of the booking,
+//!   so an email has only codes that were its recipient's at that moment.
 //! - An event with 20,000 ticket holders is rescheduled: they are notified a page at a time. That is one change in the
 //!   feed, so a server that takes over starts again at the first page. A cancellation has one change per refund, so it
 //!   resumes where it stopped.
@@ -30,15 +32,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use api_base::email::{Email, Fault};
+use api_base::problem::Problem;
 use api_base::sms::{self, SmsSender, to_e164};
 use api_base::ticket_days::DaysByType;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::buyers::Order;
 use rowlock_client::consume::{Consumer, Handle};
-use rowlock_client::types::{BookingId, Change, Event, EventId, ShardId, UserEntry};
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, Change, Event, EventId, ShardId, UserEntry, UserId,
+};
 use rowlock_client::waitlist::WaitStanding;
 use rowlock_client::{Client, Error};
+use rowlock_proto::ErrorCode;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -46,11 +52,13 @@ use tokio_util::sync::CancellationToken;
 use self::templates::Notification;
 use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
 use crate::app::App;
-use crate::auth::orders;
+use crate::auth::{emails, orders};
+use crate::email_budget::BookingEmail;
 use crate::email_queue::Priority;
-use crate::language::email_language;
+use crate::language::{email_language, order_language};
 use crate::supervisor::supervise;
-use crate::{bill, find, receipts};
+use crate::tickets::Printer;
+use crate::{bill, friends};
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
@@ -110,6 +118,21 @@ impl SentKeys {
     }
 }
 
+/// The recipient of an email.
+struct Addressee {
+    user: UserId,
+    address: String,
+    /// False for a friend without an account.
+    can_sign_in: bool,
+}
+
+impl Addressee {
+    fn of(entry: &UserEntry) -> Self {
+        let address = friends::address(&entry.user).to_owned();
+        Self { user: entry.id, address, can_sign_in: !friends::is_friend(&entry.user) }
+    }
+}
+
 impl Notifier {
     pub fn new(app: App, transport: Transport) -> Self {
         Self { app, transport, sent: Arc::default(), follows_feed: true }
@@ -151,30 +174,29 @@ impl Notifier {
             if self.was_sent(&name) {
                 continue;
             }
-            let public_url = &self.app.public_url;
             // The user of a desk sale is only the clerk: its emails go to the buyer, or to nobody.
             let is_buyer = recipient == booking.user;
             let buyer = orders::buyer_email(booking).filter(|_| is_buyer);
             if is_desk && is_buyer && buyer.is_none() {
                 continue;
             }
-            let order = buyer.and_then(|_| orders::link(&self.app, booking));
-            // Guests get no receipt links: the page behind their secret link lists the receipts.
-            let receipts = match &order {
-                Some(_) => Vec::new(),
-                None => receipts::subjects(&self.app, booking, event),
-            };
-            let notification =
-                Notification { trigger, booking, event, recipient, public_url, order, receipts };
-            if let Some(buyer) = buyer {
+            if let Some(address) = buyer {
                 if matches!(self.transport, Transport::Email) {
-                    self.email_booking(&notification, buyer).await?;
+                    let to = Addressee {
+                        user: recipient,
+                        address: address.to_owned(),
+                        can_sign_in: true,
+                    };
+                    Box::pin(self.email_booking(trigger, (booking, event), to)).await?;
                 }
             } else if let Some(user) = none_if_missing(self.app.inventory.user(recipient).await)? {
                 match &self.transport {
-                    Transport::Email => self.email_booking(&notification, &user.user.email).await?,
+                    Transport::Email => {
+                        let to = Addressee::of(&user);
+                        Box::pin(self.email_booking(trigger, (booking, event), to)).await?;
+                    }
                     Transport::Sms(sms_sender) => {
-                        self.send_sms(&**sms_sender, &notification, &user).await?
+                        self.send_sms(&**sms_sender, trigger, (booking, event), &user).await?;
                     }
                 }
             }
@@ -227,23 +249,34 @@ impl Notifier {
         let Some(event) = none_if_missing(self.app.inventory.event(skipped.event).await)? else {
             return Ok(());
         };
-        let (to, public_url) = (&user.user.email, &self.app.public_url);
+        let (to, brand) = (user.user.email, self.app.brand(event.spec.organisation).await);
         let language = email_language(&self.app, &event).await;
-        let message =
-            language.sync_scope(|| templates::passed_over(skipped, &event, to, public_url));
+        let message = language.sync_scope(|| templates::passed_over(skipped, &event, to, &brand));
         self.send_email(message, skipped.event).await?;
         self.lock_sent_keys().current.insert(skipped.dedup_key());
         Ok(())
     }
 
-    async fn email_booking(&self, notification: &Notification<'_>, to: &str) -> Result<(), Error> {
-        let layout = find::layout_of(&self.app, notification.event.id).await;
-        let layout = layout.map_err(|problem| unavailable(problem.code().as_str()))?;
-        let fees = bill::load_fees_for_bill(&self.app.inventory, notification.booking).await;
-        let language = email_language(&self.app, notification.event).await;
-        let days = DaysByType::read(&self.app.inventory, notification.booking).await?;
-        let message = language.sync_scope(|| notification.email(to, &layout, &fees, &days));
-        self.send_email(message, notification.booking.id).await
+    async fn email_booking(
+        &self,
+        trigger: Trigger,
+        (booking, event): (&Booking, &Event),
+        to: Addressee,
+    ) -> Result<(), Error> {
+        let app = self.app.clone();
+        let printer = Printer::read(&app, event.clone(), booking.clone()).await;
+        let printer = printer.map_err(|problem| unavailable(problem.code().as_str()))?;
+        let fees = bill::load_fees_for_bill(&app.inventory, booking).await;
+        let language = order_language(&app, event, booking).await;
+        let write = move || {
+            let (order, base_url) = ((&printer.booking, &printer.event), &printer.brand.base_url);
+            let notification = Notification::new(&app, trigger, order, to.user, base_url);
+            let notification = Notification { can_sign_in: to.can_sign_in, ..notification };
+            notification.email(to.address, &printer, &fees, &app.tickets)
+        };
+        // The codes and the PDF of a large order take long enough to delay requests.
+        let written = tokio::task::spawn_blocking(move || language.sync_scope(write)).await;
+        self.send_email(written.map_err(unavailable)?, booking.id).await
     }
 
     /// Sends an email. `about` describes it in logs, which never name the recipient.
@@ -264,20 +297,23 @@ impl Notifier {
     async fn send_sms(
         &self,
         sms_sender: &dyn SmsSender,
-        notification: &Notification<'_>,
+        trigger: Trigger,
+        (booking, event): (&Booking, &Event),
         user: &UserEntry,
     ) -> Result<(), Error> {
         let wants_sms = self.app.inventory.account(user.id).await?.value.texts;
         let Some(number) = to_e164(&user.user.phone).filter(|_| wants_sms) else { return Ok(()) };
-        let language = email_language(&self.app, notification.event).await;
-        let days = DaysByType::read(&self.app.inventory, notification.booking).await?;
+        let language = order_language(&self.app, event, booking).await;
+        let days = DaysByType::read(&self.app.inventory, booking).await?;
+        let (order, base_url) = ((booking, event), &self.app.public_url);
+        let notification = Notification::new(&self.app, trigger, order, user.id, base_url);
         let Some(text) = language.sync_scope(|| notification.sms(number, &days)) else {
             return Ok(());
         };
         match sms_sender.send(text).await {
             Ok(()) => Ok(()),
             Err(error @ (sms::Error::Refused(_) | sms::Error::DailyLimit)) => {
-                tracing::warn!(booking = %notification.booking.id, %error, "an SMS was dropped");
+                tracing::warn!(booking = %booking.id, %error, "an SMS was dropped");
                 Ok(())
             }
             Err(error @ sms::Error::Temporary(_)) => Err(unavailable(error)),
@@ -365,13 +401,49 @@ impl Handle for Notifier {
     }
 }
 
-/// Sends the tickets of an order that was approved in a review.
-pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), Error> {
+/// Sends an email that a request causes, rather than a change in the feed.
+async fn email_now(app: &App, booking: BookingId, trigger: Trigger) -> Result<(), Error> {
     if !app.mailer.is_configured() {
         return Ok(());
     }
     let notifier = Notifier { follows_feed: false, ..Notifier::new(app.clone(), Transport::Email) };
-    notifier.notify(booking, Trigger::Sold).await
+    Box::pin(notifier.notify(booking, trigger)).await
+}
+
+/// Sends the tickets of an order that was approved in a review.
+pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), Error> {
+    email_now(app, booking, Trigger::Sold).await
+}
+
+/// Sends an order's tickets to its buyer, in the background.
+pub fn send_tickets(app: &App, booking: BookingId) -> Result<(), Problem> {
+    emails::send_in_background(app, move |app| async move {
+        let trigger = Trigger::Resent { nonce: rand::random() };
+        Ok(email_now(&app, booking, trigger).await?)
+    })
+}
+
+/// Sends an order's tickets again, or says why that is impossible. If `by_staff` is true, it counts against the seller's
+/// budget.
+pub async fn send_tickets_again(app: &App, order: &Order, by_staff: bool) -> Result<(), Problem> {
+    let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
+    if order.state != BookingState::Confirmed {
+        return Err(conflict("the booking has no tickets"));
+    }
+    if orders::buyer_email(order).is_none() {
+        if order.desk {
+            let what = "the buyer has no email address; add one, and the tickets are sent there";
+            return Err(conflict(what));
+        }
+        if none_if_missing(app.inventory.user(order.user).await)?.is_none() {
+            return Err(conflict("the buyer has no email address"));
+        }
+    }
+    if by_staff {
+        let event = app.events.get(&app.inventory, order.event).await?;
+        app.email_budget.spend_on_booking(&event, order.id, BookingEmail::Resent).await?;
+    }
+    send_tickets(app, order.id)
 }
 
 /// Starts one consumer loop for each shard and transport. Each loop releases its lease when `stop` is cancelled.

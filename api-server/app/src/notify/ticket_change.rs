@@ -12,10 +12,9 @@ const REFUNDS: [&str; 2] = ["refund-places", "refund-booking"];
 /// A change to the tickets of a sold booking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TicketChange {
-    /// The user `by` exchanged places, with the command at log index `index`.
+    /// Places were exchanged, with the command at log index `index`.
     Exchanged {
         index: u64,
-        by: Option<UserId>,
     },
     /// The same, for the `holder` of a transferred ticket.
     ExchangedForHolder {
@@ -50,7 +49,7 @@ impl TicketChange {
             | ChangeKind::PlacesChanged { booking, state: BookingState::Confirmed, .. }
                 if is_exchange =>
             {
-                (booking, Self::Exchanged { index, by: change.principal })
+                (booking, Self::Exchanged { index })
             }
             ChangeKind::TicketTransferred { booking, place, to: holder, version } => {
                 let changed = match change.principal {
@@ -97,13 +96,15 @@ impl TicketChange {
         }
     }
 
-    /// True if the recipient made the change, or has no part in it. The user of a desk sale is not its buyer.
+    /// True if the recipient sent the ticket on, or hears of the change otherwise. The user of a desk sale is not its buyer.
     pub(super) fn needs_no_notice(self, booking: &Booking, is_desk: bool) -> bool {
         match self {
-            Self::Exchanged { by, .. } => !is_desk && by == Some(booking.user),
             Self::PassedOn { by, .. } => !is_desk || by != booking.user,
             Self::Refunded { .. } => self.recipient(booking) == booking.user,
-            Self::ExchangedForHolder { .. } | Self::Renewed { .. } | Self::Voided { .. } => false,
+            Self::Exchanged { .. }
+            | Self::ExchangedForHolder { .. }
+            | Self::Renewed { .. }
+            | Self::Voided { .. } => false,
         }
     }
 
@@ -129,46 +130,36 @@ impl TicketChange {
         }
     }
 
-    /// Returns the email's subject, and the text before and after the places.
-    pub(super) fn email_parts(self, booking: &Booking) -> (&'static str, String, String) {
-        let tickets = t!("Your new tickets are here, to print or to show:").to_owned();
-        let question = t!(
-            "Booking {0}\n\nIf that is wrong, ask whoever sold you the tickets.",
-            booking.id.reference()
-        );
-        let (subject, before, after) = match self {
+    /// Returns the email's heading and its first paragraph.
+    pub(super) fn words(self) -> (&'static str, String) {
+        let (heading, intro) = match self {
             Self::Exchanged { .. } | Self::ExchangedForHolder { .. } => (
                 t!("Your seats have changed"),
-                t!(
-                    "Your seats were changed, and the old tickets for them no longer work. You now have:"
-                ),
-                tickets,
+                t!("Here are your new tickets. Those for your old seats no longer work."),
             ),
             Self::Renewed { .. } => (
                 t!("New ticket codes"),
                 t!("Your unused tickets have new codes. The old codes no longer work."),
-                tickets,
             ),
             Self::PassedOn { .. } => (
-                t!("A ticket was passed on"),
+                t!("A ticket was sent on"),
                 t!(
-                    "The seller passed this ticket on to somebody else. Your code for it no longer works:"
+                    "This ticket was sent to somebody else, and your code for it no longer works. If that is a mistake, contact the organiser."
                 ),
-                question,
             ),
             Self::Voided { .. } => (
                 t!("A ticket is no longer valid"),
-                t!("The organiser has made this ticket void:"),
-                question,
+                t!(
+                    "The organiser has cancelled this ticket. If that is a mistake, please contact them."
+                ),
             ),
             Self::Refunded { .. } => (
                 t!("A ticket is no longer valid"),
                 t!(
-                    "The organiser has taken back a ticket that you were given. It no longer works."
+                    "A ticket that was sent to you has been refunded to its buyer. It no longer works."
                 ),
-                t!("The tickets that you still have are here:").to_owned(),
             ),
         };
-        (subject, before.to_owned(), after)
+        (heading, intro.to_owned())
     }
 }

@@ -18,6 +18,8 @@ use super::ticket_change::TicketChange;
 pub(super) enum Trigger {
     /// The booking was sold, so the user has tickets.
     Sold,
+    /// The tickets are sent again, at somebody's request. `nonce` keeps mail programs from dropping it as a duplicate.
+    Resent { nonce: u64 },
     /// Places became free, and are held for the user.
     Offered,
     /// A ticket was transferred to the user.
@@ -129,6 +131,15 @@ fn booking_trigger(change: &ChangeKind) -> Option<(BookingId, Trigger)> {
 }
 
 impl Trigger {
+    /// True if the email carries the recipient's tickets, because they are new, or the printed ones are out of date.
+    pub(super) const fn delivers_tickets(self) -> bool {
+        match self {
+            Self::Sold | Self::Resent { .. } | Self::Received { .. } | Self::Rescheduled(_) => true,
+            Self::Changed(change) => change.place().is_none(),
+            Self::Offered | Self::Refunded { .. } | Self::PaidBack { .. } | Self::TooLate => false,
+        }
+    }
+
     /// True if the trigger still applies to the booking; otherwise nothing is sent.
     pub(super) fn still_applies(self, booking: &Booking, event: &Event) -> bool {
         let is_on = event.state != EventState::Cancelled;
@@ -137,12 +148,15 @@ impl Trigger {
             // Tickets that wait for a review are sent once they are approved.
             Self::Sold => is_sold && !are_tickets_withheld(booking),
             Self::Changed(TicketChange::Refunded { .. }) => is_on,
-            Self::Changed(_) => is_sold,
+            Self::Resent { .. } | Self::Changed(_) => is_sold,
             Self::Offered => booking.state == BookingState::Held,
             Self::Received { place, version } => {
                 is_sold && places(booking).any(|it| (it.number, it.version()) == (place, version))
             }
-            Self::Refunded { .. } => true,
+            // A refund that is paid by now gets only the email that says so.
+            Self::Refunded { refund, amount } => {
+                !is_on || amount == 0 || refunded_amount(booking, refund) != amount
+            }
             Self::PaidBack { refund } => refunded_amount(booking, refund) > 0,
             Self::TooLate => booking.state == BookingState::RefundDue,
             Self::Rescheduled(Reschedule { at_ms, to_ms, .. }) => {
@@ -166,7 +180,11 @@ impl Trigger {
             Self::Refunded { .. } | Self::Rescheduled(_) => {
                 recipients.extend(places(booking).map(|ticket| ticket.holder(booking)));
             }
-            Self::Sold | Self::Offered | Self::PaidBack { .. } | Self::TooLate => {}
+            Self::Sold
+            | Self::Resent { .. }
+            | Self::Offered
+            | Self::PaidBack { .. }
+            | Self::TooLate => {}
         }
         recipients.sort_unstable();
         recipients.dedup();
@@ -178,6 +196,7 @@ impl Trigger {
         let id = booking.id;
         let name = match self {
             Self::Sold => format!("tickets-{id}"),
+            Self::Resent { nonce } => format!("tickets-{id}-{nonce:016x}"),
             Self::Offered => format!("offer-{id}"),
             Self::Received { place, version } => format!("ticket-{id}-{place}-{version}"),
             Self::Refunded { refund, .. } => format!("refund-{id}-{refund}"),
@@ -233,7 +252,7 @@ mod tests {
             change(3, exchange::COMMAND, sold(UserId(4))),
         ]);
         let triggers: Vec<_> = batch.bookings.into_iter().collect();
-        let exchanged = Trigger::Changed(TicketChange::Exchanged { index: 3, by: None });
+        let exchanged = Trigger::Changed(TicketChange::Exchanged { index: 3 });
         assert_eq!(triggers, [(booking, Trigger::Sold), (booking, exchanged)]);
         assert!(batch.reschedules.is_empty());
     }

@@ -17,8 +17,8 @@ use crate::app::App;
 use crate::find;
 
 /// Edition of new receipts. A receipt is always printed in its own edition, so that it never changes. Edition 1 added
-/// net amounts, and renamed the German credit note.
-const EDITION: u8 = 1;
+/// net amounts, and renamed the German credit note. Edition 2 added the logo, and writes all dates in words.
+const EDITION: u8 = 2;
 
 /// The payment or refund that a receipt is for. Each has exactly one receipt; that of a refund is a credit note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,6 +159,14 @@ impl Content {
         time::day(self.issued_ms, &self.time_zone)
     }
 
+    /// Returns the day of issue as it is printed.
+    pub(super) fn printed_day(&self) -> String {
+        match self.edition {
+            0 | 1 => self.day(),
+            _ => time::display_date(self.issued_ms, &self.time_zone),
+        }
+    }
+
     pub(super) fn year(&self) -> u32 {
         self.day().split('-').next().and_then(|year| year.parse().ok()).unwrap_or(0)
     }
@@ -209,7 +217,7 @@ impl Inputs<'_> {
         let lines = if due.subject == Subject::Sale {
             self.history.sale(total)
         } else {
-            vec![line(t!("Difference to dearer places"), total)]
+            vec![line(t!("Difference for exchanged tickets"), total)]
         };
         let method = match due.tender {
             None => t!("Paid online"),

@@ -140,7 +140,7 @@ impl History<'_> {
         let sold = self.notes.get(&0).map(|note| &note.sold).filter(|sold| sum(sold) == paid);
         let mut lines = sold.unwrap_or(&self.current).clone();
         let gone = paid - sum(&lines);
-        push(&mut lines, t!("Places that were returned or exchanged since"), gone);
+        push(&mut lines, t!("Tickets that were returned or exchanged since"), gone);
         lines
     }
 
@@ -239,7 +239,7 @@ impl History<'_> {
         let value = (amount + kept).max(if self.has_chargebacks() { taxed } else { 0 });
         let is_exchange = refund.reason == EXCHANGED;
         let name =
-            if is_exchange { t!("Difference to cheaper places") } else { t!("Returned places") };
+            if is_exchange { t!("Difference to cheaper tickets") } else { t!("Returned tickets") };
         RefundNote { sold: Vec::new(), returned: vec![line(name, value)], kept }
     }
 }
@@ -249,7 +249,7 @@ pub(super) fn reason_text(reason: &str) -> &str {
     match reason {
         CANCELLED => t!("The event was cancelled"),
         RETURNED => t!("Returned by the customer"),
-        EXCHANGED => t!("Exchanged for cheaper places"),
+        EXCHANGED => t!("Exchanged for cheaper tickets"),
         CHARGEBACK_WON => t!("A chargeback was reversed"),
         "The order was not accepted" => t!("The order was not accepted"),
         // The cluster's own history, and the provider's ids that follow, mean nothing to the buyer.

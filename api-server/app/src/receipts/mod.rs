@@ -21,7 +21,7 @@ mod pdf;
 
 use rowlock_client::Answered;
 use rowlock_client::money::Paper;
-use rowlock_client::types::{Booking, Event, OrganisationId, ShardId};
+use rowlock_client::types::{Booking, Event, EventId, OrganisationId, ShardId};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::backup::restores;
 use rowlock_proto::version::ClusterVersion;
@@ -33,7 +33,7 @@ pub(crate) use self::content::Content;
 pub use self::content::Subject;
 use self::lines::{History, Notes, RefundNote};
 use crate::app::App;
-use crate::{bill, find};
+use crate::{bill, find, tickets};
 
 /// A refund's note is stored at this key plus the refund's number. The keys of receipts are lower.
 const FIRST_NOTE: u32 = 3 << 16;
@@ -52,8 +52,11 @@ pub struct Issued {
 }
 
 impl Issued {
-    pub fn pdf(&self) -> Vec<u8> {
-        pdf::pdf(self)
+    /// Prints the receipt of a booking for `event`. Only the logo is not stored with it: that is the seller's current one.
+    pub async fn pdf(&self, app: &App, event: EventId) -> Result<Vec<u8>, Problem> {
+        let organisation = app.events.get(&app.inventory, event).await?.spec.organisation;
+        let logo = tickets::logo(app, &app.brand(organisation).await).await;
+        Ok(pdf::pdf(self, logo.as_ref()))
     }
 }
 

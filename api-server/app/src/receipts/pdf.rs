@@ -2,7 +2,7 @@
 
 use api_base::i18n::{Language, decimal, t};
 use api_base::money::{self, rate};
-use api_documents::pdf::{Document, Line};
+use api_documents::pdf::{Document, Line, Logo};
 
 use super::{Content, Issued, Subject};
 
@@ -23,15 +23,21 @@ const INK: f32 = 0.1;
 const PALE: f32 = 0.4;
 const LINES_MAX: usize = 12;
 
-pub(super) fn pdf(issued: &Issued) -> Vec<u8> {
+pub(super) fn pdf(issued: &Issued, logo: Option<&Logo>) -> Vec<u8> {
     let language = Language::parse(&issued.content.language).unwrap_or_default();
-    language.sync_scope(|| render(issued))
+    language.sync_scope(|| render(issued, logo))
 }
 
-fn render(issued: &Issued) -> Vec<u8> {
+fn render(issued: &Issued, logo: Option<&Logo>) -> Vec<u8> {
     let (kind, content) = (document_title(issued), &issued.content);
     let title = format!("{kind} {}", issued.number);
     let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
+    if let Some(logo) = logo.filter(|_| content.edition >= 2) {
+        let (size, name) = (logo.fit(200, 48), content.seller.first().map_or("", String::as_str));
+        page.y -= f32::from(size.1);
+        page.document.logo(logo, name, (LEFT, page.y), size);
+        page.y -= 24.0;
+    }
     if content.test {
         page.write_text(t!("TEST - paid with play money"), STRONG, INK);
         page.y -= 6.0;
@@ -40,14 +46,18 @@ fn render(issued: &Issued) -> Vec<u8> {
     if let Some(corrects) = &issued.corrects {
         page.write_text(&t!("For receipt {0}", corrects), TEXT, INK);
     }
-    page.write_text(&t!("Date: {0}", content.day()), TEXT, INK);
+    page.write_text(&t!("Date: {0}", content.printed_day()), TEXT, INK);
     page.y -= 14.0;
     page.write_two_columns((t!("Seller"), &content.seller), (t!("Buyer"), &content.buyer));
     page.y -= 14.0;
     page.write_text(&content.event, (13.0, true), INK);
     page.write_text(&content.date, TEXT, INK);
     page.write_text(&content.venue, TEXT, INK);
-    page.write_text(&t!("Booking {0}", content.booking), TEXT, INK);
+    let order = match content.edition {
+        0 | 1 => t!("Booking {0}", content.booking),
+        _ => t!("Order {0}", content.booking),
+    };
+    page.write_text(&order, TEXT, INK);
     page.y -= 14.0;
     let amount = |minor: i64| money::display(minor, &content.currency);
     page.write_row(t!("Description"), t!("Quantity"), t!("Amount"), SMALL, PALE);

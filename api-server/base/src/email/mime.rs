@@ -1,16 +1,27 @@
 //! Encodes an email as an Internet message (RFC 5322), the same for every mailer.
+//!
+//! ```text
+//!   mixed --+-- alternative --+-- text
+//!           |                 '-- related --+-- HTML
+//!           '-- files                       '-- its pictures
+//! ```
+//!
+//! A level with only one part is left out.
 
 use lettre::Address;
 use lettre::address::Envelope;
 use lettre::message::header::{
     ContentTransferEncoding, ContentType, HeaderName, HeaderValue, MIME_VERSION_1_0,
 };
-use lettre::message::{Body, Mailbox, Message};
+use lettre::message::{self, Body, Mailbox, Message, MultiPart, SinglePart};
 
-use super::{Email, Failure, Fault, unique_name};
+use super::{Attachment, Email, Failure, Fault, unique_name};
+use crate::invisible::is_invisible;
 
 /// Longest line of a message, without its CRLF.
 const LINE_BYTES_MAX: usize = 998;
+/// Longest name of a sender, in characters.
+const NAME_CHARS_MAX: usize = 64;
 
 /// The bytes that a body may contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +45,7 @@ pub(super) fn encode(
     let (name, value) = (HeaderName::new_from_ascii_str("To"), format!("<{to}>"));
     let mut message = Message::builder()
         .envelope(envelope.map_err(unencodable)?)
-        .from(from.clone())
+        .from(sender(from, email))
         .raw_header(HeaderValue::dangerous_new_pre_encoded(name, value.clone(), value));
     // Headers must be ASCII unless the recipient's own address needs more.
     let reply_to = email.reply_to.as_deref().and_then(parse_address);
@@ -46,10 +57,58 @@ pub(super) fn encode(
     let message = message
         .subject(one_line(&email.subject))
         .message_id(Some(format!("<{id}@{domain}>")))
-        .header(MIME_VERSION_1_0)
-        .header(ContentType::TEXT_PLAIN)
-        .body(body(&email.text, encoding));
+        .header(MIME_VERSION_1_0);
+    let text = body(&email.text, encoding);
+    let message = if email.html.is_none() && email.attachments.is_empty() {
+        message.header(ContentType::TEXT_PLAIN).body(text)
+    } else {
+        message.multipart(parts(email, SinglePart::plain(text))?)
+    };
     Ok((to, message.map_err(unencodable)?.formatted()))
+}
+
+/// Returns the mailer's sender under the email's own name. Characters that would make the name look like an address
+/// are removed.
+fn sender(from: &Mailbox, email: &Email) -> Mailbox {
+    let name = one_line(email.sender_name.as_deref().unwrap_or(""));
+    let is_shown = |it: &char| !is_invisible(*it) && !matches!(it, '<' | '>' | '@');
+    let name: String = name.chars().filter(is_shown).take(NAME_CHARS_MAX).collect();
+    match name.trim() {
+        "" => from.clone(),
+        name => Mailbox::new(Some(name.to_owned()), from.email.clone()),
+    }
+}
+
+fn parts(email: &Email, text: SinglePart) -> Result<MultiPart, Failure> {
+    let (pictures, files): (Vec<_>, Vec<_>) =
+        email.attachments.iter().partition(|it| it.content_id.is_some());
+    let add = |parts: MultiPart, file: &Attachment| Ok(parts.singlepart(file_part(file)?));
+    let Some(html) = &email.html else {
+        return files.into_iter().try_fold(MultiPart::mixed().singlepart(text), add);
+    };
+    let html = SinglePart::html(body(html, Encoding::SevenBit));
+    let alternatives = MultiPart::alternative().singlepart(text);
+    let alternatives = if pictures.is_empty() {
+        alternatives.singlepart(html)
+    } else {
+        let related = MultiPart::related().singlepart(html);
+        alternatives.multipart(pictures.into_iter().try_fold(related, add)?)
+    };
+    if files.is_empty() {
+        return Ok(alternatives);
+    }
+    files.into_iter().try_fold(MultiPart::mixed().multipart(alternatives), add)
+}
+
+fn file_part(file: &Attachment) -> Result<SinglePart, Failure> {
+    let unencodable = || Fault::Rejected.because("an attachment can't be encoded");
+    let kind = ContentType::parse(&file.media_type).map_err(|_| unencodable())?;
+    let body = Body::new_with_encoding(file.bytes.clone(), ContentTransferEncoding::Base64);
+    let part = match &file.content_id {
+        Some(id) => message::Attachment::new_inline_with_name(id.clone(), file.name.clone()),
+        None => message::Attachment::new(file.name.clone()),
+    };
+    Ok(part.body(body.map_err(|_| unencodable())?, kind))
 }
 
 fn body(text: &str, encoding: Encoding) -> Body {
@@ -80,6 +139,25 @@ fn parse_address(text: &str) -> Option<Address> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn name_of_the_sender_can_neither_inject_a_header_nor_pass_for_an_address() {
+        let from: Mailbox = "Shop <shop@example.org>".parse().unwrap();
+        let line = |name: &str| {
+            let (to, sender_name) = ("ann@example.org".to_owned(), Some(name.to_owned()));
+            let email = Email { to, sender_name, ..Email::default() };
+            let (_, bytes) = encode(&from, &email, Encoding::SevenBit).unwrap();
+            let text = String::from_utf8(bytes).unwrap();
+            assert!(text.is_ascii() && !text.contains("\r\nBcc"), "{text}");
+            text.split_once("\r\nTo:").unwrap().0.to_owned()
+        };
+        assert_eq!(line("Quay Theatre"), "From: \"Quay Theatre\" <shop@example.org>");
+        assert_eq!(line(" \u{200b}"), "From: Shop <shop@example.org>");
+        for name in ["A\r\nBcc: <all@example.org>", "\"Ü\", x\\", &"ü".repeat(300)] {
+            let line = line(name);
+            assert!(line.ends_with("<shop@example.org>") && line.matches('@').count() == 1);
+        }
+    }
 
     #[test]
     fn recipient_is_parsed_as_a_bare_ascii_address() {

@@ -8,23 +8,63 @@ pub mod smtp;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::future::BoxFuture;
 use lettre::message::Mailbox;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use self::failure::{Failure, Fault};
 use self::mime::Encoding;
 
-/// An email in plain text.
+/// An email. Its text must be complete by itself: HTML and attachments are dropped if room is short.
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Email {
     /// Stable Message-ID of an email that may be sent twice, so that mail programs drop the duplicate.
     pub dedup_key: Option<String>,
+    /// Replaces the name of the mailer's sender. The address stays, since SPF and DKIM vouch for it.
+    pub sender_name: Option<String>,
     pub to: String,
     pub reply_to: Option<String>,
     pub subject: String,
     pub text: String,
+    pub html: Option<String>,
+    pub attachments: Vec<Attachment>,
+}
+
+/// A file in an email.
+#[derive(Clone, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[expect(missing_debug_implementations, reason = "tickets must not be printed")]
+pub struct Attachment {
+    /// The file name. It is not escaped, so it must not come from users.
+    pub name: String,
+    pub media_type: String,
+    /// Set for a picture that the HTML shows as `cid:…`.
+    pub content_id: Option<String>,
+    #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
+    pub bytes: Vec<u8>,
+}
+
+fn to_base64<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&STANDARD.encode(bytes))
+}
+
+fn from_base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
+    STANDARD.decode(String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+}
+
+impl Email {
+    /// Returns the size of the text, the HTML and the attachments, before they are encoded.
+    pub fn content_bytes(&self) -> usize {
+        let attached: usize = self.attachments.iter().map(|it| it.bytes.len()).sum();
+        self.text.len() + self.html.as_ref().map_or(0, String::len) + attached
+    }
+
+    pub fn into_text_only(self) -> Self {
+        Self { html: None, attachments: Vec::new(), ..self }
+    }
 }
 
 impl std::fmt::Debug for Email {
@@ -116,6 +156,17 @@ mod tests {
         let path = files[0].as_ref().unwrap().path();
         assert_eq!(path.extension().unwrap(), "eml");
         std::fs::read_to_string(path).unwrap()
+    }
+
+    #[test]
+    fn queued_email_keeps_its_attachments_and_one_of_an_earlier_release_has_none() {
+        let (name, media_type) = ("a.pdf".to_owned(), "application/pdf".to_owned());
+        let file = Attachment { name, media_type, content_id: None, bytes: vec![0, 255, 7] };
+        let stored = serde_json::to_string(&Email { attachments: vec![file], ..Email::default() });
+        let read: Email = serde_json::from_str(&stored.unwrap()).unwrap();
+        assert_eq!(read.attachments[0].bytes, [0, 255, 7]);
+        let old: Email = serde_json::from_str(r#"{"to": "a@example.org", "text": "Hi"}"#).unwrap();
+        assert_eq!(old.content_bytes(), 2);
     }
 
     #[tokio::test]

@@ -18,7 +18,8 @@ use rowlock_proto::ErrorCode;
 pub const COOKIE: &str = "rowlock_language";
 
 tokio::task_local! {
-    static CURRENT: Language;
+    /// `None` if the request asks for no language.
+    static CURRENT: Option<Language>;
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,13 +61,15 @@ impl Language {
         Self::ALL.into_iter().find(|it| it.tag().eq_ignore_ascii_case(main))
     }
 
-    /// Returns the language from the language cookie, or else from the `Accept-Language` header.
-    pub fn from_headers(headers: &HeaderMap) -> Self {
+    /// Returns the language from the language cookie, or else from the `Accept-Language` header. Those who ask only for
+    /// other languages get English. Returns `None` if the request names no language, as programs usually don't.
+    pub fn from_headers(headers: &HeaderMap) -> Option<Self> {
         let lines = |name| headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
         let cookies = lines(header::COOKIE).flat_map(|line| line.split(';'));
         let chosen = cookies.filter_map(|it| it.trim().strip_prefix(COOKIE)?.strip_prefix('='));
-        let asked = lines(header::ACCEPT_LANGUAGE).flat_map(|line| line.split(','));
-        chosen.chain(asked).find_map(Self::parse).unwrap_or_default()
+        let asked = || lines(header::ACCEPT_LANGUAGE).flat_map(|line| line.split(','));
+        let names_one = || asked().any(|tag| tag.trim().starts_with(char::is_alphabetic));
+        chosen.chain(asked()).find_map(Self::parse).or_else(|| names_one().then(Self::default))
     }
 
     /// Returns the language of the event's venue. `api_app::language::email_language` decides when it is used.
@@ -78,17 +81,30 @@ impl Language {
 
     /// Returns the language of the current task.
     pub fn current() -> Self {
-        CURRENT.try_with(|language| *language).unwrap_or_default()
+        Self::asked_for().unwrap_or_default()
+    }
+
+    /// Like `current`, but returns `None` if the request names no language.
+    pub fn asked_for() -> Option<Self> {
+        CURRENT.try_with(|language| *language).ok().flatten()
     }
 
     /// Runs `work` in this language.
     pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, work)
+        Self::scope_of_request(Some(self), work)
+    }
+
+    /// Runs `work` in the language that a request asks for, or else in English.
+    pub fn scope_of_request<F: Future>(
+        asked_for: Option<Self>,
+        work: F,
+    ) -> impl Future<Output = F::Output> {
+        CURRENT.scope(asked_for, work)
     }
 
     /// Does the same as [`scope`](Self::scope) for synchronous `work`.
     pub fn sync_scope<T>(self, work: impl FnOnce() -> T) -> T {
-        CURRENT.sync_scope(self, work)
+        CURRENT.sync_scope(Some(self), work)
     }
 }
 

@@ -228,7 +228,7 @@ fn language_comes_from_the_cookie_or_accept_language() {
     let chosen = |lines: &[(header::HeaderName, &'static str)]| {
         let pairs = lines.iter().cloned();
         let headers = pairs.map(|(name, value)| (name, header::HeaderValue::from_static(value)));
-        Language::from_headers(&headers.collect())
+        Language::from_headers(&headers.collect()).unwrap_or_default()
     };
     let asks = (header::ACCEPT_LANGUAGE, "fr, de-AT;q=0.8, en;q=0.5");
     assert_eq!(chosen(&[]), Language::English);

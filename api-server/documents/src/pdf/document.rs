@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use api_base::i18n::Language;
+use bytes::Bytes;
 use pdf_writer::types::{
     CidFontType, FontFlags, StructRole, SystemInfo, TextRenderingMode, UnicodeCmap,
 };
 use pdf_writer::writers::StructTreeRoot;
-use pdf_writer::{Content, Finish, Name, Pdf, Rect, Ref, Str, TextStr};
+use pdf_writer::{Content, Filter, Finish, Name, Pdf, Rect, Ref, Str, TextStr};
 use read_fonts::types::Tag;
 use read_fonts::{FontRef, TableProvider as _};
 use subsetter::GlyphRemapper;
@@ -19,6 +20,27 @@ use super::typeset::{Glyph, Line, Typesetter};
 const OUTLINE: f32 = 0.03;
 const IDENTITY: SystemInfo<'static> =
     SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
+const LOGO: Name<'static> = Name(b"Logo");
+
+/// An organiser's logo: a JPEG in RGB, and its size in pixels.
+#[derive(Clone, Debug)]
+pub struct Logo {
+    pub jpeg: Bytes,
+    pub width: u32,
+    pub height: u32,
+}
+
+impl Logo {
+    /// Returns the largest width and height that fit into a box, and keep the logo's proportions.
+    pub fn fit(&self, width_max: u16, height_max: u16) -> (u16, u16) {
+        let (width, height) = (u64::from(self.width.max(1)), u64::from(self.height.max(1)));
+        let side = |scaled: u64, max: u16| u16::try_from(scaled).unwrap_or(max).clamp(1, max);
+        (
+            side(u64::from(height_max) * width / height, width_max),
+            side(u64::from(width_max) * height / width, height_max),
+        )
+    }
+}
 
 /// A PDF document whose pages all have one size. Coordinates are in points (1/72 inch), from the lower left.
 #[expect(missing_debug_implementations, reason = "the PDF writer's types have no Debug")]
@@ -29,6 +51,7 @@ pub struct Document {
     used: BTreeMap<FaceNo, UsedGlyphs>,
     done: Vec<Page>,
     page: Page,
+    logo: Option<Logo>,
 }
 
 struct Page {
@@ -81,7 +104,7 @@ impl Document {
     /// Returns a document with an empty first page.
     pub fn new(width: f32, height: f32) -> Self {
         let (setter, used) = (Typesetter::default(), BTreeMap::new());
-        Self { width, height, setter, used, done: Vec::new(), page: Page::new() }
+        Self { width, height, setter, used, done: Vec::new(), page: Page::new(), logo: None }
     }
 
     /// Finishes the current page and starts a new one.
@@ -113,6 +136,16 @@ impl Document {
         self.begin_tag(b"Figure", Part::Picture(words.to_owned()));
         draw(&mut self.page.content);
         self.page.content.end_marked_content();
+    }
+
+    /// Draws a logo of the given size, whose lower left corner is at `(x, y)`. A document has one logo, which all its
+    /// pages share.
+    pub fn logo(&mut self, logo: &Logo, name: &str, (x, y): (f32, f32), size: (u16, u16)) {
+        self.logo.get_or_insert_with(|| logo.clone());
+        let matrix = [f32::from(size.0), 0.0, 0.0, f32::from(size.1), x, y];
+        self.picture(name, |content| {
+            content.save_state().transform(matrix).x_object(LOGO).restore_state();
+        });
     }
 
     /// Draws purely decorative graphics, which screen readers skip.
@@ -188,6 +221,7 @@ impl Document {
         let fonts =
             self.used.iter().map(|(no, used)| (*no, embed_font(&mut pdf, &mut next, *no, used)));
         let fonts: Vec<(FaceNo, Ref)> = fonts.collect();
+        let logo = self.logo.as_ref().map(|logo| embed_logo(&mut pdf, next.bump(), logo));
         let pages: Vec<Ref> = self.done.iter().map(|_| next.bump()).collect();
         let mut all = pdf.pages(tree);
         all.media_box(Rect::new(0.0, 0.0, self.width, self.height));
@@ -198,6 +232,9 @@ impl Document {
             named.pair(Name(font_name(no).as_bytes()), font);
         }
         named.finish();
+        if let Some(logo) = logo {
+            resources.x_objects().pair(LOGO, logo);
+        }
         resources.finish();
         all.finish();
 
@@ -246,6 +283,15 @@ impl Document {
         structure.finish();
         pdf.finish()
     }
+}
+
+fn embed_logo(pdf: &mut Pdf, id: Ref, logo: &Logo) -> Ref {
+    let side = |pixels: u32| i32::try_from(pixels).unwrap_or(i32::MAX);
+    let mut image = pdf.image_xobject(id, &logo.jpeg);
+    image.filter(Filter::DctDecode);
+    image.width(side(logo.width)).height(side(logo.height)).bits_per_component(8);
+    image.color_space().device_rgb();
+    id
 }
 
 fn to_pdf_integer(count: usize) -> i32 {

@@ -16,5 +16,5 @@ mod document;
 mod fonts;
 mod typeset;
 
-pub use self::document::Document;
+pub use self::document::{Document, Logo};
 pub use self::typeset::Line;

@@ -23,8 +23,8 @@ pub struct Entry<'a> {
     /// Each period becomes an event of the calendar. A pass for separate days has several.
     pub attendances: Vec<Attendance>,
     pub event: &'a str,
-    pub venue: &'a str,
-    pub city: &'a str,
+    /// The venue and its address.
+    pub location: &'a str,
     /// Notes for the visitor. Each becomes one line of the description.
     pub notes: Vec<String>,
     pub cancelled: bool,
@@ -47,9 +47,7 @@ pub fn ics(visit: &Entry<'_>) -> String {
         let duration_ms = if duration_ms == 0 { DEFAULT_DURATION_MS } else { duration_ms };
         line("DTEND", &format_utc(starts_ms.saturating_add(duration_ms)));
         line("SUMMARY", &escape_value(visit.event));
-        let place = [visit.venue, visit.city];
-        let place: Vec<_> = place.into_iter().filter(|part| !part.is_empty()).collect();
-        line("LOCATION", &escape_value(&place.join(", ")));
+        line("LOCATION", &escape_value(visit.location));
         line("DESCRIPTION", &escape_value(&visit.notes.join("\n")));
         line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
         line("TRANSP", "OPAQUE");
@@ -105,8 +103,7 @@ mod tests {
             created_ms: 1_500,
             attendances: vec![Attendance { starts_ms: 86_400_000, duration_ms: 0 }],
             event: "Ariadne, auf Naxos; \\ und mehr",
-            venue: "Größtes Haus am Platz mit einem sehr langen Namen, der nicht in eine Zeile passt",
-            city: "Köln",
+            location: "Größtes Haus mit einem langen Namen, der nicht in eine Zeile passt, Köln",
             notes: vec!["Booking BKG-7".to_owned(), "Stalls, row 4, seat 12".to_owned()],
             cancelled: false,
         }

@@ -2,12 +2,11 @@
 //! graphics.
 
 use api_base::i18n::t;
-use pdf_writer::Content;
 use qrcode::types::QrError;
 
-use super::grid::{Grid, QUIET};
-use super::printed::PrintedTicket;
-use crate::pdf::Document;
+use super::grid::Grid;
+use super::printed::{PrintedTicket, location};
+use crate::pdf::{Document, Logo};
 
 /// Page size of the ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,69 +24,62 @@ impl PageSize {
         }
     }
 
-    /// Returns the page's width, height and margin, in points (1/72 inch).
-    const fn size(self) -> (f32, f32, f32) {
+    /// Returns the page's width and height, in points (1/72 inch).
+    const fn size(self) -> (f32, f32) {
         match self {
-            Self::A4 => (595.0, 842.0, 48.0),
-            Self::Phone => (270.0, 540.0, 12.0),
+            Self::A4 => (595.0, 842.0),
+            Self::Phone => (270.0, 540.0),
         }
     }
 }
 
+/// The organiser's name, look and terms, which are the same on all tickets of an order.
+#[derive(Clone, Debug, Default)]
+pub struct Letterhead {
+    /// Printed if there is no logo. It may be empty.
+    pub name: String,
+    pub logo: Option<Logo>,
+    pub colour: [u8; 3],
+    /// `Sold by …`, then the seller's address and other details. Empty if the seller is unknown.
+    pub seller: Vec<String>,
+    /// The refund rule. Empty for holders who are not the buyer, since they can't return tickets.
+    pub refund_rule: String,
+}
+
 const INK: f32 = 0.1;
+const PALE: f32 = 0.36;
+const RULE: f32 = 0.78;
+const LINE_HEIGHT: f32 = 1.3;
 
 /// Returns a PDF of `tickets`, one page each.
 pub fn pdf(
     tickets: &[PrintedTicket],
+    letterhead: &Letterhead,
     title: &str,
     page_size: PageSize,
 ) -> Result<Vec<u8>, QrError> {
-    let (width, height, _) = page_size.size();
+    let (width, height) = page_size.size();
     let mut document = Document::new(width, height);
-    for (number, ticket) in tickets.iter().enumerate() {
-        if number > 0 {
+    for (index, ticket) in tickets.iter().enumerate() {
+        if index > 0 {
             document.new_page();
         }
-        draw_ticket(&mut document, ticket, &Grid::of(&ticket.code)?, page_size);
+        let page =
+            Page { document: &mut document, ticket, letterhead, left: 0.0, y: 0.0, measure: 0.0 };
+        let grid = Grid::of(&ticket.code)?;
+        match page_size {
+            PageSize::A4 => page.draw_a4(&grid, &t!("Ticket {0} of {1}", index + 1, tickets.len())),
+            PageSize::Phone => page.draw_phone(&grid),
+        }
     }
     Ok(document.finish(title))
 }
 
-fn draw_ticket(document: &mut Document, ticket: &PrintedTicket, grid: &Grid, page_size: PageSize) {
-    let (width, height, margin) = page_size.size();
-    let inner = margin + 20.0;
-    let mut page = Page { document, left: inner, y: height - inner, measure: width - 2.0 * inner };
-    if ticket.test {
-        page.draw_test_banner(width, margin);
-    }
-    page.y -= 4.0;
-    page.write_text(&ticket.event, (if page_size == PageSize::A4 { 24.0 } else { 17.0 }, true), 4);
-    page.y -= 6.0;
-    page.write_text(&ticket.when, (12.0, false), 3);
-    page.write_text(&format!("{}, {}", ticket.venue, ticket.city), (12.0, false), 3);
-    page.y -= 14.0;
-    let side = if page_size == PageSize::A4 { 230.0 } else { page.measure.min(206.0) };
-    page.draw_code(grid, side);
-    page.y -= 14.0;
-    page.write_text(&ticket.section, (15.0, true), 2);
-    if !ticket.row.is_empty() || !ticket.seat.is_empty() {
-        // Isolates each name, so that a right-to-left one doesn't reorder the text around it.
-        let apart = |name: &str| format!("\u{2068}{name}\u{2069}");
-        let place = t!("Row {0} · Seat {1}", apart(&ticket.row), apart(&ticket.seat));
-        page.write_text(&place, (15.0, true), 3);
-    }
-    if !ticket.ticket_type.is_empty() {
-        page.write_text(&ticket.ticket_type, (12.0, false), 2);
-    }
-    page.y -= 8.0;
-    page.write_text(&t!("Booking {0}", ticket.reference), (10.0, false), 1);
-    page.write_text(&ticket.ticket, (8.0, false), 1);
-    page.y -= 6.0;
-    page.draw_frame(margin, width, height);
-}
-
+/// A page, and the column of it that is being written. Each text has a limit of lines, so that the longest names fit.
 struct Page<'a> {
     document: &'a mut Document,
+    ticket: &'a PrintedTicket,
+    letterhead: &'a Letterhead,
     left: f32,
     /// Top of the next line.
     y: f32,
@@ -95,65 +87,182 @@ struct Page<'a> {
 }
 
 impl Page<'_> {
-    /// Writes a text in lines of the page's width. Text beyond `lines_max` lines is cut.
-    fn write_text(&mut self, text: &str, style: (f32, bool), lines_max: usize) {
+    fn draw_a4(mut self, grid: &Grid, number: &str) {
+        const LEFT: f32 = 48.0;
+        const WIDTH: f32 = 499.0;
+        const TOP: f32 = 722.0;
+        const PADDING: f32 = 26.0;
+        const CODE: f32 = 200.0;
+        let ticket = self.ticket;
+        let (inner, measure) = (LEFT + PADDING, WIDTH - 2.0 * PADDING);
+        self.column(LEFT, 796.0, WIDTH);
+        self.draw_name((220, 52), 20.0);
+
+        self.fill(self.letterhead.colour, [LEFT, TOP - 8.0, WIDTH, 8.0]);
+        self.column(inner, TOP - 8.0, measure);
+        self.draw_test_banner(LEFT, WIDTH);
+        self.y -= 22.0;
+        self.write(&ticket.event, (26.0, true), INK, 3);
+        self.y -= 8.0;
+        self.write(&ticket.when, (15.0, true), INK, 2);
+        self.write(&ticket.doors, (12.0, false), INK, 1);
+        self.write(&ticket.location(), (12.0, false), INK, 2);
+        let tear = self.y - 22.0;
+        let bottom = tear - CODE - 2.0 * PADDING;
+        self.document.decoration(|content| {
+            content.save_state().set_line_width(0.8).set_stroke_gray(RULE);
+            content.rect(LEFT, bottom, WIDTH, TOP - 8.0 - bottom).stroke();
+            content.set_dash_pattern([4.0, 4.0], 0.0);
+            content.move_to(LEFT, tear).line_to(LEFT + WIDTH, tear).stroke().restore_state();
+        });
+
+        self.column(inner, tear - PADDING, measure - CODE - PADDING);
+        self.write(number, (10.0, false), PALE, 1);
+        self.y -= 4.0;
+        self.write_place(20.0);
+        self.y = bottom + PADDING + 24.0;
+        self.write_numbers();
+        self.draw_code(grid, (inner + measure - CODE, tear - PADDING), CODE);
+        self.write_notes((LEFT, bottom - 28.0), WIDTH);
+    }
+
+    fn draw_phone(mut self, grid: &Grid) {
+        const CODE: f32 = 172.0;
+        let (ticket, (width, height)) = (self.ticket, PageSize::Phone.size());
+        self.fill(self.letterhead.colour, [0.0, height - 6.0, width, 6.0]);
+        self.column(20.0, height - 6.0, width - 40.0);
+        self.draw_test_banner(0.0, width);
+        self.y -= 12.0;
+        self.draw_name((130, 26), 11.0);
+        self.y -= 6.0;
+        self.write(&ticket.event, (17.0, true), INK, 3);
+        self.write(&ticket.when, (11.0, true), INK, 2);
+        self.write(&ticket.doors, (10.0, false), INK, 1);
+        self.write(&ticket.location(), (10.0, false), INK, 2);
+        self.draw_code(grid, ((width - CODE) / 2.0, self.y - 16.0), CODE);
+        self.y -= CODE + 30.0;
+        self.write_place(14.0);
+        self.y -= 4.0;
+        self.write_numbers();
+        if let Some(seller) = self.letterhead.seller.first() {
+            self.write(seller, (8.0, false), PALE, 1);
+        }
+    }
+
+    const fn column(&mut self, left: f32, top: f32, measure: f32) {
+        (self.left, self.y, self.measure) = (left, top, measure);
+    }
+
+    /// Writes a text in lines of the column's width. Text beyond `lines_max` lines is cut.
+    fn write(&mut self, text: &str, style: (f32, bool), grey: f32, lines_max: usize) {
+        if text.is_empty() {
+            return;
+        }
         let size = style.0;
         let lines = self.document.layout_lines(text, style, self.measure, lines_max);
         self.document.paragraph(|document| {
             for line in &lines {
-                self.y -= size * 1.3;
-                document.write(line, size, INK, (self.left, self.y + size * 0.3));
+                self.y -= size * LINE_HEIGHT;
+                document.write(line, size, grey, (self.left, self.y + size * 0.3));
             }
         });
     }
 
-    fn draw_code(&mut self, grid: &Grid, side: f32) {
-        let squares = f32::from(u16::try_from(grid.side + 2 * QUIET).unwrap_or(u16::MAX));
-        let square = side / squares;
-        let (left, top) = (self.left, self.y);
-        // Converts a number of squares to points. No room is left for the quiet zone, because the page's left margin
-        // serves as one. The code therefore lines up with the text.
-        let at = |number: usize| f32::from(u16::try_from(number).unwrap_or(u16::MAX)) * square;
+    fn fill(&mut self, colour: [u8; 3], [x, y, width, height]: [f32; 4]) {
+        let [red, green, blue] = colour.map(|part| f32::from(part) / 255.0);
+        self.document.decoration(|content| {
+            content.set_fill_rgb(red, green, blue).rect(x, y, width, height).fill_nonzero();
+        });
+    }
+
+    /// Draws the organiser's logo within a box, or else writes the name in this size.
+    fn draw_name(&mut self, (width, height): (u16, u16), size: f32) {
+        let Letterhead { name, logo, .. } = self.letterhead;
+        match logo {
+            Some(logo) => {
+                let fitted = logo.fit(width, height);
+                self.y -= f32::from(fitted.1);
+                self.document.logo(logo, name, (self.left, self.y), fitted);
+            }
+            None => self.write(name, (size, true), INK, 1),
+        }
+    }
+
+    fn write_place(&mut self, size: f32) {
+        let ticket = self.ticket;
+        self.write(&ticket.section, (size, true), INK, 2);
+        if !ticket.row.is_empty() || !ticket.seat.is_empty() {
+            // Isolates each name, so that a right-to-left one doesn't reorder the text around it.
+            let apart = |name: &str| format!("\u{2068}{name}\u{2069}");
+            let place = t!("Row {0} · Seat {1}", apart(&ticket.row), apart(&ticket.seat));
+            // Notes such as "restricted view" make it long, and must not be cut.
+            let size = if place.chars().count() > 36 { size * 0.66 } else { size };
+            self.write(&place, (size, true), INK, 3);
+        }
+        self.write(&ticket.ticket_type, (size * 0.7, false), INK, 1);
+    }
+
+    fn write_numbers(&mut self) {
+        let ticket = self.ticket;
+        self.write(&t!("Order {0}", ticket.reference), (10.0, false), INK, 1);
+        self.write(&ticket.ticket, (8.0, false), PALE, 1);
+    }
+
+    /// Writes the notes below the ticket, in two columns.
+    fn write_notes(&mut self, (left, top): (f32, f32), width: f32) {
+        const GAP: f32 = 28.0;
+        let (ticket, letterhead) = (self.ticket, self.letterhead);
+        let door = t!(
+            "Show this code on paper or on your phone. It admits one person, so don't share pictures of it."
+        );
+        let address = location("", &ticket.street, &ticket.city);
+        let columns: [[(&str, Vec<&str>); 2]; 2] = [
+            [
+                (t!("Getting there"), vec![ticket.venue.as_str(), address.as_str()]),
+                (t!("At the door"), vec![door]),
+            ],
+            [
+                (t!("Returns and refunds"), vec![letterhead.refund_rule.as_str()]),
+                (t!("Your organiser"), letterhead.seller.iter().map(String::as_str).collect()),
+            ],
+        ];
+        let measure = (width - GAP) / 2.0;
+        for (left, notes) in [left, left + measure + GAP].into_iter().zip(columns) {
+            self.column(left, top, measure);
+            for (heading, texts) in notes.iter().filter(|(_, it)| !it.concat().is_empty()) {
+                self.write(heading, (11.0, true), INK, 1);
+                self.y -= 3.0;
+                texts.iter().for_each(|text| self.write(text, (10.0, false), PALE, 3));
+                self.y -= 18.0;
+            }
+        }
+    }
+
+    /// Draws the code with its upper left corner at `(left, top)`. The caller leaves room for the quiet zone around it.
+    fn draw_code(&mut self, grid: &Grid, (left, top): (f32, f32), side: f32) {
+        let number = |squares: usize| f32::from(u16::try_from(squares).unwrap_or(u16::MAX));
+        let square = side / number(grid.side);
         self.document.picture(t!("The ticket's QR code"), |content| {
+            // Whole numbers of squares take a third of the bytes that points would.
+            content.save_state().transform([square, 0.0, 0.0, -square, left, top]);
             content.set_fill_gray(0.0);
             for (row, column, length) in grid.runs() {
-                content.rect(left + at(column), top - at(row + 1), at(length), square);
+                content.rect(number(column), number(row), number(length), 1.0);
             }
-            content.fill_nonzero();
+            content.fill_nonzero().restore_state();
         });
-        self.y -= at(grid.side);
     }
 
-    /// Draws a banner across the top of a ticket that was paid in test mode.
-    fn draw_test_banner(&mut self, width: f32, margin: f32) {
-        let size = 12.0;
-        self.y -= 4.0;
-        let (left, y) = (self.left, self.y);
-        self.document.decoration(|content| {
-            content.set_fill_rgb(0.7, 0.15, 0.12);
-            content.rect(margin, y - 6.0, width - 2.0 * margin, size + 14.0).fill_nonzero();
-        });
-        let lines = self.document.layout_lines(
-            t!("TEST - NOT VALID FOR ENTRY"),
-            (size, true),
-            self.measure,
-            1,
-        );
-        self.document.paragraph(|document| {
-            for line in &lines {
-                document.write(line, size, 1.0, (left, y));
-            }
-        });
-        self.y -= 14.0;
-    }
-
-    /// Draws a frame around everything that was written.
-    fn draw_frame(&mut self, margin: f32, width: f32, height: f32) {
-        let bottom = self.y - 14.0;
-        self.document.decoration(|content: &mut Content| {
-            content.set_line_width(1.2).set_stroke_gray(INK);
-            content.rect(margin, bottom, width - 2.0 * margin, height - margin - bottom).stroke();
-        });
+    /// Draws a banner across a ticket that was paid in test mode.
+    fn draw_test_banner(&mut self, left: f32, width: f32) {
+        const HEIGHT: f32 = 20.0;
+        if self.ticket.test {
+            let bottom = self.y - HEIGHT;
+            self.fill([179, 38, 30], [left, bottom, width, HEIGHT]);
+            self.y -= 2.5;
+            self.write(t!("TEST - NOT VALID FOR ENTRY"), (11.0, true), 1.0, 1);
+            self.y = bottom;
+        }
     }
 }
 
@@ -161,33 +270,25 @@ impl Page<'_> {
 mod tests {
     use super::*;
 
-    fn printed(test: bool) -> PrintedTicket {
-        PrintedTicket {
-            event: "Ariadne auf Naxos (konzertant)".to_owned(),
-            when: "Tue 24 Nov 2026, 19:30 UTC".to_owned(),
-            venue: "Größtes Haus".to_owned(),
-            city: "Łódź".to_owned(),
-            section: "Balcony".to_owned(),
-            row: "C".to_owned(),
-            seat: "12".to_owned(),
-            ticket_type: String::new(),
-            reference: "BKG-7".to_owned(),
-            ticket: "tkt-1".to_owned(),
-            code: "RWL1.a.b".to_owned(),
-            test,
-        }
-    }
-
     #[test]
-    fn each_ticket_has_its_page() {
+    fn each_ticket_has_its_page_and_all_share_one_logo() {
+        let ticket = PrintedTicket {
+            event: "Ariadne auf Naxos (konzertant)".to_owned(),
+            city: "Łódź".to_owned(),
+            code: "RWL1.a.b".to_owned(),
+            ..PrintedTicket::default()
+        };
+        let logo = Logo { jpeg: "JPEG".into(), width: 640, height: 64 };
+        assert_eq!((logo.fit(220, 52), logo.fit(900, 32)), ((220, 22), (320, 32)));
+        let letterhead = Letterhead { logo: Some(logo), ..Letterhead::default() };
         for page_size in [PageSize::A4, PageSize::Phone] {
-            let tickets = [true, false, false].map(printed);
-            let bytes = pdf(&tickets, "Tickets BKG-7", page_size).unwrap();
+            let tickets = [true, false, false].map(|test| PrintedTicket { test, ..ticket.clone() });
+            let bytes = pdf(&tickets, &letterhead, "Tickets BKG-7", page_size).unwrap();
             assert!(bytes.starts_with(b"%PDF-1.7") && bytes.trim_ascii_end().ends_with(b"%%EOF"));
             let text = String::from_utf8_lossy(&bytes);
             assert_eq!(text.matches("/Type /Page\n").count(), 3, "{text}");
-            assert_eq!(text.matches("/S /Figure\n").count(), 3, "{text}");
-            assert_eq!(text.matches("/S /P\n").count(), 3 * 7 + 1, "one is marked: {text}");
+            assert_eq!(text.matches("/S /Figure\n").count(), 2 * 3, "{text}");
+            assert_eq!(text.matches("/DCTDecode").count(), 1, "{text}");
         }
     }
 }

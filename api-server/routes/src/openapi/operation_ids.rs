@@ -54,6 +54,8 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("delete", "/bookings/{bookingId}/promotion", "takeOffPromotion"),
     ("post", "/tickets/redeem", "redeemTicket"),
     ("get", "/tickets/{ticketId}/download", "downloadTicket"),
+    ("get", "/ticket-links/{token}", "getLinkedTickets"),
+    ("get", "/ticket-links/{token}/download", "downloadLinkedTickets"),
     ("get", "/reports/sales", "getSalesReport"),
     ("get", "/shifts", "listShifts"),
     ("post", "/shifts", "openShift"),

@@ -1,5 +1,8 @@
-//! Checks the exact text of each email.
+//! Checks the subject, the words, the links and the files of each email.
 
+use std::sync::Arc;
+
+use ed25519_dalek::SigningKey;
 use rowlock_client::types::{
     BookingExtras, BookingId, EventId, EventLife, EventSpec, Refund, SeatCounts, SeatMapHash,
     Ticket, VenueId,
@@ -7,13 +10,14 @@ use rowlock_client::types::{
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 
 use super::*;
+use crate::layout::Layout;
 
 const ANN: UserId = UserId(1);
 const BOB: UserId = UserId(2);
 /// Tuesday, 24 November 2026, 19:30 UTC.
 const DATE_MS: u64 = 1_795_548_600_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-const HEADER: &str = "New World\nTuesday, 24 November 2026, 19:30 UTC\nTown Hall, Prague\n\n";
+const BASE: &str = "https://shop.example";
 
 fn layout() -> Layout {
     let seat =
@@ -98,162 +102,145 @@ fn booking(state: BookingState) -> Booking {
     }
 }
 
-/// Asserts subject and text of an email, which must begin with `HEADER`.
-#[track_caller]
-fn assert_email(
-    trigger: Trigger,
-    (event_state, state): (EventState, BookingState),
-    recipient: UserId,
-    (subject, rest): (&str, &str),
-) {
-    let (event, booking) = (event(event_state), booking(state));
-    let public_url = "https://shop.example";
-    let notification = Notification {
-        trigger,
-        booking: &booking,
-        event: &event,
-        recipient,
-        public_url,
-        order: None,
-        receipts: Vec::new(),
-    };
-    let email = notification.email("ann@example.org", &layout(), &[], &DaysByType::default());
-    assert_eq!(email.subject, format!("{subject}: New World"));
-    let rest = rest
-        .replace("BOTH", "  BALCONY row A, seat 1\n  BALCONY row A, seat 2")
-        .replace("PRICED", "  BALCONY row A, seat 1 · €40.00\n  BALCONY row A, seat 2 · €40.00")
-        .replace("BKG", &booking.id.reference().to_string())
-        .replace("TICKET", &format!("https://shop.example/tickets/{}", booking.id.ticket(1)))
-        .replace("PAGE", &format!("https://shop.example/bookings/{}", booking.id))
-        .replace("EVENT", &format!("https://shop.example/events/{}", event.id));
-    assert_eq!(email.text, format!("{HEADER}{rest}\n"));
-}
-
 const SOLD: (EventState, BookingState) = (EventState::Published, BookingState::Confirmed);
 const CANCELLED: (EventState, BookingState) = (EventState::Cancelled, BookingState::Refunded);
+const RETURNED: (EventState, BookingState) = (EventState::Published, BookingState::Refunded);
+
+fn printer((event_state, state): (EventState, BookingState)) -> Printer {
+    Printer {
+        event: event(event_state),
+        booking: booking(state),
+        layout: Arc::new(layout()),
+        days: DaysByType::default(),
+        street: "1 Main Street".to_owned(),
+        seller: None,
+        brand: Brand::plain(BASE),
+        logo: None,
+    }
+}
+
+fn notification(printer: &Printer, trigger: Trigger, recipient: UserId) -> Notification<'_> {
+    Notification {
+        trigger,
+        booking: &printer.booking,
+        event: &printer.event,
+        recipient,
+        can_sign_in: true,
+        base_url: BASE,
+        order_token: None,
+        tickets_token: "TOKEN".to_owned(),
+        receipts: Vec::new(),
+    }
+}
+
+fn email(trigger: Trigger, states: (EventState, BookingState), recipient: UserId) -> Email {
+    let (printer, signer) = (printer(states), Signer::new(SigningKey::from_bytes(&[3; 32])));
+    let to = "ann@example.org".to_owned();
+    notification(&printer, trigger, recipient).email(to, &printer, &[], &signer)
+}
+
+/// Asserts an email's subject, parts of its text, and the endings of its attachments.
+#[track_caller]
+fn assert_email(email: &Email, subject: &str, parts: &[&str], files: &[&str]) {
+    assert_eq!(email.subject, subject);
+    for part in parts {
+        assert!(email.text.contains(part), "{part} is not in {}", email.text);
+    }
+    let endings = email.attachments.iter().map(|it| it.name.rsplit('.').next().unwrap());
+    assert_eq!(endings.collect::<Vec<_>>(), files, "{subject}");
+}
+
+const ONE_TICKET: &[&str] = &["pdf", "ics", "png"];
 
 #[test]
-fn email_for_bought_or_transferred_tickets() {
-    let bought =
-        "PRICED\n\nBooking BKG, €80.00\n\nYour tickets are here, to print or to show:\nPAGE";
-    assert_email(Trigger::Sold, SOLD, ANN, ("Your tickets", bought));
-    let passed = "This ticket was passed on to you:\n\n  BALCONY row A, seat 2\n\nIt is here, to print or \
-                  to show:\nTICKET?passed=1-1";
-    let received = Trigger::Received { place: 1, version: 1 };
-    assert_email(received, SOLD, BOB, ("A ticket for you", passed));
+fn buyer_gets_the_whole_bill_but_no_code_of_a_ticket_that_was_sent_on() {
+    let (id, bought) = (BookingId(5), email(Trigger::Sold, SOLD, ANN));
+    let expected = format!(
+        "Thank you for your order. Enjoy the event!\n\n\
+         New World\nTuesday, 24 November 2026, 19:30 UTC\nTown Hall, 1 Main Street, Prague\n\n\
+         View your tickets:\n{BASE}/t/TOKEN\n\n\
+         Order {}\n  BALCONY, row A, seat 1 · €40.00\n  BALCONY, row A, seat 2 · sent on · €40.00\n  \
+         Total · €80.00\n\n\
+         Manage your order:\n{BASE}/bookings/{id}\n\n---\n\n",
+        id.reference()
+    );
+    assert!(bought.text.starts_with(&expected), "{}", bought.text);
+    assert_email(&bought, "Your tickets: New World", &["can't be refunded"], ONE_TICKET);
+}
+
+#[test]
+fn holder_gets_the_ticket_without_prices() {
+    let received = email(Trigger::Received { place: 1, version: 1 }, SOLD, BOB);
+    let parts = ["  BALCONY, row A, seat 2\n", "/t/TOKEN", "?passed=1-1"];
+    assert_email(&received, "A ticket for you: New World", &parts, ONE_TICKET);
+    assert!(!received.text.contains('€') && !received.html.unwrap().contains('€'));
 }
 
 #[test]
 fn tickets_transferred_back_get_distinct_links() {
-    let (event, booking) = (event(EventState::Published), booking(BookingState::Confirmed));
-    let link = |place| {
-        let trigger = Trigger::Received { place, version: 2 };
-        let public_url = "https://shop.example";
-        Notification {
-            trigger,
-            booking: &booking,
-            event: &event,
-            recipient: ANN,
-            public_url,
-            order: None,
-            receipts: Vec::new(),
-        }
-        .link()
-    };
+    let printer = printer(SOLD);
+    let link = |place| notification(&printer, Trigger::Received { place, version: 2 }, ANN).link();
     assert_ne!(link(0), link(1));
 }
 
 #[test]
-fn email_for_a_waitlist_offer() {
-    let offered = "You waited for places, and these came free:\n\nPRICED\n\nThey are yours until Monday, 23 \
-                   November 2026, 19:30 UTC, for €80.00; then the next in line is asked. Take them \
-                   here:\nPAGE?offer";
-    let held = (EventState::Published, BookingState::Held);
-    assert_email(Trigger::Offered, held, ANN, ("Places for you", offered));
-}
-
-#[test]
-fn email_for_a_passed_over_waitlist_entry() {
+fn waitlist_emails_have_no_tickets() {
+    let offered = email(Trigger::Offered, (EventState::Published, BookingState::Held), ANN);
+    let parts = ["until Monday, 23 November 2026, 19:30 UTC", "Total · €80.00", "?offer"];
+    assert_email(&offered, "Tickets are available: New World", &parts, &[]);
     let skipped = PassedOver { event: EventId(7), entry: 3, user: ANN };
-    let event = event(EventState::Published);
-    let email = passed_over(skipped, &event, "ann@example.org", "https://shop.example");
-    assert_eq!(email.subject, "Places that you can't have: New World");
-    let rest = "Places came free, but you have reached the limit per person. So the next in line was asked, \
-                and you are no longer on the waitlist. If fewer places will do, you can join it again here:";
-    assert_eq!(email.text, format!("{HEADER}{rest}\nhttps://shop.example/events/{}\n", event.id));
+    let (event, to) = (event(EventState::Published), "ann@example.org".to_owned());
+    let passed = passed_over(skipped, &event, to, &Brand::plain(BASE));
+    let page = format!("{BASE}/events/{}", event.id);
+    assert_email(&passed, "You have left the waitlist: New World", &[&page], &[]);
 }
 
 #[test]
-fn email_for_a_cancelled_event() {
+fn cancellation_updates_calendars_and_names_the_refund_to_the_buyer_only() {
     let off = Trigger::Refunded { refund: 0, amount: 8_000 };
-    let buyer = "This event was cancelled. These tickets are no longer valid:\n\nBOTH\n\nBooking BKG\n\n\
-                 You get €80.00 back, the way you paid.\nPAGE?cancelled";
-    assert_email(off, CANCELLED, ANN, ("Cancelled", buyer));
-    let guest = "This event was cancelled. These tickets are no longer valid:\n\n  BALCONY row A, seat \
-                 2\n\nThe buyer gets the money back.\nEVENT?cancelled";
-    assert_email(off, CANCELLED, BOB, ("Cancelled", guest));
-    let free = "This event was cancelled. These tickets are no longer valid:\n\nBOTH\n\nBooking BKG\n\
-                PAGE?cancelled";
-    assert_email(Trigger::Refunded { refund: 0, amount: 0 }, CANCELLED, ANN, ("Cancelled", free));
+    let (buyer, holder) = (email(off, CANCELLED, ANN), email(off, CANCELLED, BOB));
+    assert_email(&buyer, "Cancelled: New World", &["You get €80.00 back", "?cancelled"], &["ics"]);
+    assert!(String::from_utf8_lossy(&buyer.attachments[0].bytes).contains("STATUS:CANCELLED"));
+    assert_email(&holder, "Cancelled: New World", &["The buyer gets", "/events/"], &["ics"]);
+    assert!(!holder.text.contains('€') && !holder.text.contains("seat 1"), "{}", holder.text);
 }
 
 #[test]
-fn email_for_a_rescheduled_event() {
+fn new_date_brings_each_holder_new_tickets() {
     let from_ms = DATE_MS - DAY_MS;
     let moved = Trigger::Rescheduled(Reschedule { revision: 9, at_ms: 2, from_ms, to_ms: DATE_MS });
-    let dates = "This event was to be on Monday, 23 November 2026, 19:30 UTC. It is on Tuesday, 24 November \
-                 2026, 19:30 UTC now, and these tickets are valid for it:\n\n";
-    let buyer = format!("{dates}PRICED\n\nBooking BKG, €80.00\nPAGE?moved=9");
-    assert_email(moved, SOLD, ANN, ("Another date", &buyer));
-    let guest = format!("{dates}  BALCONY row A, seat 2\n\nYour ticket:\nTICKET?moved=9");
-    assert_email(moved, SOLD, BOB, ("Another date", &guest));
+    let parts = ["from Monday, 23 November 2026, 19:30 UTC to Tuesday, 24 November", "?moved=9"];
+    for holder in [ANN, BOB] {
+        assert_email(&email(moved, SOLD, holder), "New date: New World", &parts, ONE_TICKET);
+    }
 }
 
 #[test]
-fn emails_for_refunds() {
-    let on = (EventState::Published, BookingState::Refunded);
-    let all = "These places were returned:\n\nBOTH\n\nBooking BKG\n\nYou get €80.00 back, the \
-               way you paid. We write again once it is on its way.\nPAGE";
+fn refund_emails_name_the_sum_and_the_tickets() {
     let decided = Trigger::Refunded { refund: 0, amount: 8_000 };
-    assert_email(decided, on, ANN, ("Given back", all));
-    let left = "This booking has a refund. These places are still yours:";
-    let some = all.replace("These places were returned:", left);
-    assert_email(decided, SOLD, ANN, ("Your refund", &some));
-    let paid = "These places were returned:\n\nBOTH\n\nBooking BKG\n\n€80.00 was paid back, \
-                the way you paid. Banks may take some days to show it.\nPAGE";
-    assert_email(Trigger::PaidBack { refund: 0 }, on, ANN, ("Your money is on its way", paid));
-    let late = "Your payment came when the time for these places was over, and others have them:\n\nPRICED\n\n\
-                Booking BKG\n\nYou get all of it back, the way you paid: €80.00.\nPAGE";
-    let gone = (EventState::Published, BookingState::RefundDue);
-    assert_email(Trigger::TooLate, gone, ANN, ("Your payment came too late", late));
-    let places = "Your payment for these places came too late";
-    let paid = paid.replace("These places were returned", places);
-    assert_email(Trigger::PaidBack { refund: 0 }, gone, ANN, ("Your money is on its way", &paid));
+    let subject = "Your refund for New World";
+    let parts = ["You get €80.00 back", "no longer valid:\n\n  BALCONY, row A, seat 1\n"];
+    assert_email(&email(decided, RETURNED, ANN), subject, &parts, &[]);
+    assert_email(&email(decided, SOLD, ANN), subject, &["These tickets stay valid:"], &[]);
+    let paid = email(Trigger::PaidBack { refund: 0 }, RETURNED, ANN);
+    assert_email(&paid, "Your refund for New World is on its way", &["refunded €80.00"], &[]);
+    let late = email(Trigger::TooLate, (EventState::Published, BookingState::RefundDue), ANN);
+    assert_email(&late, "Your payment came too late: New World", &["refund of €80.00"], &[]);
 }
 
 #[test]
 fn only_urgent_triggers_send_an_sms() {
-    let text = |trigger, event_state| {
-        let (event, booking) = (event(event_state), booking(BookingState::Refunded));
-        let public_url = "https://shop.example";
-        let notification = Notification {
-            trigger,
-            booking: &booking,
-            event: &event,
-            recipient: ANN,
-            public_url,
-            order: None,
-            receipts: Vec::new(),
-        };
-        notification.sms("+46701234567".to_owned(), &DaysByType::default()).map(|text| text.text)
+    let text = |trigger, states| {
+        let (printer, to) = (printer(states), "+46701234567".to_owned());
+        notification(&printer, trigger, ANN).sms(to, &printer.days).map(|sms| sms.text)
     };
     let refunded = Trigger::Refunded { refund: 0, amount: 8_000 };
     let off = "New World, Tue 24 Nov 2026, 19:30 UTC, is cancelled:";
-    assert_eq!(text(refunded, EventState::Cancelled).as_deref(), Some(off));
-    assert_eq!(text(refunded, EventState::Published), None);
-    assert_eq!(text(Trigger::PaidBack { refund: 0 }, EventState::Published), None);
+    assert_eq!(text(refunded, CANCELLED).as_deref(), Some(off));
+    assert_eq!(text(refunded, RETURNED), None);
+    assert_eq!(text(Trigger::PaidBack { refund: 0 }, RETURNED), None);
     let moved =
         Trigger::Rescheduled(Reschedule { revision: 9, at_ms: 2, from_ms: 1, to_ms: DATE_MS });
     let date = "New World is on another date, Tue 24 Nov 2026, 19:30 UTC:";
-    assert_eq!(text(moved, EventState::Published).as_deref(), Some(date));
+    assert_eq!(text(moved, SOLD).as_deref(), Some(date));
 }

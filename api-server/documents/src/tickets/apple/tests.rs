@@ -89,7 +89,7 @@ fn pass() -> BTreeMap<String, Vec<u8>> {
         reference: "BKG-7".to_owned(),
         ticket: "tkt-1".to_owned(),
         code: "RWL1.a.b".to_owned(),
-        test: false,
+        ..PrintedTicket::default()
     };
     let (event, starts) = ("evt-1".to_owned(), "2026-11-24T19:30:00Z".to_owned());
     let details = PassDetails { event, starts, ends: None, version: 2, printed: &printed };
