@@ -96,7 +96,7 @@ fn other_types(prices: &PriceList) -> Vec<&TicketType> {
 fn swatch(layout: &Layout, category: usize) -> Markup {
     let colour = layout.map.categories.get(category).map_or(0, |it| it.colour);
     html! {
-        svg.swatch viewBox="0 0 2 2" color=(format!("#{colour:06x}")) aria-hidden="true" {
+        svg.swatch viewBox="0,0,2,2" color=(format!("#{colour:06x}")) aria-hidden="true" {
             circle cx="1" cy="1" r="1" fill="currentcolor" {}
         }
     }

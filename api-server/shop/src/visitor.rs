@@ -3,6 +3,7 @@
 use api_app::app::App;
 use api_app::auth::orders::{self, GuestAccess};
 use api_app::auth::sessions;
+use api_app::bearer::bearer_token;
 use api_app::brand::Brand;
 use api_app::http::body::BODY_BYTES_MAX;
 use api_app::http::caller::Credentials;
@@ -229,8 +230,7 @@ impl Visitor {
         event: EventId,
     ) -> Result<Self, Problem> {
         parts.headers.remove(header::COOKIE);
-        let given = parts.headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok());
-        let token = given.and_then(|it| it.strip_prefix("Bearer ")).map(str::to_owned);
+        let token = bearer_token(&parts.headers).map(str::to_owned);
         let held = token.as_deref().and_then(orders::booking_of_token).map(|it| (it, event));
         Ok(Self {
             tokens: token.into_iter().collect(),

@@ -99,7 +99,10 @@ class RowlockEvent extends HTMLElement {
     signal.throwIfAborted();
     content.lang = language;
     this.#root.adoptedStyleSheets = [sheet];
+    const hadFocus = this.#root.activeElement !== null;
     this.#root.replaceChildren(content);
+    content.tabIndex = -1;
+    if (hadFocus) content.focus({ preventScroll: true });
     content.querySelector(".dates")?.addEventListener("click", (click) => this.#changeDate(click));
 
     const picker = content.querySelector(".picker");
@@ -128,8 +131,8 @@ class RowlockEvent extends HTMLElement {
     await choosing(picker, { signal, isEmbedded: true, changed: (it) => (now = it), statusChanged });
     if (!refusal) return;
     const word = picker.querySelector(".word");
-    if (word) word.textContent = refusal;
-    else picker.before(el("p.notice.warn", { role: "alert" }, refusal));
+    if (!word) picker.before(el("p.notice.warn", { role: "alert" }, refusal));
+    else if (!word.hasChildNodes()) word.append(refusal);
   }
 
   /** Shows another date of the run in place. */

@@ -270,6 +270,9 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
   }
   picker.classList.add("ready");
   want(wanted);
+  // After a refusal, the shop's page names the seats that have gone by itself.
+  const gone = numbers(place.dataset.chosen).filter((seat) => free[seat] === 0);
+  if (isEmbedded && gone.length > 0) lose(gone);
   tell();
 
   // Live changes.
