@@ -56,7 +56,7 @@ pub(crate) async fn download_ticket(
     let format = query.get("format").unwrap_or("html");
     let paper = parse_paper_size(&query)?;
     if format == "html" {
-        return ticket_page(&app, &caller, &id, false).await;
+        return ticket_page(&app, &caller, &id).await;
     }
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let (Answered { value: booking, .. }, holder) =
@@ -163,13 +163,8 @@ pub(crate) async fn download_booking(
     .await
 }
 
-/// Returns the ticket's page, for its holder. `in_shop` adds a link back to the shop, which a saved file can't have.
-pub async fn ticket_page(
-    app: &App,
-    caller: &Caller,
-    id: &str,
-    in_shop: bool,
-) -> Result<Response, Problem> {
+/// Returns the ticket as a page to save, for its holder.
+async fn ticket_page(app: &App, caller: &Caller, id: &str) -> Result<Response, Problem> {
     let ticket: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
     let (Answered { value: booking, .. }, holder) =
         access::ticket_with_holder(app, ticket, caller).await?;
@@ -178,23 +173,17 @@ pub async fn ticket_page(
     let layout = find::layout_of(app, booking.event).await?;
     let view = ticket_view(app, &booking, &layout, place, holder);
     let seller = Seller::of(app, &event).await;
-    // A user who received the ticket by transfer can't see the booking.
-    let is_buyer = booking.user == caller.user;
-    let back = if is_buyer { format!("/bookings/{}", booking.id) } else { "/bookings".to_owned() };
-    let back = in_shop.then_some(back);
     let when =
         DaysByType::read(&app.inventory, &booking).await?.of([place]).display_at_venue(&event);
-    Ok(render_ticket((&event, &when), &booking, &view, seller.as_ref(), back.as_deref())
-        .into_response())
+    Ok(render_ticket((&event, &when), &booking, &view, seller.as_ref()).into_response())
 }
 
-/// Renders a ticket as a printable, self-contained page. `back` is the link to the shop.
+/// Renders a ticket as a printable, self-contained page.
 fn render_ticket(
     (event, when): (&Event, &str),
     booking: &Booking,
     view: &TicketView,
     seller: Option<&Seller>,
-    back: Option<&str>,
 ) -> Markup {
     let spec = &event.spec;
     let style = "body{font:16px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:30rem;padding:0 1rem;color:#1c1b22}\
@@ -204,8 +193,7 @@ fn render_ticket(
                  dl{display:flex;flex-wrap:wrap;gap:.5rem 2rem;border-top:1px solid #ccc;padding-top:1rem;margin:0 0 1rem}\
                  dt{color:#666;font-size:.85rem}dd{margin:0;font-size:1.4rem;line-height:1.2;font-weight:700}\
                  .test{background:#b3261e;color:#fff;text-align:center;font-weight:700;letter-spacing:.3em;border-radius:6px;margin:0 0 1rem}\
-                 small{display:block;color:#666;overflow-wrap:anywhere}\
-                 nav{margin:1rem;text-align:center}a{color:#1f5f4a}@media print{nav{display:none}}";
+                 small{display:block;color:#666;overflow-wrap:anywhere}";
     html! {
         (DOCTYPE)
         html lang=(Language::current().tag()) {
@@ -217,12 +205,6 @@ fn render_ticket(
                 style { (maud::PreEscaped(style)) }
             }
             body {
-                @if let Some(back) = back {
-                    nav {
-                        a href=(back) { (t!("← My tickets")) } " · "
-                        a href={ "/bookings/" (booking.id) "/new-codes" } { (t!("Get new codes")) }
-                    }
-                }
                 main {
                     article {
                         @if view.test { p.test { "TEST" } }

@@ -38,7 +38,6 @@ mod receipt_address;
 mod redirects;
 mod reference;
 mod reservation;
-mod return_pages;
 mod returns;
 mod sale;
 mod seat_picker;
@@ -132,13 +131,10 @@ pub fn router(app: &App) -> Router<App> {
             "/bookings/{bookingId}/release",
             get(redirects::to_parent).merge(post(booking::release)),
         )
-        .route(
-            "/bookings/{bookingId}/return",
-            get(return_pages::choose).merge(post(return_pages::confirm)),
-        )
+        .route("/bookings/{bookingId}/return", get(returns::choose).merge(post(returns::confirm)))
         .route(
             "/bookings/{bookingId}/return-sum",
-            get(redirects::to_parent).merge(post(return_pages::ask)),
+            get(redirects::to_parent).merge(post(returns::ask)),
         )
         .route(
             "/bookings/{bookingId}/new-codes",

@@ -8,10 +8,10 @@ use api_app::receipts::{Subject, subjects};
 use api_app::seller::Seller;
 use api_app::{bill, find, friends, refund_rule};
 use api_base::i18n::t;
-use api_base::money;
 use api_base::places::places;
 use api_base::problem::Problem;
 use api_base::ticket_days::DaysByType;
+use api_base::{money, time};
 use api_routes::tickets::{TicketView, add_friends, ticket_views};
 use axum::response::Response;
 use maud::{Markup, html};
@@ -20,7 +20,7 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState};
 
 use crate::template::{self, Notice};
 use crate::visitor::Visitor;
-use crate::{order_summary, returns, ticket_cards};
+use crate::{order_summary, ticket_cards};
 
 pub(crate) async fn render(
     app: &App,
@@ -60,7 +60,7 @@ async fn confirmed(
     let actions = |view: &TicketView| ticket_cards::transfer_action(visitor, view, can_send);
     let has_codes = views.iter().any(|view| view.qr_code.is_some());
     let is_desk = caller.order.is_some() && orders::is_changed_at_desk(order);
-    let can_return = returns::is_open(booking, event) && views.iter().any(returns::is_returnable);
+    let can_return = are_returns_open(booking, event) && views.iter().any(is_returnable);
     let path = format!("/bookings/{}", booking.id);
     Ok(html! {
         div.paid {
@@ -100,6 +100,17 @@ async fn confirmed(
             }
         }
     })
+}
+
+/// True until the deadline for returns, if the order has one.
+pub(crate) fn are_returns_open(booking: &Booking, event: &Event) -> bool {
+    let policy = booking.extras.refund_policy.as_ref();
+    policy.is_some_and(|policy| time::now_ms() < refund_rule::deadline_ms(policy, event))
+}
+
+/// True for a ticket that the buyer still holds, and that is neither used nor void.
+pub(crate) fn is_returnable(view: &TicketView) -> bool {
+    matches!(view.status, "VALID" | "UNDER_REVIEW")
 }
 
 /// Returns the title and the content for an order that has no tickets any more.
