@@ -344,6 +344,19 @@ impl Browser {
         std::fs::write(file, format!("{before}{text}\n")).unwrap();
     }
 
+    /// Saves a download of the page's server beside the pictures, if they are wanted.
+    pub(crate) async fn keep_download(&mut self, name: &str, path: &str, token: &str) {
+        let Some(folder) = std::env::var_os(PICTURES).map(std::path::PathBuf::from) else { return };
+        let fetch = format!(
+            "fetch({}, {{headers: {{authorization: 'Bearer {token}'}}}}).then((it) => it.arrayBuffer()) \
+             .then((it) => [...new Uint8Array(it)])",
+            json!(path)
+        );
+        let bytes: Vec<u8> = serde_json::from_value(self.run(&fetch).await).unwrap();
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join(name), bytes).unwrap();
+    }
+
     async fn picture(&mut self, name: &str) {
         let Some(folder) = std::env::var_os(PICTURES).map(std::path::PathBuf::from) else { return };
         let taken =

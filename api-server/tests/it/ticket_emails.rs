@@ -1,11 +1,17 @@
 //! Emails that carry tickets, and their link that needs no password.
 
+use std::sync::Arc;
+
+use api_app::email_queue::Priority;
+use api_base::email::Email;
 use api_documents::tickets;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::browser::{Browser, Screen};
+use crate::cluster::Cluster;
 use crate::guests::settle;
 use crate::harness::{Reply, Server, venue_with_floor};
 use crate::mime::Part;
@@ -231,7 +237,9 @@ async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
     };
     sell(json!({"seatIds": [theatre.seats[3]]})).await;
     let sold =
-        sell(json!({"seatIds": [theatre.seats[4]], "buyer": {"email": "cy@example.org"}})).await;
+        sell(json!({"seatIds": [theatre.seats[4]], "buyer": {"name": "Cy Park", "email": "cy@example.org"}})).await;
+    let receipt = done(server.get(&(path_of(&sold) + "/receipt.pdf"), "organiser").await).text;
+    assert_has(&pdf::text(&receipt), &["Buyer\nCy Park\ncy@example.org"]);
     let refund = json!({"reason": "Can't attend", "tender": "cash"});
     done(server.post(&(path_of(&sold) + "/refund"), "organiser", refund).await);
     show(&mut phone, &theatre.email("cy@example.org", "Your refund").await, 390, "email-refund")
@@ -247,6 +255,14 @@ async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
     phone.see("1 ticket from your email is no longer valid").await;
     phone.see("Row A · Seat 2").await;
     phone.check("ticket-link").await;
+    for (file, path) in [
+        ("ticket.pdf", "download"),
+        ("ticket-phone.pdf", "download?paper=phone"),
+        ("receipt.pdf", "receipt.pdf"),
+    ] {
+        let path = format!("/api/v1{}/{path}", path_of(&paid));
+        phone.keep_download(file, &path, &server.token_of("ann")).await;
+    }
 
     let key = server.token_of("admin");
     phone.open(&format!("{url}/door/#key={key}&event={event}&door=North")).await;
@@ -407,4 +423,26 @@ async fn emails_and_tickets_are_in_the_language_of_the_purchase() {
     assert_eq!(theatre.pay(&held, "pm_card_chargeDeclined", "de").await.status, 402);
     done(theatre.pay(&held, "pm_card_visa", "fr").await);
     theatre.email(ANN, "Your tickets: Tosca").await;
+}
+
+#[tokio::test]
+async fn purchase_in_german_under_cluster_version_1_gets_its_tickets_in_the_fallback_language() {
+    let other = Server::new().without_search();
+    let server =
+        Server::over(Cluster::at_version(ClusterVersion::V1), Arc::clone(&other.app.provider));
+    server.add_user("ann").await;
+    let event = server.event_with(&server.venue().await, json!({"name": "Tosca"})).await;
+    let theatre = Theatre { seats: server.seats(&event).await, server, event };
+    let paid = done(theatre.pay(&theatre.hold(&[0]).await, "pm_card_visa", "de").await);
+    assert_carries(&theatre.email(ANN, "Your tickets").await, &[paid.at("/tickets/0")]);
+}
+
+#[tokio::test]
+async fn queue_that_is_short_of_room_keeps_the_text_of_an_email() {
+    let server = Server::new().without_search();
+    let (to, text, html) = (ANN.to_owned(), "The link".to_owned(), Some("x".repeat(17 << 20)));
+    let email = Email { to, text, html, ..Email::default() };
+    server.app.email_queue.submit(email, Priority::Personal).await.unwrap();
+    let sent = Part::parse(&server.until_emails(1).await[0]);
+    assert_eq!((sent.text("text/plain").as_str(), sent.all("text/html").len()), ("The link", 0));
 }
