@@ -24,6 +24,7 @@ use crate::caches::buyer_rules::BuyerRulesCache;
 use crate::caches::events::EventCache;
 use crate::caches::idempotency::IdempotencyCache;
 use crate::caches::members::OrganisationCache;
+use crate::caches::owners::OwnerCache;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
@@ -152,6 +153,7 @@ pub struct Parts {
     pub provider: Arc<dyn Provider>,
     pub index: Index,
     pub events: EventCache,
+    pub(crate) archived_owners: OwnerCache,
     pub(crate) attribute_cache: AttributeCache,
     pub expiry_tracker: ExpiryTracker,
     pub members: OrganisationCache,
@@ -244,6 +246,7 @@ impl App {
             provider,
             index,
             events: EventCache::default(),
+            archived_owners: OwnerCache::default(),
             attribute_cache: AttributeCache::default(),
             expiry_tracker: ExpiryTracker::default(),
             members: OrganisationCache::default(),

@@ -66,6 +66,7 @@ pub mod taxes;
 pub mod tickets;
 pub mod tokens;
 pub mod traces;
+pub mod treasury;
 pub mod user_lists;
 pub mod visits;
 pub mod webhook_sender;

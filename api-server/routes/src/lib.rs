@@ -73,6 +73,7 @@ pub mod ticket_links;
 mod ticket_types;
 pub mod tickets;
 pub mod transfers;
+mod treasury;
 mod upload;
 mod user_bookings;
 mod user_view;

@@ -54,6 +54,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::ticket_types::RESOURCE,
     crate::tickets::RESOURCE,
     crate::transfers::RESOURCE,
+    crate::treasury::RESOURCE,
     crate::user_bookings::RESOURCE,
     crate::users::RESOURCE,
     crate::venues::RESOURCE,

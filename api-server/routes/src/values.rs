@@ -5,6 +5,7 @@ use api_app::http::scopes::Scope as KeyScope;
 use api_app::http::table::SEPARATORS;
 use api_app::organisations::role_name as member;
 use api_app::tokens::Role;
+use api_app::treasury::Means;
 use api_app::webhook_sender::message::KINDS;
 use api_base::events::STATUSES;
 use api_base::i18n::Language as UiLanguage;
@@ -67,6 +68,12 @@ values! {
     QueuePlaceStatus = ["IN_DRAW", "WAITING", "ADMITTED", "OVER", "LEFT"];
     /// UPCOMING, ENTERING (users enter the draw), DRAWING, ADMITTING, or CLOSED (there is no waiting room any more).
     QueueStatus = ["UPCOMING", "ENTERING", "DRAWING", "ADMITTING", "CLOSED"];
+    /// A rate of tax; untaxed amounts, such as return fees, cash rounding and chargebacks; the overlap, which takes back
+    /// what several rates count; or imported orders, which another system has taxed.
+    ReportTaxKind = ["rate", "untaxed", "overlap", "imported"];
+    /// The way in which money moved. A refund by bank transfer or as a credit is invoice, and one that is not paid yet is
+    /// owed.
+    ReportTender = Means::ALL.map(Means::as_str);
     /// Payer of the refund: the payment PROVIDER, or staff at the DESK.
     RefundPayer = ["PROVIDER", "DESK"];
     /// OWED until the money is paid back, then PAID.

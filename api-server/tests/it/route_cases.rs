@@ -115,7 +115,7 @@ impl RouteCase {
         let path =
             if path == "/reports/sales" { format!("{path}?events={}", world.event) } else { path };
         let path = match path.as_str() {
-            "/shifts" if self.method == Method::GET && world.is_owned => {
+            "/shifts" | "/reports/treasurer" if self.method == Method::GET && world.is_owned => {
                 format!("{path}?organisationId={}", world.organisation)
             }
             _ => path,
@@ -594,6 +594,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |world| json!({"clientSecret": world.payment_secret, "success": true}),
         ),
         case(GET, "/reports/sales", Organiser, &[200], none),
+        case(GET, "/reports/treasurer", Organiser, &[200], none),
         case(GET, "/shifts", Seller, &[200], none),
         case(POST, "/shifts", Seller, &[201], |world| {
             world.owned(json!({"currency": "USD", "cashFloat": 100}))

@@ -5,6 +5,7 @@ pub(crate) mod buyer_rules;
 pub(crate) mod events;
 pub mod idempotency;
 pub(crate) mod members;
+pub(crate) mod owners;
 pub(crate) mod seat_maps;
 pub mod seats;
 pub(crate) mod sessions;

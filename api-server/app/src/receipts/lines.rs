@@ -23,6 +23,11 @@ const RETURNED: &str = "given back by the customer";
 const EXCHANGED: &str = "exchanged";
 const CHARGEBACK_WON: &str = "chargeback won";
 
+/// Returns true if the refund is the difference to cheaper places.
+pub(crate) fn is_exchange(refund: &Refund) -> bool {
+    refund.reason == EXCHANGED
+}
+
 /// A line of a receipt. Amounts are in minor units, and negative if they are deducted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]

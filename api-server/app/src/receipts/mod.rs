@@ -31,6 +31,7 @@ use api_base::time;
 
 pub(crate) use self::content::Content;
 pub use self::content::Subject;
+pub(crate) use self::lines::is_exchange;
 use self::lines::{History, Notes, RefundNote};
 use crate::app::App;
 use crate::{bill, find, tickets};
@@ -120,6 +121,14 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
         Some(Issued { subject, number: number_of(subject, &content)?, corrects, content })
     });
     Ok(issued.collect())
+}
+
+/// Returns the receipts that are stored with a booking, without issuing any.
+pub(crate) async fn stored(
+    app: &App,
+    booking: &Booking,
+) -> Result<Vec<(Subject, Content)>, Problem> {
+    decode_receipts(app.inventory.papers(booking.id).await?.value)
 }
 
 pub fn nothing_paid_problem() -> Problem {

@@ -57,6 +57,7 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/ticket-links/{token}", "getLinkedTickets"),
     ("get", "/ticket-links/{token}/download", "downloadLinkedTickets"),
     ("get", "/reports/sales", "getSalesReport"),
+    ("get", "/reports/treasurer", "getTreasurerReport"),
     ("get", "/shifts", "listShifts"),
     ("post", "/shifts", "openShift"),
     ("post", "/shifts/close", "closeShift"),

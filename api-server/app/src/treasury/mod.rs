@@ -1,0 +1,209 @@
+//! The treasurer's report: the money of many events in one period, by tender, rate of tax, ticket type, event and day.
+//!
+//! ```text
+//!   events.rs --each event's bookings, a page at a time--> movements.rs --> ticket_types.rs --> Report
+//! ```
+//!
+//! Invariants:
+//! - A payment, refund or chargeback counts on its own day, so adjacent periods add up to the longer one.
+//! - In each currency, the amounts of every table add up to the total.
+//! - Amounts and taxes are those of the receipts and credit notes, and desk tenders those of the shifts.
+//! - Memory grows with the rows of the report, not with the bookings.
+
+pub mod events;
+mod movements;
+mod ticket_types;
+
+use std::collections::BTreeMap;
+
+use api_base::problem::Problem;
+use api_base::time;
+use rowlock_client::ledger::Ledger;
+use rowlock_client::types::{Booking, EventId};
+
+use self::events::EventSummary;
+pub use self::movements::Means;
+use self::movements::Movement;
+use crate::app::App;
+
+const PAGE_BOOKINGS: u32 = 1_000;
+
+/// The days that a report covers, such as `2027-03-01`. Both ends are included, and either may be open.
+#[derive(Clone, Debug, Default)]
+pub struct Period {
+    pub from: Option<String>,
+    pub to: Option<String>,
+    pub time_zone: String,
+}
+
+impl Period {
+    /// Returns the day of a time, if it lies in the period.
+    fn day_of(&self, at_ms: u64) -> Option<String> {
+        let day = time::day(at_ms, &self.time_zone);
+        let is_inside = self.from.as_ref().is_none_or(|from| *from <= day)
+            && self.to.as_ref().is_none_or(|to| day <= *to);
+        is_inside.then_some(day)
+    }
+
+    fn ends_before(&self, at_ms: u64) -> bool {
+        self.to.as_ref().is_some_and(|to| *to < time::day(at_ms, &self.time_zone))
+    }
+}
+
+/// One row of a table. Amounts are in minor units, and include their taxes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Line {
+    /// Tickets that were sold and returned, without those of guests.
+    pub sold: i64,
+    pub returned: i64,
+    /// Complimentary tickets that were issued, less those that were withdrawn.
+    pub guests: i64,
+    pub sales: i128,
+    pub refunds: i128,
+    /// Chargebacks, less those that were reversed.
+    pub chargebacks: i128,
+    pub sales_tax: i128,
+    pub refunds_tax: i128,
+}
+
+impl Line {
+    fn add(&mut self, other: &Self) {
+        self.sold += other.sold;
+        self.returned += other.returned;
+        self.guests += other.guests;
+        self.sales += other.sales;
+        self.refunds += other.refunds;
+        self.chargebacks += other.chargebacks;
+        self.sales_tax += other.sales_tax;
+        self.refunds_tax += other.refunds_tax;
+    }
+
+    pub const fn total(&self) -> i128 {
+        self.sales - self.refunds - self.chargebacks
+    }
+
+    /// Returns the tax in the total.
+    pub const fn tax(&self) -> i128 {
+        self.sales_tax - self.refunds_tax
+    }
+}
+
+/// A row of the table of taxes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TaxGroup {
+    /// A rate in thousandths of a percent, and its name.
+    Rate(u32, String),
+    /// Amounts to which no rate applies, such as return fees, cash rounding and chargebacks.
+    Untaxed,
+    /// Takes back what several rates count, so that the rows add up.
+    Overlap,
+    /// Orders that another system has sold and taxed.
+    Imported,
+}
+
+/// The report's tables for one currency.
+#[derive(Debug, Default)]
+pub struct Tables {
+    pub total: Line,
+    pub tenders: BTreeMap<Means, Line>,
+    pub taxes: BTreeMap<TaxGroup, Line>,
+    /// The name is empty for events without ticket types.
+    pub ticket_types: BTreeMap<String, Line>,
+    /// Keyed by date and id.
+    pub events: BTreeMap<(u64, EventId), Line>,
+    pub days: BTreeMap<String, Line>,
+}
+
+fn add_to<K: Ord>(table: &mut BTreeMap<K, Line>, key: K, line: &Line) {
+    if *line != Line::default() {
+        table.entry(key).or_default().add(line);
+    }
+}
+
+impl Tables {
+    fn add_booking(
+        &mut self,
+        event: &EventSummary,
+        (booking, ledger): &(Booking, Ledger),
+        movements: &[Movement],
+        period: &Period,
+    ) {
+        let by_type = ticket_types::split_movements(booking, ledger, movements);
+        for (movement, by_type) in movements.iter().zip(by_type) {
+            let Some(day) = period.day_of(movement.at_ms) else { continue };
+            let (kind, amount) = (movement.kind, i128::from(movement.amount));
+            add_to(&mut self.tenders, movement.means, &kind.line(amount, 0));
+            let (mut whole, mut untaxed) = (Line::default(), amount);
+            for ((rate, name), &(gross, tax)) in &movement.taxes {
+                let group = TaxGroup::Rate(*rate, name.clone());
+                add_to(&mut self.taxes, group, &kind.line(gross, tax));
+                whole.add(&kind.line(0, tax));
+                untaxed -= gross;
+            }
+            let rest = if booking.old_order_number().is_some() {
+                TaxGroup::Imported
+            } else if ledger.tax_overlap != 0 {
+                TaxGroup::Overlap
+            } else {
+                TaxGroup::Untaxed
+            };
+            add_to(&mut self.taxes, rest, &kind.line(untaxed, 0));
+            for (name, line) in by_type {
+                add_to(&mut self.ticket_types, name.to_owned(), &line);
+                whole.add(&line);
+            }
+            self.total.add(&whole);
+            add_to(&mut self.events, (event.date_ms, event.id), &whole);
+            add_to(&mut self.days, day, &whole);
+        }
+    }
+}
+
+/// Returns the tables for each currency in which something happened in the period.
+pub async fn report(
+    app: &App,
+    events: &[EventSummary],
+    period: &Period,
+) -> Result<BTreeMap<String, Tables>, Problem> {
+    let mut report = BTreeMap::<String, Tables>::new();
+    for event in events.iter().filter(|event| !period.ends_before(event.created_ms)) {
+        let tables = report.entry(event.currency.clone()).or_default();
+        let mut after = 0;
+        loop {
+            let page = app.inventory.bookings_with_ledgers(event.id, after, PAGE_BOOKINGS).await?;
+            for item @ (booking, ledger) in &page.value.items {
+                after = after.max(booking.id.locator().seq());
+                let movements = movements::of(app, booking, ledger).await?;
+                if movements.iter().any(|it| period.day_of(it.at_ms).is_some()) {
+                    tables.add_booking(event, item, &movements, period);
+                }
+            }
+            if !page.value.more || page.value.items.is_empty() {
+                break;
+            }
+        }
+    }
+    report.retain(|_, tables| !tables.days.is_empty());
+    for tables in report.values_mut() {
+        // The two parts of a refund that both the provider and the desk pay cancel out here.
+        tables.taxes.retain(|_, line| *line != Line::default());
+    }
+    Ok(report)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn period_has_whole_days_of_its_time_zone() {
+        let day = || Some("2027-03-28".to_owned());
+        let period = Period { from: day(), to: day(), time_zone: "Europe/Vienna".to_owned() };
+        let day_of = |text| period.day_of(time::parse(text).unwrap());
+        // The clocks change that day.
+        assert_eq!(day_of("2027-03-27T22:59:59Z"), None);
+        assert_eq!(day_of("2027-03-27T23:00:00Z"), day());
+        assert_eq!(day_of("2027-03-28T21:59:59Z"), day());
+        assert_eq!(day_of("2027-03-28T22:00:00Z"), None);
+    }
+}
