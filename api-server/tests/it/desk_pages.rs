@@ -65,13 +65,13 @@ async fn first_day(screen: Screen) {
     page.click("Publish").await;
 
     page.click("Sell tickets").await;
-    page.click("Hold the best seats").await;
-    page.see("To pay €63.00").await;
+    page.click("Reserve the best seats").await;
+    page.see("To pay €60.00").await;
     page.fill("Cash received", "70").await;
-    page.see("Change: €7.00").await;
+    page.see("Change: €10.00").await;
     page.check("payment").await;
-    page.click("Paid €63.00").await;
-    page.see("2 tickets for €63.00").await;
+    page.click("Paid €60.00").await;
+    page.see("2 tickets for €60.00").await;
     page.check("sold").await;
 
     page.click("Orders").await;
@@ -79,11 +79,11 @@ async fn first_day(screen: Screen) {
     page.check("orders").await;
     page.click("No name").await;
     page.click("Refund").await;
-    page.see("2 tickets: €63.00 back").await;
+    page.see("2 tickets: €60.00 back").await;
     page.fill("Reason", "Ill").await;
     page.check("refund").await;
     page.click("Refund").await;
-    page.see("Paid in all €63.00 Left after refunds €0.00").await;
+    page.see("Paid in all €60.00 Left after refunds €0.00").await;
     page.check("refunded").await;
 
     let id =
@@ -174,18 +174,18 @@ async fn an_organiser_adds_two_taxes_rounds_cash_and_refunds_an_amount() {
     for (at, percent) in ["2.5", "1"].into_iter().enumerate() {
         page.click("Add a tax").await;
         let fill = format!(
-            "{{ const it = document.querySelector('[name=percent{at}]'); it.value = {percent};
-            it.dispatchEvent(new Event('input')); document.querySelector('[name=included{at}]:checked')?.click(); }}"
+            "{{ const it = document.querySelector('[name=\"taxes[{at}].percent\"]'); it.value = {percent};
+            it.dispatchEvent(new Event('input')); document.querySelector('[name=\"taxes[{at}].included\"]:checked')?.click(); }}"
         );
         page.run(&fill).await;
     }
-    page.click("Save taxes").await;
+    page.click("Save").await;
     page.see("Saved.").await;
     page.check("two-taxes").await;
 
     page.click("Sell").await;
     page.fill("How many?", "1").await;
-    page.click("Hold the best seats").await;
+    page.click("Reserve the best seats").await;
     page.see("36.23").await;
     page.see("Rounded for cash").await;
     page.check("cash-rounded").await;

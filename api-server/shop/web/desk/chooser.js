@@ -5,7 +5,7 @@ import { el, fill } from "../shared/dom.js";
 import { money } from "../shared/format.js";
 import { STATES, follow, seatKind, seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
-import { field, say, select } from "../shared/ui.js";
+import { field, say, select, stepper } from "../shared/ui.js";
 import { hallMap } from "./hall-map.js";
 import { key } from "./parts.js";
 
@@ -13,11 +13,12 @@ import { key } from "./parts.js";
 export const PLACES_MAX = 100;
 
 /**
- * `changed()` is called whenever the choice changes. `may` has the states of seats that can be chosen: A is free. With
+ * `changed()` is called whenever the choice changes. `may` has the states of seats that can be chosen: A is available. With
  * `many`, a frame can be drawn around seats; without `standing`, only seats can be chosen. `types` are ticket types,
  * the first of which is the default, unless `nextType(names)` names another for a seat that joins seats of those types.
+ * `pickSold(seat)` is called for a tap on a sold seat.
  */
-export function chooser({ event, hall, signal, changed, types = [], nextType = () => undefined, may = "A", many = false, standing = true, most = PLACES_MAX, label = t("Choose seats") }) {
+export function chooser({ event, hall, signal, changed, types = [], nextType = () => undefined, pickSold, may = "A", many = false, standing = true, most = PLACES_MAX, label = t("Choose seats") }) {
   /** Ticket type of each chosen seat, by its index in the map. */
   const chosen = new Map();
   /** Number of people, by area and ticket type. */
@@ -37,8 +38,9 @@ export function chooser({ event, hall, signal, changed, types = [], nextType = (
     notice.hidden = true;
     if (!isOn) return;
     if (chosen.delete(seat.index)) return tell();
+    if (pickSold && seat.state === "S") return pickSold(seat);
     if (!fits(seat)) return say(t("{0} is {1}.", seatName(seat), STATES[seat.state]));
-    if (chosen.size >= most) return say(t("One order has up to {0} places.", most));
+    if (chosen.size >= most) return say(t("One order has up to {0} tickets.", most));
     const name = nextType([...chosen.values()].map((type) => type?.name));
     chosen.set(seat.index, types.find((type) => type.name === name) ?? kinds[0]);
     tell();
@@ -51,13 +53,12 @@ export function chooser({ event, hall, signal, changed, types = [], nextType = (
   };
   const focusArea = (area) => areas.querySelector(`[data-area="${area.index}"]`)?.focus();
   const map = hallMap(hall, { label, pick: toggle, pickArea: focusArea, pickMany: many ? frame : undefined });
-  const list = seatList(hall, { chosen, fits, toggle });
+  const list = seatList(hall, { chosen, fits: (seat) => fits(seat) || (pickSold && seat.state === "S"), toggle });
 
   const areaField = (area, type) => {
     const name = `${area.index} ${type?.name ?? ""}`;
-    const it = field([area.name, type?.name].filter(Boolean).join(", "), {
-      type: "number", inputmode: "numeric", min: 0, max: Math.min(area.free, most), step: 1,
-      value: people.get(name)?.quantity ?? 0, "data-area": area.index, hint: t("{0} · {1} free", money(priceOf(area, type), event.currency), area.free),
+    const it = stepper([area.name, type?.name].filter(Boolean).join(", "), {
+      max: Math.min(area.free, most), value: people.get(name)?.quantity ?? 0, "data-area": area.index, hint: t("{0} · {1} available", money(priceOf(area, type), event.currency), area.free),
     });
     it.querySelector("input").addEventListener("input", ({ target }) => {
       const quantity = Math.min(Math.max(Math.trunc(Number(target.value)), 0), Number(target.max));
@@ -76,7 +77,7 @@ export function chooser({ event, hall, signal, changed, types = [], nextType = (
       const lost = isOn ? seats.filter((seat) => chosen.has(seat.index) && !fits(seat)) : [];
       lost.forEach((seat) => chosen.delete(seat.index));
       if (lost.length > 0) {
-        notice.textContent = t("Somebody was quicker: {0}. Choose another one.", lost.map(seatName).join("; "));
+        notice.textContent = t("Just taken: {0}. Please choose again.", lost.map(seatName).join("; "));
         notice.hidden = false;
         tell();
       }
@@ -194,6 +195,7 @@ function seatList(hall, { chosen, fits, toggle }) {
       button.setAttribute("aria-label", words.filter(Boolean).join(", "));
       button.setAttribute("aria-pressed", String(isChosen));
       button.disabled = !isChosen && !fits(seat);
+      button.classList.toggle("sold", seat.state === "S");
     });
   }
   showRows();

@@ -25,12 +25,14 @@ function keyRow(path, key, about, timeZone) {
   return el("li.line.apart", el("div.grow", el("p.line", el("strong", key.name), hasEnded && badge(t("Expired"))), el("p.small.soft", [about, until].filter(Boolean).join(" · "))), end);
 }
 
+export const doorLink = (event) => el("a.button", { href: `/door/#event=${event.id}`, target: "_blank", rel: "noopener" }, t("Scan tickets"));
+
 /** The card on an event's overview, for its managers. */
 export async function doorCard(event, me, signal) {
   const counts = el("div");
   const count = async () => {
-    const { admitted, inside } = await api.get(`/events/${event.id}/admissions`);
-    fill(counts, figures([[number(admitted), t("came")], [number(inside), t("inside now")]]));
+    const { sold, admitted, inside } = await api.get(`/events/${event.id}/admissions`);
+    fill(counts, figures([[number(admitted), t("came")], [number(inside), t("inside now")], [number(Math.max(sold - admitted, 0)), t("not here yet")]]));
   };
   const path = keysPath(event);
   const mayInvite = !event.organisationId || me.role === "admin" || me.organisations.some(({ id, role }) => id === event.organisationId && role === "owner");
@@ -43,7 +45,7 @@ export async function doorCard(event, me, signal) {
     el("h2", t("At the door")),
     counts,
     links.length > 0 && el("ul.plain.stack.tight", { "aria-label": t("Door links") }, links.map((key) => keyRow(path, key, "", event.timeZone))),
-    el("div.line", el("a.button", { href: `/door/#event=${event.id}`, target: "_blank", rel: "noopener" }, t("Scan tickets")), mayInvite && newLink),
+    el("div.line", el("a.button", { href: `#/events/${event.id}/visitors` }, t("Who came")), mayInvite && newLink),
   );
 }
 

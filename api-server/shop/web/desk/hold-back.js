@@ -47,7 +47,7 @@ export default async function holdBack({ event: id, me, signal }) {
 
   const now = [
     ...blocked.seats.map(({ reason, seatIds }) => [reason, count(seatIds.length, "seat"), () => free(seatIds)]),
-    ...blocked.places.map(({ reason, areaId, name, quantity }) => [reason, `${name}: ${count(quantity, "place")}`, () => api.put(`/events/${id}/blocked-places`, { areaId, quantity: 0, reason })]),
+    ...blocked.places.map(({ reason, areaId, name, quantity }) => [reason, `${name}: ${count(quantity, "standing place")}`, () => api.put(`/events/${id}/blocked-places`, { areaId, quantity: 0, reason })]),
   ];
   const line = ([reason, what, undo]) =>
     el("li.line.apart", el("span", el("strong", reason), el("br"), el("span.small.soft", what)), doing(t("Sell again"), async () => {
@@ -72,7 +72,7 @@ export default async function holdBack({ event: id, me, signal }) {
 }
 
 function standing(id, hall) {
-  const areas = hall.areas.map((area) => [area.id, t("{0} ({1} free)", area.name, area.free)]);
+  const areas = hall.areas.map((area) => [area.id, t("{0} ({1} available)", area.name, area.free)]);
   return el(
     "section.card.stack",
     el("h2", t("Hold standing places back")),
@@ -86,7 +86,7 @@ function standing(id, hall) {
         },
       },
       field(t("Where"), { as: select({ name: "areaId" }, areas) }),
-      el("div.columns", field(t("Places"), { type: "number", name: "quantity", min: 1, max: 1_000_000, required: true, inputmode: "numeric" }), field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder: t("Larger stage") })),
+      el("div.columns", field(t("Standing places"), { type: "number", name: "quantity", min: 1, max: 1_000_000, required: true, inputmode: "numeric" }), field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder: t("Larger stage") })),
     ),
   );
 }

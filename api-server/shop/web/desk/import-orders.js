@@ -90,7 +90,7 @@ export default async function importOrders({ event: id, me }) {
   }
 
   async function run(upload, checked) {
-    const effects = t("Their places are sold at once, and their old barcodes let in. Buyers get no email. Only a refund undoes this.");
+    const effects = t("Their seats are sold at once, and their old barcodes let in. Buyers get no email. Only a refund undoes this.");
     if (!(await ask(importWords(checked.remaining), effects, { action: t("Import now") }))) return;
     const bar = el("progress", { max: checked.remaining, value: 0, "aria-label": t("Importing") });
     fill(result, el("section.card.stack", el("h2", t("Importing")), bar, el("p.small.soft", t("If this is interrupted, import the same file again. Nothing is imported twice."))));

@@ -14,6 +14,8 @@ const PAGES = [
   ["events/new", () => import("./new-event.js")],
   ["events/import", () => import("./import-events.js")],
   ["events/:event", () => import("./overview.js")],
+  ["events/:event/visitors", () => import("./visitors.js")],
+  ["events/:event/dates", () => import("./dates.js")],
   ["events/:event/sell", () => import("./sell.js")],
   ["events/:event/orders", () => import("./orders.js")],
   ["events/:event/import", () => import("./import-orders.js")],
@@ -28,6 +30,7 @@ const PAGES = [
   ["orders/:order/exchange", () => import("./exchange.js")],
   ["find", () => import("./find.js")],
   ["shifts", () => import("./shifts.js")],
+  ["reports", () => import("./report.js")],
   ["halls", () => import("./halls.js")],
   ["halls/new", () => import("./new-hall.js")],
   ["halls/:hall", () => import("./hall-page.js")],
@@ -139,7 +142,7 @@ async function leave() {
 
 function frame(me, place) {
   const link = (to, words) => el("a", { href: `#/${to}`, "aria-current": place === to && "page" }, words);
-  fill(links, link("events", t("Events")), link("halls", t("Halls")), me.tills.length > 0 && link("shifts", t("Shifts")), link("team", t("Organisation")));
+  fill(links, link("events", t("Events")), link("halls", t("Halls")), me.tills.length > 0 && link("shifts", t("Shifts")), (me.managed.length > 0 || me.isOrganiser) && link("reports", t("Reports")), link("team", t("Organisation")));
   links.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   fill(account, el("span.soft.small.name", me.email ? personName(me) : me.id), el("button.text", { type: "button", onclick: leave }, t("Sign out")));
 }

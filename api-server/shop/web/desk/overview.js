@@ -7,9 +7,11 @@ import { follow, hall as read, tally } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, figures, form, say } from "../shared/ui.js";
 import { cancelButton } from "./cancellation.js";
-import { doorCard } from "./door.js";
+import { doorCard, doorLink } from "./door.js";
+import { embedCard } from "./embed.js";
 import { hallMap } from "./hall-map.js";
 import { eventHead, fullness, key, reload } from "./parts.js";
+import { taxName, tenderName, typeName } from "./report-tables.js";
 
 /** Delay after a sale before the sums are read again, since each sale changes them. */
 const CALM_MS = 2_000;
@@ -20,18 +22,30 @@ export default async function overview({ event: id, me, signal }) {
   const manages = me.manages(event);
   const isOpen = event.status !== "DRAFT" && !event.pendingCancellation;
   const numbers = el("section.card.stack");
-  const sums = el("div.stack");
+  const sums = el("div.stack", { hidden: !manages || event.status === "DRAFT" });
+  const splits = el("div.columns.splits", { hidden: true });
   const map = hallMap(hall, { label: t("Seats of {0} as they sell", event.name) });
+
+  /** Valid tickets of the guest list. Only managers can read their number. */
+  let guests = 0;
 
   const showPlaces = () => {
     const { A, R, S, B } = tally(hall);
-    fill(numbers, figures([[number(S), t("sold")], [number(R), t("held, not paid yet")], [number(A), t("free")], B > 0 && [number(B), t("held back")]]), fullness({ total: event.totalSeats, sold: S, held: R, back: B }));
+    const sold = Math.max(S - guests, 0);
+    const counts = [[number(sold), manages ? t("sold") : t("sold, with guests")], guests > 0 && [number(guests), t("on the guest list")], [number(R), t("reserved")], [number(A), t("available")], B > 0 && [number(B), t("held back")]];
+    fill(numbers, figures(counts), fullness({ total: event.totalSeats, sold, held: R, back: B + guests }));
   };
   const showSums = async () => {
     if (!manages || event.status === "DRAFT") return;
-    const [taken, { events }] = await Promise.all([api.get(`/events/${id}/money`), api.get("/reports/sales", { events: id, by: "category" })]);
-    const days = (await api.get("/reports/sales", { events: id, by: "day" })).events[0].rows;
-    fill(sums, el("section.card.stack", el("h2", t("Money")), moneyTable(taken)), perCategory(events[0]), days.length > 1 && perDay(days));
+    const [{ currencies: [taken] }, { events: [{ rows }] }] = await Promise.all([api.get("/reports/treasurer", { event: id }), api.get("/reports/sales", { events: id, by: "category" })]);
+    guests = taken?.total.guestTickets ?? 0;
+    showPlaces();
+    fill(sums, moneyCard(event, taken));
+    const types = taken?.ticketTypes.map((it) => ({ name: typeName(it), tickets: it.ticketsSold - it.ticketsReturned + it.guestTickets, net: it.total }));
+    const hasTypes = taken?.ticketTypes.some(({ name }) => name);
+    const days = (taken?.days ?? []).map((it) => ({ name: it.day, tickets: it.ticketsSold }));
+    fill(splits, rows.length > 0 && split(t("By category"), t("Category"), rows, event.currency), hasTypes && split(t("By ticket type"), t("Ticket type"), types, event.currency), days.length > 1 && perDay(days));
+    splits.hidden = splits.children.length === 0;
   };
   showPlaces();
   const [door] = await Promise.all([manages && event.status !== "DRAFT" && doorCard(event, me, signal), showSums()]);
@@ -46,10 +60,10 @@ export default async function overview({ event: id, me, signal }) {
   }
   return el(
     "div.stack.wide",
-    eventHead(event, me, "", isOpen && event.status !== "CANCELLED" && el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets"))),
+    eventHead(event, me, "", isOpen && event.status !== "CANCELLED" && el("div.line", manages && doorLink(event), el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets")))),
     event.status === "DRAFT" && !event.pendingCancellation && manages && publishCard(event),
     event.pauseReason && el("div.notice.warn", el("p", el("strong", t("The sale is paused. ")), t("Buyers read: “{0}”", event.pauseReason))),
-    el("div.sides", el("div.stack", numbers, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event))),
+    el("div.sides", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event), manages && embedCard(event))),
   );
 }
 
@@ -64,24 +78,28 @@ function publishCard(event) {
     "section.card.stack",
     el("h2", t("Ready to sell?")),
     el("p", t("Only you can see this event. Once it is published it is in the shop, {0}. Date and texts can still change; the hall and the currency can't.", opens)),
-    el("div.line", publish, el("a.button", { href: `#/events/${event.id}/prices` }, t("Check prices and fees"))),
+    el("div.line", publish, el("a.button", { href: `#/events/${event.id}/dates` }, t("Add dates")), el("a.button", { href: `#/events/${event.id}/prices` }, t("Check prices and fees")), el("a.button", { href: `#/events/${event.id}/preview` }, t("Preview"))),
   );
 }
 
-function moneyTable(taken) {
-  const row = (words, value, always) => (always || value !== 0) && el("tr", el("td", words), el("td.number", money(value, taken.currency)));
-  const total = taken.provider + taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) - taken.refunded - taken.chargedBack;
-  return el(
-    "table.bill",
-    el("tbody", row(t("Online"), taken.provider, true), row(t("Cash"), taken.cash), row(t("Card at the desk"), taken.card), row(t("Invoice"), taken.invoice), row(t("Imported orders"), taken.imported ?? 0), row(t("Refunded"), -taken.refunded), row(t("Charged back by banks"), -taken.chargedBack)),
-    el("tfoot", el("tr", el("th", { scope: "row" }, t("You keep")), el("td.number", money(total, taken.currency)))),
-  );
+/** `taken` is the event's part of the treasurer's report, if anything was sold. */
+function moneyCard(event, taken) {
+  const report = (kind, words) => el("a", { href: `#/reports?${kind}=${event.id}` }, words);
+  const links = el("p.line.small", report("event", t("Full report")), event.runId && report("run", t("Report on all dates")));
+  if (!taken) return el("section.card.stack", el("h2", t("Money")), el("p.soft", t("Nothing is sold yet.")), event.runId && links);
+  const { tenders, taxes, total } = taken;
+  const row = (words, value) => value !== 0 && el("tr", el("td", words), el("td.number", money(value, event.currency)));
+  const sum = (words, value) => el("tr.sum", el("th", { scope: "row" }, words), el("td.number", money(value, event.currency)));
+  const lines = [tenders.map((it) => row(tenderName(it), it.sales)), row(t("Refunds"), -total.refunds), row(t("Chargebacks"), -total.chargebacks), sum(t("Total"), total.total)];
+  const afterTax = total.tax !== 0 && [taxes.map((it) => row(taxName(it), -it.tax)), sum(t("Without tax"), total.totalWithoutTax)];
+  return el("section.card.stack", el("h2", t("Money")), el("table.bill", el("tbody", lines, afterTax)), links);
 }
 
-function perCategory({ rows, currency }) {
+/** Valid tickets and money, by category or ticket type. */
+function split(title, first, rows, currency) {
   const row = ({ name, tickets, net }) => el("tr", el("td", name), el("td.number", number(tickets)), el("td.number", money(net, currency)));
-  const head = el("thead", el("tr", el("th", t("Category")), el("th.number", t("Tickets")), el("th.number", t("You keep"))));
-  return rows.length > 0 && el("section.card.stack", el("h2", t("By category")), el("table.bill", head, el("tbody", rows.map(row))));
+  const head = el("thead", el("tr", el("th", first), el("th.number", t("Tickets")), el("th.number", t("Total"))));
+  return el("section.card.stack.tight", el("h2", title), el("table.bill", head, el("tbody", rows.map(row))));
 }
 
 /** Tickets a day, as bars; a screen reader gets the same as a sentence. */
@@ -111,7 +129,7 @@ function actions(event) {
   });
   const pause = doing(t("Pause the sale"), async () => {
     const done = await dialog(t("Pause the sale?"), (close) => [
-      el("p", t("Nobody can choose new seats until you resume it. What is held already can still be paid, and the desk sells on.")),
+      el("p", t("Nobody can choose new seats until you resume it. Reservations can still be paid, and the desk sells on.")),
       form(
         {
           action: t("Pause the sale"),

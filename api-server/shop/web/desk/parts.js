@@ -22,7 +22,7 @@ const BOOKINGS = {
   PENDING: [t("Not paid yet"), "warn"],
   CONFIRMED: [t("Sold"), "good"],
   CANCELLED: [t("Released"), ""],
-  EXPIRED: [t("Ran out unpaid"), ""],
+  EXPIRED: [t("Expired"), ""],
   REFUNDED: [t("Refunded"), "danger"],
 };
 
@@ -38,16 +38,17 @@ export function fullness({ total, sold, held = 0, back = 0 }) {
   return el(
     "div.stack.tight",
     el("div.full", { "aria-hidden": "true" }, part("sold", sold), part("held", held), part("back", back)),
-    el("span.small.soft", t("{0} of {1} sold", number(sold), number(total)), held > 0 && t(", {0} held", number(held))),
+    el("span.small.soft", t("{0} of {1} sold", number(sold), number(total)), held > 0 && t(", {0} reserved", number(held))),
   );
 }
 
 export const TABS = [
   ["", t("Overview"), "sells"],
+  ["dates", t("Dates"), "manages"],
   ["sell", t("Sell"), "sells"],
   ["orders", t("Orders"), "sells"],
   ["guests", t("Guest list"), "sells"],
-  ["write", t("Write"), "manages"],
+  ["write", t("Email buyers"), "manages"],
   ["seats", t("Hold back"), "manages"],
   ["prices", t("Prices"), "manages"],
   ["codes", t("Codes"), "manages"],
@@ -80,8 +81,8 @@ export function eventHead(event, me, tab, aside) {
 /** Legend of the signs in a hall. */
 export function key(states = "ARSB") {
   const sign = {
-    A: [t("Free"), svg("circle", { cx: 8, cy: 8, r: 6, fill: "none", stroke: "currentColor", "stroke-width": 2 })],
-    R: [t("Held, not paid yet"), svg("circle", { cx: 8, cy: 8, r: 6, fill: "currentColor", "fill-opacity": 0.35, stroke: "currentColor", "stroke-width": 2 })],
+    A: [t("Available"), svg("circle", { cx: 8, cy: 8, r: 6, fill: "none", stroke: "currentColor", "stroke-width": 2 })],
+    R: [t("Reserved"), svg("circle", { cx: 8, cy: 8, r: 6, fill: "currentColor", "fill-opacity": 0.35, stroke: "currentColor", "stroke-width": 2 })],
     S: [t("Sold"), svg("circle", { cx: 8, cy: 8, r: 7, fill: "currentColor" })],
     B: [t("Held back"), svg("path", { d: "M3 3 13 13M13 3 3 13", stroke: "currentColor", "stroke-width": 2 })],
   };

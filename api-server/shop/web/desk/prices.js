@@ -1,13 +1,18 @@
-// Ticket prices and terms of sale. Sold tickets keep their price.
+// Ticket prices and terms of sale, with one button that saves what has changed. Sold tickets keep their price.
+//
+// Each part is a request of its own. If one is refused, those before it stay saved, the page says which, and the next
+// Save sends only the rest.
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
-import { listForm } from "./list-form.js";
-import { amount, putFees } from "./new-event.js";
+import { allDates } from "./all-dates.js";
+import { listCard } from "./list-card.js";
+import { putFees } from "./new-event.js";
 import { eventHead } from "./parts.js";
+import { priceTable } from "./price-table.js";
 
 const SUMS = (currency) => [["perPlace", t("{0} per ticket", currency)], ["perBooking", t("{0} per order", currency)], ["percent", t("% of the price")]];
 
@@ -19,170 +24,198 @@ export const sumWords = (it, currency) => {
   return kind === "percent" ? `${value} %` : t(kind === "perPlace" ? "{0} per ticket" : "{0} per order", money(value, currency));
 };
 
+const tick = (name, checked) => el("input", { type: "checkbox", name, checked });
+const inputOf = (it) => it.querySelector("input, select");
+
 export default async function prices({ event: id, me }) {
-  const [event, terms] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/terms`)]);
-  const { currency } = event;
-  const saved = () => say(t("Saved. New orders have it; older ones stay as they are."));
-  const price = ([name, value]) => amount(name, currency, { name: `prices.${name}`, value, required: true });
-  const priceForm = form(
-    {
-      action: t("Save prices"),
-      main: false,
-      async send(values) {
-        const prices = Object.fromEntries(Object.entries(values).map(([key, value]) => [key.slice("prices.".length), Number(value)]));
-        await (event.status === "DRAFT" ? api.patch(`/events/${id}`, { prices }) : api.put(`/events/${id}/prices`, { prices }));
-        saved();
-      },
-    },
-    el("div.columns", Object.entries(event.prices).map(price)),
+  const path = `/events/${id}`;
+  const [event, terms, { allowed }] = await Promise.all([api.get(path), api.get(`${path}/terms`), api.get(`${path}/transfers`)]);
+  const run = await allDates(event);
+  let days = null;
+  const table = priceTable(event, terms.ticketTypes, () => days?.draw());
+  days = capacities(path, terms, table.types);
+  const [tax, fee, back, friends, limit] = [taxes(path, terms), fees(event, terms), returns(path, terms.refundPolicy, event.currency), transfers(path, allowed), limits(path, terms.limits)];
+  // `name` is the part's name for other dates, and `value()` what `save` gets. Capacities name ticket types, and a fee
+  // can only go once no tax names it.
+  const parts = [
+    { name: "prices", title: t("Prices"), value: table.prices, save: (prices) => (event.status === "DRAFT" ? api.patch(path, { prices }) : api.put(`${path}/prices`, { prices })) },
+    { name: "ticketTypes", title: t("Ticket types"), value: table.ticketTypes, save: (ticketTypes) => api.put(`${path}/ticket-types`, { ticketTypes }) },
+    days,
+    tax,
+    fee,
+    back,
+    friends,
+    limit,
+  ];
+  const saved = new Map(parts.map((part) => [part, JSON.stringify(part.value())]));
+  /** Parts that are saved for this date, and not yet offered to the others. */
+  const done = new Set();
+
+  async function send() {
+    table.check();
+    for (const part of parts) {
+      const value = part.value();
+      if (JSON.stringify(value) === saved.get(part)) continue;
+      await part.save(value).catch((problem) => {
+        throw explain(problem, part, [...done]);
+      });
+      saved.set(part, JSON.stringify(value));
+      done.add(part);
+    }
+    await run.apply([...done].map(({ name }) => name));
+    say((done.has(fee) && fee.warning) || t("Saved. It applies to new orders."));
+    done.clear();
+  }
+  const afterSale = el("section.card.stack", el("h2", t("After the sale")), back.element, friends.element);
+  const fields = form(
+    { action: t("Save"), guard: true, sticky: true, send },
+    table.element,
+    el("div.columns.halves", el("div.stack.wide", fee.element, tax.element, days.element), el("div.stack.wide", afterSale, limit.element)),
   );
-  return el(
-    "div.stack.wide",
-    eventHead(event, me, "prices"),
-    el("div.columns.halves", el("section.card.stack", el("h2", t("Prices in {0}", currency)), priceForm), terms.ticketTypes && ticketTypes(id, terms, saved), terms.capacities && capacities(id, terms, saved), fees(id, terms, currency, saved), terms.taxes && taxes(id, terms, saved), returns(id, terms.refundPolicy, currency, saved), limits(id, terms.limits, saved)),
-  );
+  // It says where Save goes, so it stays beside the button.
+  if (run.element) fields.querySelector(".save-bar [type=submit]").after(run.element);
+  fields.classList.add("wide");
+  return el("div.stack.wide", eventHead(event, me, "prices"), fields);
 }
 
-function fees(id, terms, currency, saved) {
-  return listForm({
-    title: t("Fees"),
-    about: t("On top of the prices, shown to buyers by name."),
-    none: t("No fees: buyers pay the price alone."),
-    items: terms.fees.map((fee) => ({ name: fee.name, kind: sumOf(fee)[0], value: sumOf(fee)[1], categories: fee.categories, waivedIfFree: fee.waivedIfFree ?? false })),
-    blank: () => ({ name: t("Booking fee"), kind: "perPlace", value: "", categories: [], waivedIfFree: true }),
-    add: t("Add a fee"),
-    action: t("Save fees"),
-    parts: ({ categories }) => [
-      ["name", t("Name"), { required: true, maxlength: 255, hint: categories.length > 0 && t("Only for {0}.", categories.join(", ")) }],
-      ["value", t("How much"), { type: "number", min: 0, step: "any", required: true, inputmode: "decimal" }],
-      ["kind", t("Unit"), { choices: SUMS(currency) }],
-      ["waivedIfFree", t("Free tickets don't pay it"), { tick: true }],
-    ],
+/** Words a refusal for the page: with the part that it is about, and with those that were saved before it. */
+function explain(problem, part, done) {
+  // The API begins with its own name of the field.
+  const hasName = problem.field && problem.message.toLowerCase().startsWith(`${problem.field.toLowerCase()} `);
+  const reason = hasName ? problem.message.slice(problem.field.length + 1) : problem.message;
+  const before = done.length > 0 ? t("Already saved: {0}.", done.map(({ title }) => title).join(", ")) : "";
+  problem.message = `${t("Not saved: {0}.", part.title)} ${reason.replace(/^./, (letter) => letter.toUpperCase())} ${before}`.trim();
+  // It names the amounts of a ticket type like the full prices.
+  if (part.name === "ticketTypes" && problem.field?.startsWith("prices")) problem.field = "";
+  return problem;
+}
+
+function fees({ id, currency }, terms) {
+  const items = terms.fees.map((fee) => ({ name: fee.name, kind: sumOf(fee)[0], value: sumOf(fee)[1], categories: fee.categories, waivedIfFree: fee.waivedIfFree ?? false }));
+  const list = { name: "fees", title: t("Fees") };
+  const part = {
+    ...list,
+    ...listCard({
+      ...list,
+      about: t("The shop shows prices with these fees included. At the desk they are charged only if you choose to."),
+      none: t("No fees: buyers pay the price alone."),
+      items,
+      blank: () => ({ name: t("Booking fee"), kind: "perPlace", value: "", categories: [], waivedIfFree: true }),
+      add: t("Add a fee"),
+      parts: ({ categories }) => [
+        ["name", t("Name"), { required: true, maxlength: 255, hint: categories.length > 0 && t("Only for {0}.", categories.join(", ")) }],
+        ["value", t("How much"), { type: "number", min: 0, step: "any", required: true, inputmode: "decimal" }],
+        ["kind", t("Unit"), { choices: SUMS(currency) }],
+        ["waivedIfFree", t("Free tickets don't pay it"), { tick: true }],
+      ],
+    }),
+    value: () => items.map(({ name, kind, value, categories, waivedIfFree }) => ({ name, [kind]: Number(value), categories, waivedIfFree })),
     async save(all) {
-      const isWhole = await putFees(id, all.map(({ name, kind, value, categories, waivedIfFree }) => ({ name, [kind]: Number(value), categories, waivedIfFree })));
-      if (isWhole) saved();
-      else say(t("Saved, but free tickets pay the fees too until the server's upgrade is finalised."));
+      part.warning = !(await putFees(id, all)) && t("Saved, but free tickets pay the fees too until the server's upgrade is finalised.");
     },
-  });
+  };
+  return part;
 }
 
-/** Form for ticket types. A type may have prices of its own, which stay as they are. */
-function ticketTypes(id, terms, saved) {
-  return listForm({
-    title: t("Ticket types"),
-    about: t("Such as adult, child and reduced. The first is what buyers get unless they choose."),
-    none: t("One price for everybody."),
-    items: terms.ticketTypes.map((it) => ({ ...it, condition: it.condition ?? "", percent: it.percent ?? "", maxPerBooking: it.maxPerBooking ?? "", own: it.percent === undefined ? it.prices : null })),
-    blank: () => ({ name: "", condition: "", percent: 100, maxPerBooking: "", companion: false, own: null }),
-    add: t("Add a ticket type"),
-    action: t("Save ticket types"),
-    parts: ({ own }) => [
-      ["name", t("Name"), { required: true, maxlength: 64, placeholder: t("Child") }],
-      own ? ["percent", t("% of the price"), { type: "number", min: 0, max: 100, step: "any", placeholder: t("own prices"), inputmode: "decimal" }] : ["percent", t("% of the price"), { type: "number", min: 0, max: 100, step: "any", required: true, inputmode: "decimal" }],
-      ["maxPerBooking", t("Most in an order"), { type: "number", min: 1, max: 100, inputmode: "numeric" }],
-      ["condition", t("Who can have it"), { maxlength: 255, placeholder: t("Up to 14 years") }],
-      ["companion", t("For those who accompany a wheelchair user"), { tick: true }],
-    ],
-    async save(all) {
-      const asked = all.map(({ name, condition, percent, maxPerBooking, companion, own }) => ({
-        name,
-        companion,
-        ...(condition && { condition }),
-        ...(maxPerBooking !== "" && { maxPerBooking: Number(maxPerBooking) }),
-        ...(own && percent === "" ? { prices: own } : { percent: Number(percent) }),
-      }));
-      await api.put(`/events/${id}/ticket-types`, { ticketTypes: asked });
-      terms.ticketTypes = asked;
-      saved();
-    },
-  });
+/** Limits of tickets that some types share. Each type is a check box, even if it is no longer on sale. */
+function capacities(path, terms, types) {
+  const key = (id) => `type ${id}`;
+  const counted = [...new Set(terms.capacities.flatMap((it) => it.ticketTypes))];
+  const known = () => [...types, ...counted.filter((name) => !types.some(({ id }) => id === name)).map((name) => ({ id: name, name }))];
+  const items = terms.capacities.map(({ ticketTypes, ...it }) => ({ ...it, ...Object.fromEntries(ticketTypes.map((type) => [key(type), true])) }));
+  const list = { name: "capacities", title: t("Capacities") };
+  // Tickets that were sold under a type's old name still count.
+  const namesIn = (it) => [...new Set(known().filter(({ id }) => it[key(id)]).flatMap(({ name, savedName }) => [name, savedName ?? name]))];
+  return {
+    ...list,
+    ...listCard({
+      ...list,
+      about: t("For events of several days: the hall takes so many people each day, and weekend passes count on each."),
+      none: t("Tickets are sold until the hall is full."),
+      items,
+      blank: () => ({ name: "", places: "", date: "" }),
+      add: t("Add a capacity"),
+      parts: ({ available }) => [
+        ["name", t("Name"), { required: true, maxlength: 255, placeholder: t("Friday") }],
+        ["places", t("Tickets"), { type: "number", min: 0, required: true, inputmode: "numeric", hint: available !== undefined && t("{0} left", number(available)) }],
+        ["date", t("Let in only on"), { type: "date" }],
+        ...known().filter(({ name }) => name).map(({ id, name }) => [key(id), name, { tick: true }]),
+      ],
+    }),
+    value: () => items.map((it) => ({ name: it.name, places: Number(it.places), ticketTypes: namesIn(it), ...(it.date && { date: it.date }) })),
+    save: (all) => api.put(`${path}/capacities`, { capacities: all }),
+  };
 }
 
-/** Form for limits of tickets that some types share. Each type is a check box, even if it is no longer on sale. */
-function capacities(id, terms, saved) {
-  const key = (type) => `type ${type}`;
-  const known = () => [...new Set([...terms.ticketTypes, ...terms.capacities.flatMap((it) => it.ticketTypes.map((name) => ({ name })))].map(({ name }) => name))];
-  return listForm({
-    title: t("Capacities"),
-    about: t("For events of several days: the hall takes so many people each day, and weekend passes count on each. First save the ticket types."),
-    none: t("Tickets are sold as long as there are places."),
-    items: terms.capacities.map(({ ticketTypes, ...it }) => ({ ...it, ...Object.fromEntries(ticketTypes.map((type) => [key(type), true])) })),
-    blank: () => ({ name: "", places: "", date: "" }),
-    add: t("Add a capacity"),
-    action: t("Save capacities"),
-    parts: ({ available }) => [
-      ["name", t("Name"), { required: true, maxlength: 255, placeholder: t("Friday") }],
-      ["places", t("Tickets"), { type: "number", min: 0, required: true, inputmode: "numeric", hint: available !== undefined && t("{0} left", number(available)) }],
-      ["date", t("Let in only on"), { type: "date" }],
-      ...known().map((type) => [key(type), type, { tick: true }]),
-    ],
-    async save(all) {
-      const asked = all.map((it) => ({ name: it.name, places: Number(it.places), ticketTypes: known().filter((type) => it[key(type)]), ...(it.date && { date: it.date }) }));
-      await api.put(`/events/${id}/capacities`, { capacities: asked });
-      saved();
-    },
-  });
-}
-
-function taxes(id, terms, saved) {
+function taxes(path, terms) {
   const items = terms.taxes.map((tax) => ({ ...tax, additional: tax.additional ?? false }));
-  return listForm({
-    title: t("Taxes"),
-    about: t("For receipts and reports. Of several that fit, the first counts, and so do those that are marked as additional."),
-    none: t("No taxes are shown."),
-    items,
-    blank: () => ({ name: t("VAT"), percent: "", included: items[0]?.included ?? true, categories: [], fees: [], additional: items.some((tax) => tax.categories.length + tax.fees.length === 0) }),
-    add: t("Add a tax"),
-    action: t("Save taxes"),
-    parts: ({ categories, fees, unreachable }) => [
-      ["name", t("Name"), { required: true, maxlength: 255, hint: categories.length + fees.length > 0 && t("Only for {0}.", [...categories, ...fees].join(", ")) }],
-      ["percent", t("Percent"), { type: "number", min: 0, max: 100, step: "any", required: true, inputmode: "decimal", hint: unreachable && t("Never charged, unless it is additional.") }],
-      ["included", t("The prices include it"), { tick: true }],
-      ["additional", t("Additional: charged besides another tax"), { tick: true }],
-    ],
-    async save(all) {
-      await api.put(`/events/${id}/taxes`, { taxes: all.map(({ name, percent, included, categories, fees, additional }) => ({ name, percent: Number(percent), included, categories, fees, additional })) });
-      all.forEach((tax) => delete tax.unreachable);
-      saved();
-    },
-  });
+  const list = { name: "taxes", title: t("Taxes") };
+  return {
+    ...list,
+    ...listCard({
+      ...list,
+      about: t("For receipts and reports. If several taxes apply, the first is used, along with any that are marked as additional."),
+      none: t("No taxes are shown."),
+      items,
+      blank: () => ({ name: t("VAT"), percent: "", included: items[0]?.included ?? true, categories: [], fees: [], additional: items.some((tax) => tax.categories.length + tax.fees.length === 0) }),
+      add: t("Add a tax"),
+      parts: ({ categories, fees, unreachable }) => [
+        ["name", t("Name"), { required: true, maxlength: 255, hint: categories.length + fees.length > 0 && t("Only for {0}.", [...categories, ...fees].join(", ")) }],
+        ["percent", t("Percent"), { type: "number", min: 0, max: 100, step: "any", required: true, inputmode: "decimal", hint: unreachable && t("Never charged, unless it is additional.") }],
+        ["included", t("The prices include it"), { tick: true }],
+        ["additional", t("Additional: charged besides another tax"), { tick: true }],
+      ],
+    }),
+    value: () => items.map(({ name, percent, included, categories, fees, additional }) => ({ name, percent: Number(percent), included, categories, fees, additional })),
+    save: (all) => api.put(`${path}/taxes`, { taxes: all }),
+  };
 }
 
-function returns(id, policy, currency, saved) {
+function returns(path, policy, currency) {
   const [kind, value] = policy ? sumOf(policy) : ["perPlace", 0];
-  const allowed = el("input", { type: "checkbox", name: "allowed", checked: Boolean(policy) });
-  const more = el(
-    "div.stack",
-    field(t("Until so many hours before it begins"), { type: "number", name: "hours", value: policy?.hoursBefore ?? 48, min: 0, max: 8760, required: true, inputmode: "numeric" }),
-    el("div.columns", field(t("You keep"), { type: "number", name: "value", value: value || 0, min: 0, step: "any", required: true, inputmode: "decimal" }), field(t("Unit"), { as: select({ name: "kind" }, SUMS(currency), kind) })),
-  );
+  const allowed = tick("returns", Boolean(policy));
+  const hours = field(t("Until (hours before the start)"), { type: "number", name: "hoursBefore", value: policy?.hoursBefore ?? 48, min: 0, max: 8760, required: true, inputmode: "numeric" });
+  const fee = field(t("Return fee"), { type: "number", name: "returnFee", value: value || 0, min: 0, step: "any", required: true, inputmode: "decimal" });
+  const unit = select({ name: "returnFeeUnit" }, SUMS(currency), kind);
+  const more = el("div.stack", hours, el("div.columns.thirds", fee, field(t("Unit"), { as: unit })));
   const turn = () => (more.hidden = !allowed.checked);
   allowed.addEventListener("change", turn);
   turn();
-  const send = async ({ hours, kind, value }) => {
-    if (allowed.checked) await api.put(`/events/${id}/refund-policy`, { hoursBefore: Number(hours), ...(Number(value) > 0 && { [kind]: Number(value) }) });
-    else if (policy) await api.remove(`/events/${id}/refund-policy`);
-    saved();
+  return {
+    name: "refundPolicy",
+    title: t("Returns"),
+    element: el("div.stack.tight", el("label.check", allowed, t("Buyers can return tickets themselves")), more, el("p.small.soft", t("You can always refund an order yourself."))),
+    value: () => allowed.checked && { hoursBefore: Number(inputOf(hours).value), ...(Number(inputOf(fee).value) > 0 && { [unit.value]: Number(inputOf(fee).value) }) },
+    save: (policy) => (policy ? api.put(`${path}/refund-policy`, policy) : api.remove(`${path}/refund-policy`)),
   };
-  return el("section.card.stack", el("h2", t("Returns")), form({ action: t("Save"), main: false, send }, el("label.check", allowed, t("Buyers can return tickets themselves")), more), el("p.small.soft", t("You can refund any order, whatever stands here.")));
 }
 
-function limits(id, now, saved) {
-  const whole = (label, name, value, hint) => field(label, { type: "number", name, value: value ?? "", min: 1, max: 1_000_000, optional: true, inputmode: "numeric", hint });
-  const send = async ({ order, held, single, accounts, verified }) => {
-    const bound = (text) => (text === "" ? undefined : Number(text));
-    await api.put(`/events/${id}/limits`, { maxPlacesPerOrder: bound(order), maxHeldPlaces: bound(held), maxLapsedHolds: now.maxLapsedHolds ?? undefined, noSingleSeats: single === "on", accountsOnly: accounts === "on", verifiedOnly: verified === "on" });
-    saved();
+function transfers(path, isAllowed) {
+  const allowed = tick("transfers", isAllowed);
+  return {
+    name: "transfers",
+    title: t("Sending to friends"),
+    element: el("label.check", allowed, t("Buyers can send tickets to friends")),
+    value: () => ({ allowed: allowed.checked }),
+    save: (value) => api.put(`${path}/transfers`, value),
   };
-  return el(
+}
+
+function limits(path, now) {
+  const whole = (label, name, hint) => field(label, { type: "number", name, value: now[name] ?? "", min: 1, max: 1_000_000, optional: true, inputmode: "numeric", hint });
+  const rule = (name, words) => el("label.check", tick(name, now[name]), words);
+  const element = el(
     "section.card.stack",
     el("h2", t("Limits")),
-    form(
-      { action: t("Save limits"), main: false, send },
-      el("div.columns", whole(t("Tickets in an order"), "order", now.maxPlacesPerOrder), whole(t("Held at once"), "held", now.maxHeldPlaces, t("By one person, before paying."))),
-      el("label.check", el("input", { type: "checkbox", name: "single", checked: now.noSingleSeats }), t("Don't let buyers leave a single seat between others")),
-      el("label.check", el("input", { type: "checkbox", name: "accounts", checked: now.accountsOnly }), t("Sell online only to buyers with an account")),
-      el("label.check", el("input", { type: "checkbox", name: "verified", checked: now.verifiedOnly }), t("Sell online only to accounts with a confirmed email address")),
-    ),
+    el("div.columns.thirds", whole(t("Tickets per order"), "maxPlacesPerOrder"), whole(t("Reserved at once"), "maxHeldPlaces", t("By one person, before paying."))),
+    el("div", rule("noSingleSeats", t("Don't let buyers leave a single seat between others")), rule("accountsOnly", t("Sell online only to buyers with an account")), rule("verifiedOnly", t("Sell online only to accounts with a confirmed email address"))),
   );
+  const entry = ({ name, type, checked, value }) => [name, type === "checkbox" ? checked : Number(value) || undefined];
+  return {
+    name: "limits",
+    title: t("Limits"),
+    element,
+    value: () => ({ maxLapsedHolds: now.maxLapsedHolds ?? undefined, ...Object.fromEntries([...element.querySelectorAll("input")].map(entry)) }),
+    save: (value) => api.put(`${path}/limits`, value),
+  };
 }

@@ -5,14 +5,16 @@ import { el, fill } from "../shared/dom.js";
 import { count, decimals, minutes, money, sum } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
-import { doing, field, form, say, select } from "../shared/ui.js";
+import { doing, field, form, say, select, stepper } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
 import { inCash, sendRounded } from "./cash.js";
 import { PLACES_MAX, chooser } from "./chooser.js";
+import { openOrderOfSeat } from "./orders.js";
 import { eventHead, placesOf, taxesOnTop, ticketWords } from "./parts.js";
 import { printTickets } from "./print.js";
 
 const HELD = "rowlock.sale.";
+const FEES = "rowlock.desk-fees";
 
 export default async function sell({ event: id, me, signal }) {
   const [event, seats] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/seats`)]);
@@ -20,8 +22,11 @@ export default async function sell({ event: id, me, signal }) {
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
   const ready = el("div.ready", { hidden: true });
   // An older server has no ticket types.
-  const { ticketTypes: types = [], cashStep } = await api.get(`/events/${id}/prices`).catch(() => ({}));
-  const places = chooser({ event, hall, signal, types, changed: () => showChoice() });
+  const { ticketTypes: types = [], fees = [], cashStep } = await api.get(`/events/${id}/prices`).catch(() => ({}));
+  const places = chooser({ event, hall, signal, types, changed: () => showChoice(), pickSold: (seat) => openOrderOfSeat(event, seat) });
+  const charges = el("input", { type: "checkbox", checked: localStorage.getItem(FEES) === "true", onchange: ({ target }) => localStorage.setItem(FEES, target.checked) });
+  // Like grace periods, a sale without fees needs cluster version 2.
+  const feeChoice = fees.length > 0 && event.maxGraceSeconds > 0 && el("label.check", charges, fees.length === 1 ? t("Charge the booking fee") : t("Charge the fees"));
   let booking = null;
   let clock = null;
   signal.addEventListener("abort", () => clearInterval(clock));
@@ -30,7 +35,7 @@ export default async function sell({ event: id, me, signal }) {
     // From here on, seats that are taken may be this seller's own.
     places.turn(false);
     try {
-      booking = await api.post(`/events/${id}/bookings`, cart);
+      booking = await api.post(`/events/${id}/bookings`, { ...cart, ...(feeChoice && !charges.checked && { withoutFees: true }) });
     } catch (problem) {
       places.turn(true);
       places.lose(problem.body?.seatIds ?? []);
@@ -55,28 +60,27 @@ export default async function sell({ event: id, me, signal }) {
       el("tr", el("td", words, types), el("td.number", money(price, event.currency)), el("td.number", el("button.text", { type: "button", "aria-label": t("Remove {0}", words), onclick: remove }, t("Remove"))));
     const total = money(sum(lines.map(({ price }) => price), event.currency), event.currency);
     const many = lines.reduce((all, line) => all + line.places, 0);
-    const next = () => doing(t("Hold {0}", count(many, "ticket")), () => hold(places.cart()), "main");
+    const next = () => doing(t("Reserve {0}", count(many, "ticket")), () => hold(places.cart()), "main");
     ready.hidden = many === 0;
     fill(ready, el("strong.number", total), next());
     fill(
       side,
       el("h2", t("New sale")),
       many === 0
-        ? [el("p.soft", t("Tap seats on the map, or let us choose:")), best(event, hall, types, hold)]
-        : [el("table.bill", el("tbody", lines.map(line))), el("div.total", el("span", t("Prices")), el("span.number", total)), el("p.small.soft", t("Fees and discounts are added when the seats are held.")), next()],
+        ? [el("p.soft", t("Pick seats on the map, or let us find the best.")), best(event, hall, types, hold, feeChoice)]
+        : [el("table.bill", el("tbody", lines.map(line))), el("div.total", el("span", t("Prices")), el("span.number", total)), feeChoice, next()],
     );
   }
 
   function showBill() {
     ready.hidden = true;
-    side.scrollIntoView({ block: "nearest" });
     const left = el("strong.number");
     const until = Date.now() + booking.timeRemaining * 1000;
     const tick = () => {
       const seconds = Math.max(0, (until - Date.now()) / 1000);
       left.textContent = minutes(seconds);
       if (seconds === 0 && booking) {
-        say(t("The time for these seats is over. They are on sale again."));
+        say(t("The reservation has expired. The seats are available again."));
         begin();
       }
     };
@@ -84,18 +88,19 @@ export default async function sell({ event: id, me, signal }) {
     clock = setInterval(tick, 1000);
     tick();
     const row = (words, value) => value !== undefined && el("tr", el("td", words), el("td.number", money(value, event.currency)));
-    const release = doing(t("Release the seats"), async () => {
+    const release = doing(t("Cancel order"), async () => {
       await api.remove(`/bookings/${booking.bookingId}`);
       begin();
     }, "text");
     fill(
       side,
-      el("div.line.apart", el("h2", t("Payment")), el("span.small.soft", { "aria-live": "off" }, t("Held for "), left)),
-      el("table.bill", el("tbody", placesOf(booking).map(({ words, price }) => row(words, price)), row(t("Discount"), booking.discount && -booking.discount), row(t("Fees"), booking.fees), taxesOnTop(booking).map(([words, tax]) => row(words, tax)))),
+      el("div.line.apart", el("h2", t("Payment")), el("span.small.soft", { "aria-live": "off" }, t("Reserved for "), left)),
+      el("table.bill", el("tbody", placesOf(booking).map(({ words, price }) => row(words, price)), row(t("Discount"), booking.discount && -booking.discount), row(t("Fees"), booking.fees || undefined), taxesOnTop(booking).map(([words, tax]) => row(words, tax)))),
       el("div.total", el("span", t("To pay")), el("span.number", money(booking.totalAmount, event.currency))),
       payment(event, booking, cashStep, showSold),
       release,
     );
+    side.scrollIntoView({ block: "nearest" });
   }
 
   function showSold(sold) {
@@ -125,17 +130,17 @@ export default async function sell({ event: id, me, signal }) {
 }
 
 /** Form for seats together, chosen by the server. */
-function best(event, hall, types, hold) {
+function best(event, hall, types, hold, feeChoice) {
   const kinds = categories(hall).filter(({ name }) => hall.seats.some((seat) => seat.category === name));
   if (kinds.length === 0) return null;
-  const any = kinds.length > 1 ? [["", t("Any price")]] : [];
+  const any = kinds.length > 1 ? [["", t("Any category")]] : [];
   const price = (name) => hall.seats.find((seat) => seat.category === name).price;
   const category = select({ name: "category" }, [...any, ...kinds.map(({ name }) => [name, `${name}, ${money(price(name), event.currency)}`])]);
-  const many = (label, name, value) => field(label, { type: "number", name, min: 0, max: PLACES_MAX, value, required: true, inputmode: "numeric" });
+  const many = (label, name, value) => stepper(label, { name, max: PLACES_MAX, value, required: true });
   const isOne = types.length < 2;
   return form(
     {
-      action: t("Hold the best seats"),
+      action: t("Reserve the best seats"),
       async send(values) {
         const ticketTypes = types.flatMap(({ name }, at) => Array(Number(isOne ? values.quantity : values[`type${at}`])).fill(name));
         const quantity = isOne ? Number(values.quantity) : ticketTypes.length;
@@ -144,7 +149,8 @@ function best(event, hall, types, hold) {
       },
     },
     el("div.columns.thirds", isOne ? many(t("How many?"), "quantity", 2) : types.map(({ name }, at) => many(name, `type${at}`, at === 0 ? 2 : 0))),
-    field(t("Price"), { as: category }),
+    field(t("Category"), { as: category }),
+    feeChoice,
   );
 }
 
@@ -163,7 +169,7 @@ function payment(event, booking, cashStep, done) {
       await name(values);
       done(await confirm({ tender: "free" }));
     };
-    return form({ action: t("Confirm, nothing to pay"), send }, ...buyerFields());
+    return form({ action: t("Confirm, nothing to pay"), sticky: true, send }, ...buyerFields());
   }
   const way = (value, words) => el("label.choice", el("input", { type: "radio", name: "tender", value, checked: value === "cash" }), words);
   const change = el("p.strong", { role: "status" });
@@ -174,6 +180,7 @@ function payment(event, booking, cashStep, done) {
   const it = form(
     {
       action: t("Paid {0}", money(total, event.currency)),
+      sticky: true,
       async send(values) {
         const { tender, reference, reason } = values;
         await name(values);
@@ -195,7 +202,7 @@ function payment(event, booking, cashStep, done) {
     given.hidden = change.hidden = tender.value !== "cash";
     reference.hidden = !["card", "invoice"].includes(tender.value);
     reason.hidden = tender.value !== "complimentary";
-    it.querySelector("[type=submit]").textContent = tender.value === "complimentary" ? t("Give them away") : t("Paid {0}", money(due(tender.value), event.currency));
+    it.querySelector("[type=submit]").textContent = tender.value === "complimentary" ? t("Issue guest tickets") : t("Paid {0}", money(due(tender.value), event.currency));
     rounded.hidden = due(tender.value) === total;
     const back = Number(cash.value) - due("cash");
     change.textContent = cash.value === "" ? "" : back >= 0 ? t("Change: {0}", money(back, event.currency)) : t("{0} missing", money(-back, event.currency));

@@ -52,7 +52,7 @@ function opening(event, before) {
     el("label.check", draw, el("span", t("Draw lots among those who come early"), el("br"), el("span.small.soft", t("Nobody gains by being there first, and anybody can check that it was fair.")))),
     more,
   );
-  return el("section.card.stack.readable", el("h2", t("Open a waiting room")), before && el("p.soft", t("The last one is closed.")), el("p.soft", t("Buyers wait in line, see their place, and are let in one after the other. The desk sells on as usual.")), fields);
+  return el("section.card.stack.readable", el("h2", t("Open a waiting room")), before && el("p.soft", t("The last one is closed.")), el("p.soft", t("Buyers wait their turn, see their position, and are let in one after the other. The desk sells on as usual.")), fields);
 }
 
 function running(event, queue, signal) {

@@ -35,6 +35,21 @@ export function field(label, { hint, as, optional = false, ...attributes } = {},
   );
 }
 
+/** A field for a number of tickets, with buttons for one fewer and one more. */
+export function stepper(label, attributes) {
+  const it = field(label, { type: "number", inputmode: "numeric", min: 0, step: 1, ...attributes });
+  const input = it.querySelector("input");
+  const step = (by) => () => {
+    input.value = Math.min(Math.max(Math.trunc(Number(input.value)) + by, Number(input.min)), Number(input.max));
+    input.dispatchEvent(new Event("input", { bubbles: true }));
+  };
+  const button = (sign, words, by) => el("button.icon", { type: "button", "aria-label": words, onclick: step(by) }, sign);
+  const row = el("div.stepper");
+  input.replaceWith(row);
+  fill(row, button("−", t("One fewer: {0}", label), -1), input, button("+", t("One more: {0}", label), 1));
+  return it;
+}
+
 /** A select element, with choices as `[value, words]`. */
 export const select = (attributes, choices, chosen) =>
   el("select", attributes, choices.map(([value, words]) => el("option", { value, selected: value === chosen }, words)));

@@ -1,26 +1,21 @@
-// A list that is edited as a whole, such as the fees of an event: lines are added, changed and removed, then saved.
+// A list inside a form, such as the fees of an event: lines are added, changed and removed.
 
 import { el, fill, fresh } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
-import { field, form, select } from "../shared/ui.js";
+import { field, select } from "../shared/ui.js";
 
 /**
- * `items` are flat objects. `parts(item)` returns the fields of a line, as `[key, label, options]`; options are those
- * of `field`, with `choices` for a list to choose from, or `tick` for a yes or no. `save(items)` gets them as they were
- * filled in.
+ * Returns the card, and a function that draws its lines again. `items` are flat objects, which are changed in place.
+ * `parts(item)` returns the fields of a line, as `[key, label, options]`; options are those of `field`, with `choices`
+ * for a list to choose from, or `tick` for a yes or no. Fields are named as the API names them: `fees[0].name`.
  */
-export function listForm({ title, about, none, items, blank, add, action, parts, save }) {
+export function listCard({ name, title, about, none, items, blank, add, parts }) {
   const list = el("div.stack");
-  let wasEmpty = items.length === 0;
-  const draw = () => {
-    fill(list, items.length === 0 && el("p.soft", none), items.map(line));
-    // There is nothing to save yet.
-    fields.lastElementChild.hidden = wasEmpty && items.length === 0;
-  };
+  const draw = () => fill(list, items.length === 0 && el("p.soft", none), items.map(line));
 
   function line(item, at) {
     const take = (key, input) => {
-      input.name = `${key}${at}`;
+      input.name = `${name}[${at}].${key}`;
       input.addEventListener("input", () => (item[key] = input.type === "checkbox" ? input.checked : input.value));
       return input;
     };
@@ -34,26 +29,22 @@ export function listForm({ title, about, none, items, blank, add, action, parts,
     const remove = () => {
       items.splice(at, 1);
       draw();
+      more.focus();
     };
     return el(
       "fieldset.part.stack.tight",
       el("legend.unseen", t("{0}, line {1}", item.name || title, at + 1)),
       el("div.columns.thirds", all.filter(([, , options]) => !options?.tick).map(one)),
-      all.filter(([, , options]) => options?.tick).map(one),
+      el("div", all.filter(([, , options]) => options?.tick).map(one)),
       el("div", el("button.text.danger", { type: "button", onclick: remove }, t("Remove"), el("span.unseen", ` ${item.name ?? ""}`))),
     );
   }
-  const more = () => {
+  const more = el("button", { type: "button" }, add);
+  more.addEventListener("click", () => {
     items.push(blank());
     draw();
-    list.lastElementChild.querySelector("input").focus();
-  };
-  const send = async () => {
-    await save(items);
-    wasEmpty = items.length === 0;
-    draw();
-  };
-  const fields = form({ action, main: false, send }, list, el("div", el("button", { type: "button", onclick: more }, add)));
+    [...list.lastElementChild.querySelectorAll("input")].find((input) => input.value === "")?.focus();
+  });
   draw();
-  return el("section.card.stack", el("h2", title), el("p.soft.small", about), fields);
+  return { element: el("section.card.stack", el("div.stack.tight", el("h2", title), el("p.soft.small", about)), list, el("div", more)), draw };
 }

@@ -1,0 +1,58 @@
+// The tables of the treasurer's report, for its own page and for the overview of an event.
+
+import { el } from "../shared/dom.js";
+import { money, number, when } from "../shared/format.js";
+import { locale, t } from "../shared/texts.js";
+
+const TENDERS = { online: t("Online"), cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invoice or bank transfer"), imported: t("Imported orders"), owed: t("Refunds not paid yet") };
+const NO_RATE = { untaxed: t("No tax"), overlap: t("Counted at several rates"), imported: t("Imported orders") };
+
+export const tenderName = ({ tender }) => TENDERS[tender] ?? tender;
+export const taxName = ({ kind, name, percent }) => NO_RATE[kind] ?? `${name} ${percent.toLocaleString(locale)} %`;
+export const typeName = ({ name }) => name || t("No ticket type");
+export const dayName = (day) => new Intl.DateTimeFormat(locale, { day: "numeric", month: "short", year: "numeric", timeZone: "UTC" }).format(new Date(day));
+
+/** Columns by their field in the report. One that is `rare` is left out while it has only zeros. */
+const COLUMNS = {
+  ticketsSold: { title: t("Tickets sold"), isCount: true },
+  ticketsReturned: { title: t("Returned"), isCount: true, rare: true },
+  guestTickets: { title: t("Guests"), isCount: true, rare: true },
+  sales: { title: t("Sales") },
+  refunds: { title: t("Refunds"), isOut: true },
+  chargebacks: { title: t("Chargebacks"), isOut: true, rare: true },
+  total: { title: t("Total") },
+  totalWithoutTax: { title: t("Without tax") },
+  tax: { title: t("Tax"), rare: true },
+};
+const TICKETS = ["ticketsSold", "ticketsReturned", "guestTickets"];
+const MONEY = ["sales", "refunds", "chargebacks", "total"];
+
+function table({ currency, total }, first, rows, nameOf, keys) {
+  const shown = keys.filter((key) => !COLUMNS[key].rare || rows.some((row) => row[key]));
+  const cell = (row, key) => {
+    const { title, isCount, isOut } = COLUMNS[key];
+    const words = isCount ? number(row[key]) : money(isOut ? 0 - row[key] : row[key], currency);
+    return el(row[key] === 0 ? "td.number.soft" : "td.number", { "data-label": title }, words);
+  };
+  const line = (name, row) => el("tr", el("th", { scope: "row" }, name), shown.map((key) => cell(row, key)));
+  return el(
+    "table.cards.report",
+    el("thead", el("tr", el("th", first), shown.map((key) => el("th.number", COLUMNS[key].title)))),
+    el("tbody", rows.map((row) => line(nameOf(row), row))),
+    rows.length > 1 && el("tfoot", line(t("Total"), total)),
+  );
+}
+
+const eventName = ({ eventId, name, date, timeZone }) => el("span", el("a", { href: `#/events/${eventId}` }, name), el("span.small.soft.date", when(date, timeZone)));
+
+/** Returns the cards of one currency. */
+export function reportTables(tables) {
+  const card = (title, first, rows, nameOf, keys) => rows.length > 0 && el("section.card.stack.tight", el("h3", title), table(tables, first, rows, nameOf, keys));
+  return [
+    card(t("By tax rate"), t("Tax rate"), tables.taxes, taxName, [...MONEY, "totalWithoutTax", "tax"]),
+    card(t("By payment method"), t("Payment method"), tables.tenders, tenderName, MONEY),
+    card(t("By ticket type"), t("Ticket type"), tables.ticketTypes, typeName, [...TICKETS, ...MONEY]),
+    card(t("By event"), t("Event"), tables.events, eventName, [...TICKETS, ...MONEY, "tax"]),
+    el("details.card", el("summary", t("By day")), table(tables, t("Day"), tables.days, ({ day }) => dayName(day), [...TICKETS, ...MONEY, "tax"])),
+  ];
+}

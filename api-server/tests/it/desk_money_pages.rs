@@ -1,0 +1,134 @@
+//! Prices, the counter and the reports of the desk, in a real browser.
+
+use api_app::tokens::Role;
+use axum::http::Method;
+use serde_json::json;
+
+use crate::browser::{Browser, Screen};
+use crate::harness::Server;
+
+/// Checks the page as it is, and as narrow as a phone.
+async fn check_both(page: &mut Browser, name: &str) {
+    let size = |width: u32, height: u32| json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+    page.check(name).await;
+    page.call("Emulation.setDeviceMetricsOverride", size(390, 1600)).await;
+    page.check(&format!("{name}-narrow")).await;
+    page.call("Emulation.setDeviceMetricsOverride", size(1280, 860)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_theatre_sets_prices_with_one_save_sells_without_fees_and_reads_its_report() {
+    let server = Server::new();
+    let pounds =
+        json!({"name": "The Tempest", "currency": "GBP", "prices": {"Balcony": 24, "Floor": 8}});
+    let event = server.event_with(&server.venue().await, pounds).await;
+    let mut page = Browser::start(Screen::Desktop).await;
+    let token = server.token("organiser", Role::Organiser);
+    page.open(&format!("{}/desk/#token={token}", server.serve().await)).await;
+    page.see("Shifts").await;
+    page.run(&format!("location.hash = '#/events/{event}/prices'")).await;
+    set_prices(&mut page, &server, &event).await;
+    sell(&mut page).await;
+
+    let seats = server.seats(&event).await;
+    let guest = json!({"seatIds": [seats[4]], "buyer": {"name": "Bo Lund"}});
+    let guest = server.post(&format!("/events/{event}/bookings"), "organiser", guest).await;
+    let give = format!("/bookings/{}/confirm-direct", guest.text_at("/bookingId"));
+    let free = json!({"tender": "complimentary", "reason": "Press"});
+    let given = server.post(&give, "organiser", free).await;
+    let scan = json!({"code": given.at("/tickets/0/code"), "door": "Main"});
+    let admitted = server.call(Method::POST, "/tickets/redeem", "organiser", "", Some(scan)).await;
+    assert_eq!(admitted.status, 200, "{} {}", given.text, admitted.text);
+    read_reports(&mut page).await;
+}
+
+async fn set_prices(page: &mut Browser, server: &Server, event: &str) {
+    page.click("Add a ticket type").await;
+    page.fill("Ticket type 2", "Concession").await;
+    page.fill("Concession, Balcony", "16").await;
+    page.click("Add a fee").await;
+    page.fill("How much", "1.505").await;
+    page.click("Add a tax").await;
+    page.fill("Percent", "25").await;
+    page.click("Buyers can return tickets themselves").await;
+    page.click("Buyers can send tickets to friends").await;
+    page.see("Unsaved changes").await;
+    assert_eq!(page.run("document.querySelectorAll('main [type=submit]').length").await, 1);
+    page.click("Overview").await;
+    page.see("Leave without saving?").await;
+    page.check("unsaved-prices").await;
+    page.click("Keep editing").await;
+    page.see("Unsaved changes").await;
+
+    // One part is refused. Nothing that was typed is lost, and the next Save sends the rest.
+    page.click("Save").await;
+    page.see("Not saved: Fees.").await;
+    page.see("Already saved: Ticket types, Taxes.").await;
+    assert_eq!(page.run("location.hash").await, format!("#/events/{event}/prices"));
+    page.check("prices-refused").await;
+    page.fill("How much", "1.50").await;
+    page.click("Save").await;
+    page.see("Saved. It applies to new orders.").await;
+    let terms = server.get(&format!("/events/{event}/terms"), "organiser").await;
+    assert_eq!(terms.at("/ticketTypes/1/prices"), &json!({"Balcony": 16.0, "Floor": 8.0}));
+    assert_eq!(terms.at("/taxes/0/percent").as_f64(), Some(25.0));
+    assert_eq!(terms.at("/fees/0/perPlace"), 1.5);
+    assert_eq!(terms.at("/refundPolicy/hoursBefore"), 48);
+    let transfers = server.get(&format!("/events/{event}/transfers"), "organiser").await;
+    assert_eq!(transfers.at("/allowed"), false);
+    page.run("scrollTo(0, 0)").await;
+    check_both(page, "prices").await;
+
+    page.fill("Standard, Balcony", "99").await;
+    page.click("Sell").await;
+    page.click("Discard changes").await;
+}
+
+async fn sell(page: &mut Browser) {
+    page.click("One fewer: Standard").await;
+    page.click("One more: Concession").await;
+    page.fill("Category", "Balcony").await;
+    check_both(page, "sell").await;
+    page.click("Reserve the best seats").await;
+    page.see("To pay £40.00").await;
+    let in_view = "{ const { top, bottom } = document.querySelector('.stays [type=submit]').getBoundingClientRect(); \
+                   top > 0 && bottom <= innerHeight }";
+    assert_eq!(page.run(in_view).await, true);
+    page.check("pay-without-fee").await;
+    page.click("Paid £40.00").await;
+    page.click("Next sale").await;
+
+    page.click("One fewer: Standard").await;
+    page.fill("Category", "Balcony").await;
+    page.click("Charge the booking fee").await;
+    page.click("Reserve the best seats").await;
+    page.click("Card").await;
+    page.click("Paid £25.50").await;
+    page.see("1 ticket for £25.50").await;
+}
+
+async fn read_reports(page: &mut Browser) {
+    page.click("Overview").await;
+    page.see("sold 3 on the guest list 1").await;
+    page.see(
+        "Cash £40.00 Card at the desk £25.50 Total £65.50 VAT 25 % -£13.10 Without tax £52.40",
+    )
+    .await;
+    page.see("Concession 1 £16.00").await;
+    page.see("Code for your website").await;
+    assert_eq!(page.run("document.querySelectorAll('main a[href^=\"/door/\"]').length").await, 1);
+    check_both(page, "overview").await;
+    page.click("Who came").await;
+    page.see("Bo Lund").await;
+    page.check("who-came").await;
+
+    page.click("Reports").await;
+    page.click("All time").await;
+    page.see("All events · All time").await;
+    page.see("3 tickets sold · 1 guest").await;
+    page.see("VAT 25 % £65.50 £0.00 £65.50 £52.40 £13.10").await;
+    page.see("Card at the desk £25.50 £0.00 £25.50").await;
+    check_both(page, "report").await;
+    page.click("Last year").await;
+    page.see("Nothing was sold or refunded in these days.").await;
+}
