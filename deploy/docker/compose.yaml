@@ -78,7 +78,7 @@ services:
     <<: *program
     command: >-
       rowlock-api --listen 0.0.0.0:8080 --cluster-endpoints node1:6800,node2:6800,node3:6800
-      --data /var/lib/rowlock/api1 --mail-dir /var/lib/rowlock/mail
+      --data /var/lib/rowlock/api1 --mail-dir /var/lib/rowlock/mail --pictures /var/lib/rowlock/pictures
       --token-key /var/lib/rowlock/token.key --ticket-key /var/lib/rowlock/ticket.key
       --webhook-key /var/lib/rowlock/webhook.key
       --payment sandbox --sandbox-ledger /var/lib/rowlock/sandbox-ledger.jsonl
@@ -94,7 +94,7 @@ services:
     <<: *program
     command: >-
       rowlock-api --listen 0.0.0.0:8080 --cluster-endpoints node1:6800,node2:6800,node3:6800
-      --data /var/lib/rowlock/api2 --mail-dir /var/lib/rowlock/mail
+      --data /var/lib/rowlock/api2 --mail-dir /var/lib/rowlock/mail --pictures /var/lib/rowlock/pictures
       --token-key /var/lib/rowlock/token.key --ticket-key /var/lib/rowlock/ticket.key
       --webhook-key /var/lib/rowlock/webhook.key
       --payment sandbox --sandbox-ledger /var/lib/rowlock/sandbox-ledger.jsonl

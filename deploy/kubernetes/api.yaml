@@ -5,7 +5,10 @@
 #   kubectl create secret generic rowlock-api --from-file=token.key --from-file=ticket.key --from-file=webhook.key \
 #     --from-file=stripe.key --from-file=stripe-webhook.secret --from-file=smtp.password \
 #     --from-file=ca.crt --from-file=api.crt --from-file=api.key
-# Then set the image, the addresses, the publishable key and the sender below.
+# Logos and posters are kept in a bucket. Outside AWS, add AWS_ENDPOINT_URL:
+#   kubectl create secret generic rowlock-pictures --from-literal=AWS_ACCESS_KEY_ID=… \
+#     --from-literal=AWS_SECRET_ACCESS_KEY=… --from-literal=AWS_REGION=…
+# Then set the image, the addresses, the bucket, the publishable key and the sender below.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -41,12 +44,15 @@ spec:
         - name: api
           image: rowlock
           command: [rowlock-api]
+          envFrom:
+            - secretRef: {name: rowlock-pictures}
           env:
             - {name: ROWLOCK_API_LISTEN, value: "0.0.0.0:8080"}
             - {name: ROWLOCK_API_METRICS_LISTEN, value: "0.0.0.0:9100"}
             - {name: ROWLOCK_API_CLUSTER_ENDPOINTS, value: "10.0.0.1:6800,10.0.0.2:6800,10.0.0.3:6800"}
             - {name: ROWLOCK_API_PUBLIC_URL, value: "https://tickets.example"}
             - {name: ROWLOCK_API_TRUSTED_PROXIES, value: "10.0.0.0/8"}
+            - {name: ROWLOCK_API_PICTURES, value: "s3://REPLACE/pictures"}
             - {name: ROWLOCK_API_PAYMENT, value: stripe}
             - {name: ROWLOCK_API_STRIPE_KEY_FILE, value: /keys/stripe.key}
             # Without it the checkout has no card form.

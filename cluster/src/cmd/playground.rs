@@ -183,7 +183,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
     }
     if args.sample {
         let loaded = tokio::select! {
-            loaded = sample(context) => loaded,
+            loaded = sample(context, started.apis.first().map(|api| api.http.as_str())) => loaded,
             _ = interrupt.recv() => return interrupted(context).await,
         };
         if let Err(error) = loaded {
@@ -224,7 +224,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
 /// A link to the desk with a token for a day; none if the key can't be read.
 fn desk(page: &str, directory: &Directory) -> Option<String> {
     let key = token::read_key(&directory.token_key()).ok()?;
-    let token = key.sign(token::Role::Organiser, "organiser").ok()?;
+    let token = key.sign(token::Role::Organiser, crate::import::sample::OWNER).ok()?;
     Some(format!("{page}desk/#token={token}"))
 }
 
@@ -252,10 +252,11 @@ async fn interrupted(context: &Context) -> anyhow::Result<bool> {
     Ok(false)
 }
 
-async fn sample(context: &Context) -> anyhow::Result<()> {
+async fn sample(context: &Context, api: Option<&str>) -> anyhow::Result<()> {
     let client = context.connect().await?;
     let progress = Output::progress("sample data");
-    let loaded = crate::import::sample::load(&client, &progress).await?;
+    let loaded =
+        crate::playground::showcase::load(&client, &context.directory(), api, &progress).await?;
     progress.finish_and_clear();
     context.output.note(&format!(
         "sample data: {} venues, {} events",

@@ -1,4 +1,4 @@
-//! The data that a playground starts with: a hall of our own, a real stadium, real programmes.
+//! The data that a playground starts with: a hall of our own, a real stadium, real programmes, an invented theatre.
 //!
 //! `assets/sample/ORIGIN.md` has the source and licence of each file. Dates are moved to lie ahead of the day it is
 //! loaded; ids don't depend on the day, so loading it again changes nothing.
@@ -6,15 +6,18 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, anyhow};
+use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use jiff::civil::{Time, Weekday};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use rowlock_client::Client;
+use rowlock_client::attributes::AttributePatch;
 use rowlock_client::plan::layout::Arrangement;
 use rowlock_client::plan::prices::PriceRule;
 use rowlock_client::plan::{csv, pretix};
-use rowlock_client::types::EventSpec;
+use rowlock_client::types::{EventSpec, OrganisationId};
+use rowlock_client::{Client, Error, key, subject};
+use rowlock_proto::ErrorCode;
 
 use super::concerts::{self, Terms};
 use super::currency::Currency;
@@ -42,23 +45,77 @@ const HOLD_TTL_MS: u64 = 600_000;
 /// Limit per user of the last game, as an example.
 const GAME_SEATS_PER_USER_MAX: u32 = 4;
 
-/// Puts the sample in place. It can be repeated.
-pub async fn load(client: &Client, progress: &ProgressBar) -> anyhow::Result<Loaded> {
-    let sample = drafts(Timestamp::now())?;
-    let target = ClusterTarget::new(client);
-    let loaded = load_drafts(&target, sample.venues.iter(), &sample.events, true, progress)
-        .await
-        .context("put the sample data in place")?;
-    match loaded.refused.first() {
-        None => Ok(loaded),
-        Some(refused) => Err(anyhow!("{refused}").context("put the sample data in place")),
+/// Subject of the user who owns the theatre, and whom the playground's link to the desk signs in.
+pub const OWNER: &str = "organiser";
+pub const THEATRE: OrganisationId = OrganisationId(0x5a3c_71d2_9e08_4b6f_a1c4_d7e2_30b9_8f65);
+const THEATRE_NAME: &str = "Quay Theatre";
+const THEATRE_ZONE: &str = "Europe/London";
+const THEATRE_SEATS: u32 = 320;
+/// The play runs from Thursday to Saturday for so many weeks.
+const RUN_WEEKS: i64 = 4;
+
+#[derive(Debug)]
+pub struct Sample {
+    venues: Vec<VenueDraft>,
+    pub events: Vec<EventDraft>,
+}
+
+impl Sample {
+    pub fn now() -> anyhow::Result<Self> {
+        drafts(Timestamp::now())
+    }
+
+    /// Puts the sample in place, after [`found_theatre`]. It can be repeated.
+    pub async fn load(&self, client: &Client, progress: &ProgressBar) -> anyhow::Result<Loaded> {
+        let target = ClusterTarget::new(client);
+        let loaded = load_drafts(&target, self.venues.iter(), &self.events, true, progress)
+            .await
+            .context("put the sample data in place")?;
+        if let Some(refused) = loaded.refused.first() {
+            return Err(anyhow!("{refused}").context("put the sample data in place"));
+        }
+        self.join_runs(client).await.context("join the sample's dates")?;
+        Ok(loaded)
+    }
+
+    /// Returns true if an earlier start has loaded the theatre, which comes after its pictures.
+    pub async fn is_there(&self, client: &Client) -> bool {
+        let Some(theatre) = self.venues.last() else { return false };
+        client.venue(theatre.id).await.is_ok()
+    }
+
+    /// Makes a run of all events that share a name, unless the cluster is at version 1.
+    async fn join_runs(&self, client: &Client) -> Result<(), Error> {
+        let mut by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for event in &self.events {
+            by_name.entry(&event.spec.name).or_default().push(event.id);
+        }
+        let dates = by_name.values().filter(|dates| dates.len() > 1).flat_map(|dates| {
+            dates.iter().map(|date| {
+                let patch = AttributePatch::default().set("run", dates[0]);
+                let owner = subject::user_id(OWNER);
+                client.set_attributes((*date).into(), patch, owner, key::request_key())
+            })
+        });
+        // A date of an earlier start may have been archived since.
+        let harmless = [ErrorCode::UpgradeNotFinalized, ErrorCode::EventNotFound];
+        let mut errors = join_all(dates).await.into_iter().filter_map(Result::err);
+        let failed = errors.find(|error| !error.code().is_some_and(|it| harmless.contains(&it)));
+        failed.map_or(Ok(()), Err)
     }
 }
 
-#[derive(Debug)]
-struct Sample {
-    venues: Vec<VenueDraft>,
-    events: Vec<EventDraft>,
+/// Creates the theatre's organisation, unless it is there.
+pub async fn found_theatre(client: &Client) -> anyhow::Result<()> {
+    match client.organisation(THEATRE).await {
+        Err(error) if error.code() == Some(ErrorCode::OrganisationNotFound) => {}
+        found => return found.map(drop).context("look for the sample's theatre"),
+    }
+    let owner = subject::user_id(OWNER);
+    let made = client.create_organisation(THEATRE, THEATRE_NAME, owner, owner, key::request_key());
+    let made = made.await.context("create the sample's theatre")?;
+    let noted = client.note_membership(owner, THEATRE, made.at.revision, true).await;
+    noted.map(drop).context("create the sample's theatre")
 }
 
 fn drafts(now: Timestamp) -> anyhow::Result<Sample> {
@@ -66,7 +123,76 @@ fn drafts(now: Timestamp) -> anyhow::Result<Sample> {
     let (hall, stadium) = (hall()?, stadium()?);
     let mut events = hall_events(&hall, now, now_ms)?;
     events.extend(games(&stadium, now, now_ms)?);
-    Ok(Sample { venues: vec![hall, stadium], events })
+    let theatre = theatre()?;
+    events.extend(play(&theatre, now, now_ms)?);
+    Ok(Sample { venues: vec![hall, stadium, theatre], events })
+}
+
+fn theatre() -> anyhow::Result<VenueDraft> {
+    let details = VenueDetails {
+        name: THEATRE_NAME.to_owned(),
+        city: "Bristol".to_owned(),
+        country: "United Kingdom".to_owned(),
+        address: "1 Harbour Street".to_owned(),
+        time_zone: THEATRE_ZONE.to_owned(),
+        ..VenueDetails::default()
+    };
+    let map = super::hall::draw(THEATRE_SEATS).context("draw the sample theatre")?;
+    let mut theatre = VenueDraft::new(details, map).context("draw the sample theatre")?;
+    theatre.doc.organisation = Some(THEATRE);
+    Ok(theatre)
+}
+
+/// The dates of an invented production, from the first Thursday that is more than ten days away.
+fn play(theatre: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
+    let zone = TimeZone::get(THEATRE_ZONE).context("find the theatre's time zone")?;
+    let start = now.checked_add(SignedDuration::from_hours(10 * 24)).context("move the play")?;
+    let first = zone.to_datetime(start).date().nth_weekday(1, Weekday::Thursday)?;
+    let prices = rule("base=32,step=-7")?.prices(&theatre.map.categories, "GBP");
+    let prices = prices.map_err(|error| anyhow!(error))?;
+    let days = (0..RUN_WEEKS).flat_map(|week| 7 * week..7 * week + 3);
+    let date = |(number, days): (usize, i64)| {
+        let day = first.checked_add(jiff::Span::new().try_days(days)?)?;
+        let begins = zone.to_timestamp(day.to_datetime(Time::constant(19, 30, 0, 0)))?;
+        let spec = EventSpec {
+            name: "The Tempest".to_owned(),
+            description:
+                "A shipwreck, an island and a magician's last spell: Shakespeare's late play, \
+                          in an invented production. Two and a half hours, with an interval."
+                    .to_owned(),
+            category: "theatre".to_owned(),
+            currency: "GBP".to_owned(),
+            prices: prices.clone(),
+            ..spec_at(theatre, begins, now_ms)?
+        };
+        let id = event_id("sample plays", "tempest", number, theatre.id);
+        anyhow::Ok(EventDraft { id, spec, map_bytes: theatre.map_bytes.clone() })
+    };
+    days.enumerate().map(date).collect()
+}
+
+/// Returns an event that is on sale at the venue, without name and prices.
+fn spec_at(venue: &VenueDraft, begins: Timestamp, now_ms: u64) -> anyhow::Result<EventSpec> {
+    Ok(EventSpec {
+        name: String::new(),
+        description: String::new(),
+        category: String::new(),
+        venue: venue.id,
+        venue_name: venue.doc.name.clone(),
+        city: venue.doc.city.clone(),
+        country: venue.doc.country.clone(),
+        date_ms: u64::try_from(begins.as_millisecond()).context("date the sample")?,
+        sale_start_ms: now_ms - SALE_BEGAN_MS,
+        currency: String::new(),
+        prices: Vec::new(),
+        image_url: String::new(),
+        hold_ttl_ms: HOLD_TTL_MS,
+        max_seats_per_user: 0,
+        map: venue.doc.map,
+        position_e6: venue.doc.position_e6,
+        time_zone: venue.doc.time_zone.clone(),
+        organisation: venue.doc.organisation,
+    })
 }
 
 fn hall() -> anyhow::Result<VenueDraft> {
@@ -165,21 +291,10 @@ fn games(stadium: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Ve
             name: format!("Home game {} of the sample season", game + 1),
             description: "An invented baseball game in a real stadium's seats.".to_owned(),
             category: "sports".to_owned(),
-            venue: stadium.id,
-            venue_name: stadium.doc.name.clone(),
-            city: stadium.doc.city.clone(),
-            country: stadium.doc.country.clone(),
-            date_ms: u64::try_from(begins.as_millisecond()).context("date the games")?,
-            sale_start_ms: now_ms - SALE_BEGAN_MS,
             currency: currency.as_str().to_owned(),
             prices: prices.clone(),
-            image_url: String::new(),
-            hold_ttl_ms: HOLD_TTL_MS,
             max_seats_per_user: if game == 2 { GAME_SEATS_PER_USER_MAX } else { 0 },
-            map: stadium.doc.map,
-            position_e6: stadium.doc.position_e6,
-            time_zone: stadium.doc.time_zone.clone(),
-            organisation: None,
+            ..spec_at(stadium, begins, now_ms)?
         };
         let id = event_id("sample games", "home", number, stadium.id);
         events.push(EventDraft { id, spec, map_bytes: stadium.map_bytes.clone() });
@@ -215,7 +330,7 @@ mod tests {
             let now_ms = now.parse::<Timestamp>().expect("a time").as_millisecond().cast_unsigned();
             assert_eq!(sample.venues[0].doc.capacity, 1_324);
             assert_eq!(sample.venues[1].doc.capacity, 12_851);
-            assert_eq!(sample.events.len(), 37);
+            assert_eq!(sample.events.len(), 49);
             let ahead = sample.events.iter().map(|event| event.spec.date_ms);
             assert!(ahead.min().expect("events") > now_ms + 10 * DAY_MS, "{now}");
             let on_sale = |venue: usize| {
@@ -226,6 +341,7 @@ mod tests {
             assert!(on_sale(0) >= 20, "concerts on sale");
             assert!(on_sale(0) < 34, "concerts to come");
             assert_eq!(on_sale(1), 3, "games on sale");
+            assert_eq!(on_sale(2), 12, "dates of the play");
         }
     }
 
@@ -235,14 +351,14 @@ mod tests {
             sample(now).events.iter().map(|event| event.id).collect()
         };
         let first = ids("2026-01-01T00:00:00Z");
-        assert_eq!(first.len(), 37);
+        assert_eq!(first.len(), 49);
         assert_eq!(first, ids("2029-06-01T00:00:00Z"));
     }
 
     #[test]
     fn every_shipped_plan_is_the_same_map_after_its_export() {
         let sample = sample("2026-11-24T21:00:00Z");
-        for map in sample.venues.iter().map(|venue| &venue.map) {
+        for map in sample.venues[..2].iter().map(|venue| &venue.map) {
             let export = pretix::export("Hall", map).expect("a map that can be written");
             // The format has whole units, and the stadium's size is not a whole number of them.
             let size = ["the last millimetres of its size"];

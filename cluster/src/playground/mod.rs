@@ -5,11 +5,13 @@
 //! Must not: touch a process that it did not start: every process id is checked against its command
 //! line before it is signalled.
 
+mod artwork;
 pub mod certs;
 mod inherit;
 pub mod ports;
 pub mod process;
 pub mod secrets;
+pub mod showcase;
 pub mod start;
 pub mod state;
 pub mod stop;
@@ -71,6 +73,10 @@ impl Directory {
     /// Searches and views of events, counted by hour.
     pub fn visits(&self) -> PathBuf {
         self.0.join("visits")
+    }
+    /// Uploaded logos and posters, which all API servers share.
+    pub fn pictures(&self) -> PathBuf {
+        self.0.join("pictures")
     }
     pub fn node(&self, id: u64) -> PathBuf {
         self.0.join(format!("node-{id}"))

@@ -223,6 +223,7 @@ async fn spawn_api(
         ("--webhook-key", directory.webhook_key().display().to_string()),
         ("--mail-dir", directory.mail().display().to_string()),
         ("--visits-dir", directory.visits().display().to_string()),
+        ("--pictures", directory.pictures().display().to_string()),
         ("--payment", "sandbox".to_owned()),
         ("--seller", "Rowlock playground".to_owned()),
         ("--sandbox-ledger", directory.ledger().display().to_string()),

@@ -80,6 +80,10 @@ async fn server_with_the_environment_of_a_pod_passes_its_probes() {
         assert!(variables.insert(name, address).is_some(), "the manifest lacks {name}");
     }
     variables.insert("ROWLOCK_API_STRIPE_URL", format!("http://127.0.0.1:{}", http + 2));
+    // The secret of the pictures' bucket.
+    variables
+        .extend(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(|it| (it, "none".to_owned())));
+    variables.insert("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", http + 2));
 
     let log = data.join("api.log");
     let mut container = Command::new(beside("rowlock-api"));

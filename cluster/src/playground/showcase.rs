@@ -1,0 +1,103 @@
+//! The part of the sample that needs an API server: posters, and the brand of the sample's theatre.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, ensure};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use indicatif::ProgressBar;
+use reqwest::{Method, RequestBuilder};
+use rowlock_client::Client;
+use serde_json::{Value, json};
+
+use super::Directory;
+use super::artwork::{Artwork, CONCERT_POSTERS};
+use crate::import::load::Loaded;
+use crate::import::sample::{self, Sample};
+use crate::token::{self, Role};
+
+/// One poster is drawn while the server converts another.
+const UPLOADS_MAX: usize = 2;
+
+struct Api {
+    http: reqwest::Client,
+    address: String,
+    token: String,
+}
+
+impl Api {
+    fn request(&self, method: Method, path: &str) -> RequestBuilder {
+        let url = format!("http://{}/api/v1{path}", self.address);
+        self.http.request(method, url).bearer_auth(&self.token)
+    }
+
+    async fn upload(&self, method: Method, path: &str, artwork: Artwork) -> anyhow::Result<Value> {
+        let file = tokio::task::spawn_blocking(move || artwork.png()).await??;
+        send(self.request(method, path).header("content-type", "image/png").body(file)).await
+    }
+}
+
+async fn send(request: RequestBuilder) -> anyhow::Result<Value> {
+    let response = request.send().await?;
+    let status = response.status();
+    let body: Value = response.json().await?;
+    // A cluster at version 1 has no brands, and does without.
+    let is_fine = status.is_success() || body["code"] == "upgrade-not-finalized";
+    ensure!(is_fine, "{status}: {}", body["detail"]);
+    Ok(body)
+}
+
+/// Puts the sample in place, with pictures if there is an API server at `api`. Later starts keep what was changed.
+pub async fn load(
+    client: &Client,
+    directory: &Directory,
+    api: Option<&str>,
+    progress: &ProgressBar,
+) -> anyhow::Result<Loaded> {
+    let mut sample = Sample::now()?;
+    let is_new = !sample.is_there(client).await;
+    sample::found_theatre(client).await?;
+    if let Some(address) = api.filter(|_| is_new) {
+        let token =
+            token::read_key(&directory.token_key())?.sign(Role::Organiser, sample::OWNER)?;
+        let http = crate::socket::http().no_proxy().build()?;
+        let api = Api { http, address: address.to_owned(), token };
+        add_posters(&api, &mut sample).await.context("upload the sample's posters")?;
+        add_brand(&api).await.context("set the sample's brand")?;
+    }
+    sample.load(client, progress).await
+}
+
+async fn add_posters(api: &Api, sample: &mut Sample) -> anyhow::Result<()> {
+    let mut by_name = BTreeMap::new();
+    for event in &sample.events {
+        let artwork = match event.spec.category.as_str() {
+            "sports" => Artwork::Game,
+            "theatre" => Artwork::Play,
+            _ => Artwork::Concert(by_name.len() % CONCERT_POSTERS),
+        };
+        by_name.entry(event.spec.name.clone()).or_insert(artwork);
+    }
+    let mut artworks: Vec<Artwork> = by_name.values().copied().collect();
+    artworks.sort();
+    artworks.dedup();
+    let uploads = stream::iter(artworks).map(|artwork| async move {
+        anyhow::Ok((artwork, api.upload(Method::POST, "/pictures", artwork).await?))
+    });
+    let posters: BTreeMap<Artwork, Value> = uploads.buffered(UPLOADS_MAX).try_collect().await?;
+    for event in &mut sample.events {
+        let poster = by_name.get(&event.spec.name).and_then(|artwork| posters.get(artwork));
+        event.spec.image_url = poster.and_then(|it| it["url"].as_str()).unwrap_or("").to_owned();
+    }
+    Ok(())
+}
+
+async fn add_brand(api: &Api) -> anyhow::Result<()> {
+    let path = format!("/organisations/{}", sample::THEATRE);
+    let details = json!({"legalName": "Quay Theatre Ltd", "address": "1 Harbour Street\nBristol",
+        "email": "box-office@quay.example"});
+    send(api.request(Method::PATCH, &path).json(&details)).await?;
+    let brand = json!({"colour": "#7a1f3d", "headerColour": "#7a1f3d", "slug": "quay-theatre",
+        "about": "An invented playhouse by the water. Its logo, colours and page are set at the desk."});
+    send(api.request(Method::PATCH, &format!("{path}/brand")).json(&brand)).await?;
+    api.upload(Method::PUT, &format!("{path}/logo"), Artwork::Logo).await.map(drop)
+}
