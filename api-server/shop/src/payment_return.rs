@@ -22,6 +22,7 @@ use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
 use crate::redirects::{RETURN_PATH, redirect, redirect_to_sign_in};
+use crate::storefront;
 use crate::template::Notice;
 use crate::visitor::Visitor;
 
@@ -36,12 +37,21 @@ pub(crate) async fn resume(
     let named = [BOOKING, INTENT].into_iter().find_map(|name| Some((name, query.get(name)?)));
     let (name, id) = named.ok_or_else(Problem::booking_not_found)?;
     let sign_in = || Ok(redirect_to_sign_in(&format!("{RETURN_PATH}?{name}={id}")));
-    if !visitor.is_identified() {
-        return sign_in();
-    }
-    let booking = if name == BOOKING { id.to_owned() } else { booking_of_intent(&app, id).await? };
-    let Some(caller) = visitor.caller_for(&booking) else { return sign_in() };
-    let id = access::own_booking(&app, &booking, caller).await?.value.id;
+    let booking =
+        if name == BOOKING { Ok(id.to_owned()) } else { booking_of_intent(&app, id).await };
+    let booking = match booking {
+        Err(_) if !visitor.is_identified() => return sign_in(),
+        booking => booking?,
+    };
+    let path = format!("{RETURN_PATH}?{BOOKING}={booking}");
+    let elsewhere = storefront::redirect_to_host_of_order(&app, (&booking, &path), visitor.at_host);
+    let Some(caller) = visitor.caller_for(&booking) else {
+        return elsewhere.await.map_or_else(sign_in, Ok);
+    };
+    let id = match access::own_booking(&app, &booking, caller).await {
+        Ok(found) => found.value.id,
+        Err(problem) => return elsewhere.await.ok_or(problem),
+    };
     if !app.running_payments.contains(id) {
         reconcile_booking(&app, id, |_| ResumeReason::Poll).await;
     }

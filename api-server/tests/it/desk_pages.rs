@@ -53,7 +53,6 @@ async fn first_day(screen: Screen) {
     page.see("What buyers should know").await;
     page.fill("Name", "The Tempest").await;
     page.fill("Begins", "2099-06-21T19:30").await;
-    page.fill("Kind", "Theatre").await;
     page.fill("Currency", "EUR").await;
     page.fill("Stalls", "30").await;
     page.fill("Standing", "12.50").await;
@@ -135,7 +134,6 @@ async fn import_a_season(page: &mut Browser) {
     page.see("Table of events").await;
     let table = "Wann,Name,Price,Price standing\n2099-07-01 19:30,Macbeth,30,12.50\n2099-07-02 19:30,Lear,#REF!,9\n";
     choose_file(page, table).await;
-    page.fill("Kind", "Theatre").await;
     page.fill("Currency", "EUR").await;
     page.click("Show how it is understood").await;
     page.see("No column is known to be the date").await;

@@ -12,6 +12,7 @@ mod attributes;
 mod bad_input;
 mod blocked;
 mod bookings;
+mod brands;
 mod browser;
 mod buyers;
 mod cancellations;

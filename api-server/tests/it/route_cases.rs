@@ -115,6 +115,9 @@ impl RouteCase {
         let path =
             if path == "/reports/sales" { format!("{path}?events={}", world.event) } else { path };
         let path = match path.as_str() {
+            "/pictures" if world.is_owned => {
+                format!("{path}?organisationId={}", world.organisation)
+            }
             "/shifts" | "/reports/treasurer" if self.method == Method::GET && world.is_owned => {
                 format!("{path}?organisationId={}", world.organisation)
             }
@@ -223,6 +226,18 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(POST, "/organisations", Founder, &[201], |_| json!({"name": "Apex"})),
         case(GET, "/organisations/{organisationId}", Member, &[200], none),
         case(PATCH, "/organisations/{organisationId}", Leader, &[200], |_| json!({"name": "Apex"})),
+        case(GET, "/organisations/{organisationId}/brand", All, &[200], none),
+        case(
+            PATCH,
+            "/organisations/{organisationId}/brand",
+            Leader,
+            &[200],
+            |_| json!({"slug": "apex"}),
+        ),
+        // The body is no picture, which only those learn who may upload.
+        case(PUT, "/organisations/{organisationId}/logo", Leader, &[415], none),
+        case(DELETE, "/organisations/{organisationId}/logo", Leader, &[200], none),
+        case(POST, "/pictures", Organiser, &[415], none),
         case(GET, "/organisations/{organisationId}/members", Leader, &[200], none),
         case(
             PUT,

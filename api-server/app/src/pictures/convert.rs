@@ -122,7 +122,9 @@ pub(super) fn convert(file: &[u8], kind: Kind) -> Result<Converted, Problem> {
 fn poster(image: DynamicImage) -> Result<Converted, ImageError> {
     let image = flatten(shrink(image, PAGE), WHITE);
     let (full, width, height) = (jpeg(&image, 85)?, image.width(), image.height());
-    Ok(Converted { full, extension: "jpg", width, height, small: jpeg(&shrink(image, CARD), 85)? })
+    let fits_card = width <= CARD.0 && height <= CARD.1;
+    let small = if fits_card { full.clone() } else { jpeg(&shrink(image, CARD), 85)? };
+    Ok(Converted { full, extension: "jpg", width, height, small })
 }
 
 fn logo(image: DynamicImage) -> Result<Converted, ImageError> {

@@ -7,6 +7,7 @@ import { t } from "../shared/texts.js";
 import { ask, field, form, say } from "../shared/ui.js";
 import { kinds } from "./new-event.js";
 import { eventHead, reload } from "./parts.js";
+import { posterField } from "./poster.js";
 
 /** Fields of the form that move with the beginning, and their names in the event. */
 const FOLLOWING = { doors: "doorsDate", end: "endDate", saleEnd: "saleEndDate", deskEnd: "deskSaleEndDate" };
@@ -19,9 +20,11 @@ export default async function details({ event: id, me }) {
   // Like grace periods, the desk's own end needs cluster version 2.
   const hasDeskEnd = event.maxGraceSeconds > 0;
   const canSetEnds = !event.saleEndIsFinal;
+  const poster = posterField(event.imageUrl, () => event.organisationId);
   const fields = form(
     {
       action: t("Save"),
+      guard: true,
       async send({ date, saleStart, saleEnd, deskEnd, doors, end, ...texts }) {
         const isMoved = date !== shown(event.date);
         const begins = isMoved ? moment(date, zone) : event.date;
@@ -29,10 +32,10 @@ export default async function details({ event: id, me }) {
           const { events } = await api.get("/reports/sales", { events: id });
           const { tickets } = events[0].total;
           const sure = await ask(t("Move the event?"), t("It will begin on {0}. {1}", when(begins, zone), tickets > 0 ? t("An email tells the buyers of the {0} that are sold.", count(tickets, "ticket")) : t("Nobody has a ticket yet.")), { action: t("Move it") });
-          if (!sure) return;
+          if (!sure) return false;
         }
         // The server moves the other times with the date, so the fields are compared with its answer.
-        const saved = await api.patch(`/events/${id}`, { ...texts, date: begins, saleStartDate: moment(saleStart, zone) });
+        const saved = await api.patch(`/events/${id}`, { ...texts, imageUrl: await poster.url(), date: begins, saleStartDate: moment(saleStart, zone) });
         const ends = {};
         if (canSetEnds && saleEnd !== shown(saved.saleEndDate)) ends.saleEndDate = time(saleEnd);
         if (canSetEnds && hasDeskEnd && deskEnd !== shown(saved.deskSaleEndDate)) ends.deskSaleEndDate = time(deskEnd);
@@ -48,16 +51,16 @@ export default async function details({ event: id, me }) {
       "div.columns",
       field(t("Begins"), { type: "datetime-local", name: "date", value: local(event.date, zone), required: true }),
       field(t("Doors open"), { type: "datetime-local", name: "doors", value: shown(event.doorsDate), optional: true }),
-      field(t("Is over"), { type: "datetime-local", name: "end", value: shown(event.endDate), optional: true, hint: t("For the buyers' calendars.") }),
+      field(t("Ends"), { type: "datetime-local", name: "end", value: shown(event.endDate), optional: true, hint: t("For the buyers' calendars.") }),
       field(t("Sale opens"), { type: "datetime-local", name: "saleStart", value: local(event.saleStartDate, zone), required: true }),
       canSetEnds && field(hasDeskEnd ? t("Online sale ends") : t("Sale ends"), { type: "datetime-local", name: "saleEnd", value: shown(event.saleEndDate), optional: true, hint: t("Otherwise when the event begins.") }),
       canSetEnds && hasDeskEnd && field(t("Desk sale ends"), { type: "datetime-local", name: "deskEnd", value: shown(event.deskSaleEndDate), optional: true, hint: t("Otherwise when the event is over.") }),
     ),
     el("p.small.soft", t("By the clocks of the hall ({0}).", zone.replaceAll("_", " "))),
-    field(t("Kind"), { name: "category", value: event.category, required: true, maxlength: 255, list: "kinds" }),
+    field(t("Category"), { name: "category", value: event.category, required: true, maxlength: 255, list: "kinds" }),
     kinds(),
     field(t("What buyers should know"), { type: "textarea", name: "description", value: event.description, optional: true, maxlength: 16000, rows: 8 }),
-    field(t("Picture"), { type: "url", name: "imageUrl", value: event.imageUrl ?? "", optional: true, placeholder: "https://" }),
+    poster,
   );
   const edited = new Set();
   fields.addEventListener("input", ({ target }) => {

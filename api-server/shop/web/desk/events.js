@@ -46,16 +46,20 @@ function row(event) {
 async function firstSteps(me) {
   const halls = me.managed.length > 0 || me.isOrganiser ? (await api.get("/venues", { limit: 1 })).total : 0;
   const founded = me.organisations.length > 0;
+  const owned = me.organisations.find(({ role }) => role === "owner");
+  const brand = owned && (await api.get(`/organisations/${owned.id}/brand`));
+  const isBranded = Boolean(brand?.logoUrl || brand?.slug);
   const step = (isDone, isNext, title, text, to, action) =>
     el("li", { class: isDone && "done" }, el("div", el("h2", title, isDone && el("span.unseen", t(" (done)"))), el("p.soft", text)), isDone ? el("span") : el(isNext ? "a.button.main" : "a.button", { href: to }, action));
   return el(
     "div.stack.wide.readable",
-    el("div.stack.tight", el("h1", me.firstName ? t("Welcome, {0}", me.firstName) : t("Welcome")), el("p.soft", t("Three steps, and you sell your first ticket."))),
+    el("div.stack.tight", el("h1", me.firstName ? t("Welcome, {0}", me.firstName) : t("Welcome")), el("p.soft", t("A few steps, and you sell your first ticket."))),
     el(
       "ol.plain.card.flush.steps",
-      step(founded, !founded, t("Your organisation"), t("Who sells. Its name is on tickets and receipts."), "#/organisations/new", t("Begin")),
+      step(founded, !founded, t("Your organisation"), t("Its name is on your shop, tickets and receipts."), "#/organisations/new", t("Begin")),
+      (owned || !founded) && step(isBranded, false, t("Your logo and colours"), t("For your shop, emails and tickets. You can also do this later."), owned ? `#/organisations/${owned.id}/brand?then=events` : "#/organisations/new", t("Add logo")),
       step(halls > 0, founded && halls === 0, t("Your hall"), t("Rows of seats, standing room, or both. A plan that you have can be uploaded."), "#/halls/new", t("Describe it")),
-      step(false, halls > 0, t("Your event"), t("Date and prices. Nobody sees it before you publish it."), "#/events/new", t("Create it")),
+      step(false, halls > 0, t("Your event"), t("Date, poster and prices. You can preview it, and nobody else sees it before you publish it."), "#/events/new", t("Create it")),
     ),
     halls > 0 && el("p", el("a", { href: "#/events/import" }, t("Import a season"))),
     !founded && el("p.soft", t("Do colleagues sell here already? Ask one of them to invite you, and follow the link in the email.")),

@@ -25,6 +25,7 @@ const PAGES = [
   ["events/:event/prices", () => import("./prices.js")],
   ["events/:event/codes", () => import("./codes.js")],
   ["events/:event/waiting-room", () => import("./waiting-room.js")],
+  ["events/:event/preview", () => import("./preview.js")],
   ["events/:event/details", () => import("./details.js")],
   ["orders/:order", () => import("./order.js")],
   ["orders/:order/exchange", () => import("./exchange.js")],
@@ -36,6 +37,7 @@ const PAGES = [
   ["halls/:hall", () => import("./hall-page.js")],
   ["team", () => import("./team.js")],
   ["organisations/new", () => import("./found.js")],
+  ["organisations/:organisation/brand", () => import("./brand.js")],
 ];
 const HOME = "events";
 

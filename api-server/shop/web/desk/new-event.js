@@ -7,10 +7,12 @@ import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { ownerField } from "./owner.js";
+import { posterField } from "./poster.js";
 import { orBeforeUpgrade } from "./upgrade.js";
 
 const KINDS = [t("Concert"), t("Theatre"), t("Comedy"), t("Musical"), t("Opera"), t("Dance"), t("Festival"), t("Sport"), t("Family"), t("Film"), t("Talk"), t("Party")];
 const CURRENCY = "rowlock.currency";
+const CATEGORY = "rowlock.category";
 const BY_REGION = { AU: "AUD", CA: "CAD", CH: "CHF", CZ: "CZK", DK: "DKK", GB: "GBP", HU: "HUF", IN: "INR", JP: "JPY", KW: "KWD", NO: "NOK", NZ: "NZD", PL: "PLN", SE: "SEK", TW: "TWD", US: "USD" };
 
 const usualCurrency = () => localStorage.getItem(CURRENCY) ?? BY_REGION[navigator.language.split("-").at(-1)] ?? "EUR";
@@ -57,13 +59,15 @@ export default async function newEvent({ me, query }) {
   await showPrices();
 
   const when = (value, words) => el("label.check", el("input", { type: "radio", name: "opens", value, checked: value === "now" }), words);
+  const poster = posterField("", () => fields.elements.organisationId?.value);
   const fields = form(
     {
       action: t("Save as draft"),
       draft: "event",
       cancel: () => history.back(),
       async send(values) {
-        const event = await api.post("/events", asked(values, zone()));
+        const event = await api.post("/events", asked({ ...values, imageUrl: await poster.url() }, zone()));
+        localStorage.setItem(CATEGORY, values.category);
         localStorage.setItem(CURRENCY, values.currency);
         const fee = Number(values.fee);
         const isCharged = fee === 0 || (await putFees(event.id, [{ name: t("Booking fee"), perPlace: fee, waivedIfFree: true }]).then(() => true, () => false));
@@ -74,16 +78,16 @@ export default async function newEvent({ me, query }) {
     el(
       "section.card.stack",
       field(t("Name"), { name: "name", required: true, maxlength: 255, autofocus: !query.get("hall") }),
-      el("div.columns", field(t("Hall"), { as: halls }, el("a.small", { href: "#/halls/new?then=event" }, t("Another hall"))), field(t("Begins"), { type: "datetime-local", name: "date", required: true }, clock)),
-      el("div.columns", field(t("Kind"), { name: "category", required: true, maxlength: 255, list: "kinds", placeholder: t("Concert") }), ownerField(me)),
+      el("div.columns", field(t("Hall"), { as: halls }, el("a.small", { href: "#/halls/new?then=event" }, t("Another hall"))), field(t("Begins"), { type: "datetime-local", name: "date", required: true, hint: t("You can add more dates next.") }, clock)),
+      el("div.columns", field(t("Category"), { name: "category", value: localStorage.getItem(CATEGORY) ?? t("Theatre"), required: true, maxlength: 255, list: "kinds" }), ownerField(me)),
       field(t("What buyers should know"), { type: "textarea", name: "description", optional: true, maxlength: 16000, rows: 5 }),
-      field(t("Picture"), { type: "url", name: "imageUrl", optional: true, placeholder: "https://", hint: t("The address of a poster on the web.") }),
+      poster,
       kinds(),
     ),
     el(
       "section.card.stack",
       el("h2", t("Prices")),
-      el("div.columns", field(t("Currency"), { as: currency }), amount(t("Booking fee per ticket"), currency.value, { name: "fee", optional: true, hint: t("Added to the price at the checkout.") })),
+      el("div.columns", field(t("Currency"), { as: currency }), amount(t("Booking fee per ticket"), currency.value, { name: "fee", optional: true, hint: t("Included in every price that buyers see.") })),
       prices,
       currencies(),
     ),

@@ -30,8 +30,9 @@ export default async function team({ me }) {
 
 async function one(organisation, me) {
   const path = `/organisations/${organisation.id}`;
+  const shop = el("a", { href: `/o/${organisation.id}`, target: "_blank" }, t("Open your shop"));
   if (organisation.role !== "owner") {
-    return el("section.card.stack", el("h2", organisation.name), el("p.soft", t("You are here as {0}. Owners look after the team.", roleWord(organisation.role))));
+    return el("section.card.stack", el("h2", organisation.name), el("p.soft", t("You are here as {0}. Owners look after the team.", roleWord(organisation.role))), el("p", shop));
   }
   const [{ members }, { invitations }, keys] = await Promise.all([api.get(`${path}/members`), api.get(`${path}/invitations`), keysCard(organisation.id)]);
   const member = (person) => {
@@ -89,7 +90,7 @@ async function one(organisation, me) {
   const head = el("thead", el("tr", el("th", t("Name")), el("th", t("Role")), el("th", el("span.unseen", t("Do")))));
   return el(
     "section.stack",
-    el("h2", organisation.name),
+    el("div.line.apart", el("h2", organisation.name), el("div.line", shop, el("a.button", { href: `#${path}/brand` }, t("Logo and colours")))),
     el(
       "div.sides",
       el("div.card.stack", el("h3", t("Team")), el("table.cards", head, el("tbody", members.map(member))), invitations.length > 0 && [el("h3", t("Invited")), el("ul.plain.stack.tight", invitations.map(open))]),

@@ -44,6 +44,8 @@ export const get = (path, query, options) => ask("GET", path + queryOf(query), o
 export const post = (path, body, options) => ask("POST", path, { body: body ?? null, ...options });
 /** Sends a table as CSV. */
 export const postTable = (path, query, table) => ask("POST", path + queryOf(query), { table });
+/** Sends a file as it is. */
+export const upload = (method, path, query, file) => ask(method, path + queryOf(query), { table: file });
 export const put = (path, body) => ask("PUT", path, { body });
 export const patch = (path, body) => ask("PATCH", path, { body });
 export const remove = (path, body) => ask("DELETE", path, { body });
@@ -59,7 +61,7 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 async function ask(method, path, { body, table, as = "json", token: given } = {}) {
   const text = body === undefined || body === null ? table : JSON.stringify(body);
-  const type = table === undefined ? "application/json" : "text/csv";
+  const type = table === undefined ? "application/json" : table instanceof Blob ? "application/octet-stream" : "text/csv";
   const key = method === "POST" ? pendingKey(path, text) : null;
   let isLate = false;
   const late = () => {
