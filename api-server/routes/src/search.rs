@@ -46,6 +46,19 @@ pub(crate) struct HitExtras {
     availability: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     distance_km: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    run: Option<RunHitView>,
+}
+
+/// The dates of a run that match the search.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = RunHit)]
+struct RunHitView {
+    /// Number of dates.
+    dates: usize,
+    first_date: String,
+    last_date: String,
 }
 
 #[derive(ToSchema)]
@@ -68,6 +81,10 @@ pub(crate) struct HitSchema {
     image_url: Option<String>,
     /// Distance from `near`.
     distance_km: Option<f64>,
+    /// The run of dates that the event is in.
+    run_id: Option<String>,
+    /// Only with `group=run`.
+    run: Option<RunHitView>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -122,7 +139,12 @@ impl HitExtras {
     pub(crate) fn of(hit: &Hit) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "at most 20 million metres")]
         let distance_km = hit.metres.map(|metres| (metres as f64 / 100.0).round() / 10.0);
-        Self { id: hit.id.to_string(), availability: hit.availability.as_str(), distance_km }
+        let run = hit.run.map(|run| RunHitView {
+            dates: run.dates,
+            first_date: time::rfc3339(run.first_ms),
+            last_date: time::rfc3339(run.last_ms),
+        });
+        Self { id: hit.id.to_string(), availability: hit.availability.as_str(), distance_km, run }
     }
 }
 
@@ -184,6 +206,9 @@ async fn run_with_permit<T: Send + 'static>(
             are found that are to come, or have begun and are not over"),
         ("date_to" = Option<String>, Query, description = "A day, which is included, or a time"),
         ("category" = Option<String>, Query, description = "Upper case, accents and hyphens make no difference"),
+        ("organisationId" = Option<String>, Query, description = "Only the events of this organisation"),
+        ("group" = Option<String>, Query, pattern = "^run$", description = "`run`: the dates of a run count as one result, which is the \
+            best of them in the sort order"),
         ("price_min" = Option<f64>, Query, minimum = 0, description = "Only events with a seat that costs at least this"),
         ("price_max" = Option<f64>, Query, minimum = 0, description = "Only events with a seat that costs at most this, and at least `price_min` if given"),
         ("near" = Option<String>, Query, description = "A point as latitude,longitude in degrees. Events then have `distanceKm`"),

@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use api_base::place_counts::PlaceCounts;
 use rowlock_client::types::EventId;
 
+use crate::runs::Runs;
 use crate::words::name_keys;
 
 /// Number of events that count as hot: those whose seats changed most recently.
@@ -79,6 +80,7 @@ pub(crate) struct LiveCounts {
     pub(crate) categories: Names,
     /// Organisations, with their ids as names.
     pub(crate) organisations: Names,
+    pub(crate) runs: Runs,
 }
 
 impl LiveCounts {

@@ -12,6 +12,7 @@ use tantivy::{DocId, SegmentReader};
 
 use crate::availability::{LiveCounts, Names};
 use crate::cards::Cards;
+use crate::runs::Member;
 use crate::schema::{
     CATEGORY, CITY, ORGANISATION, PRICES, decode_allocated, decode_position, decode_state,
     decode_utc_offset, join_id, number,
@@ -43,6 +44,8 @@ pub(crate) struct Columns {
     sold_late: Vec<(usize, u64)>,
     /// Pairs of document index and end time, for events that searches still find after they have started.
     found_late: Vec<(usize, u64)>,
+    /// Pairs of document index and run, for the events that are in one.
+    runs: Vec<(usize, EventId)>,
     pub(crate) cards: Cards,
 }
 
@@ -67,6 +70,8 @@ impl Columns {
             let (latitude, longitude) = decode_position(position)?;
             Some((i32::try_from(latitude).ok()?, i32::try_from(longitude).ok()?))
         });
+        let runs = numbers(number::RUN_HIGH)?.into_iter().zip(numbers(number::RUN_LOW)?);
+        let runs = runs.map(|(high, low)| join_id(high, low)).enumerate();
         let mut columns = Self {
             dates: numbers(number::DATE)?,
             live: Vec::with_capacity(ids.len()),
@@ -86,6 +91,7 @@ impl Columns {
             sale_starts: numbers(number::SALE_START)?,
             sold_late: nonzero_times(numbers(number::SOLD_UNTIL)?),
             found_late: nonzero_times(numbers(number::FOUND_UNTIL)?),
+            runs: runs.filter(|(_, run)| run.0 != 0).collect(),
             cards: Cards::read(segment)?,
         };
         let mut live = live.write().unwrap_or_else(PoisonError::into_inner);
@@ -110,6 +116,7 @@ impl Columns {
                         allocated: allocated.get(index).copied().and_then(decode_allocated),
                     };
                     let listed = columns.is_public(index).then_some(place);
+                    live.runs.put(id, columns.member(index));
                     live.restore(id, revision, counts, listed)
                 }
             };
@@ -121,6 +128,24 @@ impl Columns {
     /// Returns true if the document appears in public searches.
     pub(crate) fn is_public(&self, index: usize) -> bool {
         self.states.get(index).is_some_and(|state| is_public(*state))
+    }
+
+    pub(crate) const fn has_runs(&self) -> bool {
+        !self.runs.is_empty()
+    }
+
+    pub(crate) fn run(&self, index: usize) -> Option<EventId> {
+        value_of_document(&self.runs, index)
+    }
+
+    fn member(&self, index: usize) -> Option<Member> {
+        Some(Member {
+            run: self.run(index)?,
+            date_ms: *self.dates.get(index)?,
+            state: *self.states.get(index)?,
+            sale_start_ms: *self.sale_starts.get(index)?,
+            ends_ms: self.sale_end_ms(index)?,
+        })
     }
 
     /// Returns the documents whose dates are from `from_ms` to `to_ms`, inclusive.
@@ -139,12 +164,12 @@ impl Columns {
 
     /// Returns true if searches still find a document's event at `at_ms`, although it may have begun earlier.
     pub(crate) fn is_running_at(&self, index: usize, at_ms: u64) -> bool {
-        time_of_document(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
+        value_of_document(&self.found_late, index).is_some_and(|until_ms| until_ms > at_ms)
     }
 
     /// Returns the end of a document's sale: when the event begins, or later if the sale ends after that.
     pub(crate) fn sale_end_ms(&self, index: usize) -> Option<u64> {
-        time_of_document(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
+        value_of_document(&self.sold_late, index).or_else(|| self.dates.get(index).copied())
     }
 
     /// Returns true if the time zone of some venue differs from UTC.
@@ -173,9 +198,9 @@ fn nonzero_times(column: Vec<u64>) -> Vec<(usize, u64)> {
     column.into_iter().enumerate().filter(|&(_, until_ms)| until_ms != 0).collect()
 }
 
-fn time_of_document(late: &[(usize, u64)], index: usize) -> Option<u64> {
-    let at = late.binary_search_by_key(&index, |&(index, _)| index).ok()?;
-    late.get(at).map(|&(_, until_ms)| until_ms)
+fn value_of_document<T: Copy>(sparse: &[(usize, T)], index: usize) -> Option<T> {
+    let at = sparse.binary_search_by_key(&index, |&(index, _)| index).ok()?;
+    sparse.get(at).map(|&(_, value)| value)
 }
 
 fn read_u64_column(segment: &SegmentReader, name: &str) -> tantivy::Result<Vec<u64>> {

@@ -1,8 +1,9 @@
 //! Runs one search: goes through the segments, filters and counts the documents, and keeps the best.
 
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Range;
 
+use rowlock_client::types::EventId;
 use tantivy::{DocId, SegmentReader};
 
 use crate::availability::{LiveCounts, Names};
@@ -12,9 +13,11 @@ use crate::matcher::{self, Word};
 use crate::order::{Key, Sort};
 use crate::query::SearchQuery;
 use crate::ranked;
-use crate::schema::Fields;
+use crate::runs::RunHit;
+use crate::schema::{Fields, organisation_key};
 use crate::staff::StaffFilter;
 use crate::view::{Part, View};
+use crate::words::name_key;
 
 /// Limit of names in a facet.
 const FACET_MAX: usize = 50;
@@ -31,6 +34,7 @@ pub struct Facets {
 pub(crate) struct Filter {
     city: Option<u32>,
     category: Option<u32>,
+    organisation: Option<u32>,
     price_min: u64,
     price_max: u64,
     near: Option<Near>,
@@ -41,16 +45,21 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
-    /// Returns the filter; `None` if nothing can pass, since no event has such a city or category.
+    /// Returns the filter; `None` if nothing can pass, since no event has such a city, category or organisation.
     pub(crate) fn of(query: &SearchQuery, live: &LiveCounts) -> Option<Self> {
         let number = |name: &str, names: &Names| match name {
             "" => Some(None),
             name => names.find(name).map(Some),
         };
+        let organisation = match query.organisation {
+            None => None,
+            id => Some(live.organisations.find_normalised(&name_key(&organisation_key(id)))?),
+        };
         let near = query.near;
         Some(Self {
             city: number(&query.city, &live.cities)?,
             category: number(&query.category, &live.categories)?,
+            organisation,
             price_min: query.price_min,
             price_max: query.price_max,
             near,
@@ -63,6 +72,7 @@ impl Filter {
     fn is_empty(&self) -> bool {
         self.city.is_none()
             && self.category.is_none()
+            && self.organisation.is_none()
             && self.price_min == 0
             && self.price_max == u64::MAX
             && !self.needs_distance
@@ -75,6 +85,7 @@ impl Filter {
     fn matches(&self, columns: &Columns, index: usize) -> bool {
         self.city.is_none_or(|city| columns.cities.get(index) == Some(&city))
             && self.category.is_none_or(|category| columns.categories.get(index) == Some(&category))
+            && self.organisation.is_none_or(|it| columns.organisations.get(index) == Some(&it))
             && (self.price_max == u64::MAX
                 || columns.min_prices.get(index).is_some_and(|price| *price <= self.price_max))
             && (self.price_min == 0
@@ -127,6 +138,8 @@ pub(crate) struct Matches {
     /// True if more results follow this page.
     pub(crate) more: bool,
     pub(crate) total: usize,
+    /// In a search by run: the best date of each run that was found, and its other dates.
+    pub(crate) runs: BTreeMap<EventId, (Candidate, RunHit)>,
     /// Number of events found in each city, indexed by the city's number. `categories` is the same for categories.
     cities: Vec<usize>,
     categories: Vec<usize>,
@@ -210,11 +223,14 @@ pub(crate) fn find(
         if range.is_empty() {
             continue;
         }
+        // The fast paths count documents without visiting them, and would count each date of a run.
+        let visits_all = query.by_run && part.columns.has_runs();
         if !words.is_empty() {
             let bound = |index: usize| DocId::try_from(index).unwrap_or(DocId::MAX);
             let hidden = part.hidden_documents_in(&range);
             let range = bound(range.start)..bound(range.end);
             if let [word] = words
+                && !visits_all
                 && search.is_plain_score_order()
             {
                 let after_cursor = search.after_cursor;
@@ -230,11 +246,15 @@ pub(crate) fn find(
                     search.visit(number, segment, part, index, score);
                 }
             }
-        } else if search.is_plain_date_order() {
+        } else if !visits_all && search.is_plain_date_order() {
             search.collect_by_date(number, segment, part, range);
         } else {
             search.scan(number, segment, part, range);
         }
+    }
+    let best_dates: Vec<Candidate> = search.matches.runs.values().map(|(best, _)| *best).collect();
+    for candidate in best_dates {
+        search.offer(candidate);
     }
     let mut matches = search.matches;
     matches.page = search.best.into_sorted_vec();
@@ -373,12 +393,40 @@ impl Search<'_> {
             return;
         }
         let columns = &*part.columns;
-        self.matches.total += 1;
-        if self.query.facets {
-            increment_count(&mut self.matches.cities, columns.cities.get(index));
-            increment_count(&mut self.matches.categories, columns.categories.get(index));
+        let run = if self.query.by_run { columns.run(index) } else { None };
+        if run.is_none_or(|run| !self.matches.runs.contains_key(&run)) {
+            self.matches.total += 1;
+            if self.query.facets {
+                increment_count(&mut self.matches.cities, columns.cities.get(index));
+                increment_count(&mut self.matches.categories, columns.categories.get(index));
+            }
         }
-        self.keep_if_among_best(number, columns, index, doc, score);
+        let Some(run) = run else {
+            return self.keep_if_among_best(number, columns, index, doc, score);
+        };
+        let Some((&date_ms, &event)) = columns.dates.get(index).zip(columns.ids.get(index)) else {
+            return;
+        };
+        let key = Key { first: self.sort_value(columns, index, score), date_ms, event };
+        let candidate = Candidate { key, part: number, doc };
+        let none = RunHit { dates: 0, first_ms: date_ms, last_ms: date_ms };
+        let (best, found) = self.matches.runs.entry(run).or_insert((candidate, none));
+        *best = candidate.min(*best);
+        found.dates += 1;
+        found.first_ms = found.first_ms.min(date_ms);
+        found.last_ms = found.last_ms.max(date_ms);
+    }
+
+    #[inline]
+    fn sort_value(&self, columns: &Columns, index: usize, score: u16) -> u64 {
+        let at = |column: &[u64]| column.get(index).copied().unwrap_or(u64::MAX);
+        match self.query.sort {
+            Sort::Relevance => score_sort_key(score),
+            Sort::Date => at(&columns.dates),
+            Sort::Price => at(&columns.min_prices),
+            Sort::Popularity => u64::MAX - self.popularity(columns, index),
+            Sort::Distance => self.filter.distance(columns, index).unwrap_or(u64::MAX),
+        }
     }
 
     /// Keeps the document if it is among the best results so far.
@@ -390,14 +438,7 @@ impl Search<'_> {
         doc: DocId,
         score: u16,
     ) {
-        let at = |column: &[u64]| column.get(index).copied().unwrap_or(u64::MAX);
-        let first = match self.query.sort {
-            Sort::Relevance => score_sort_key(score),
-            Sort::Date => at(&columns.dates),
-            Sort::Price => at(&columns.min_prices),
-            Sort::Popularity => u64::MAX - self.popularity(columns, index),
-            Sort::Distance => self.filter.distance(columns, index).unwrap_or(u64::MAX),
-        };
+        let first = self.sort_value(columns, index, score);
         let is_full = self.best.len() >= self.keep;
         let worst = self.best.peek().filter(|_| is_full && self.after.is_none());
         let worst = worst.map(|worst| worst.key);
@@ -406,19 +447,23 @@ impl Search<'_> {
             self.after_cursor += 1;
             return;
         }
-        let date_ms = at(&columns.dates);
+        let date_ms = columns.dates.get(index).copied().unwrap_or(u64::MAX);
         if worst.is_some_and(|worst| (first, date_ms) > (worst.first, worst.date_ms)) {
             self.after_cursor += 1;
             return;
         }
         let Some(&event) = columns.ids.get(index) else { return };
-        let key = Key { first, date_ms, event };
-        if self.after.is_some_and(|after| key <= after) {
+        self.offer(Candidate { key: Key { first, date_ms, event }, part, doc });
+    }
+
+    /// Counts a candidate that comes after the cursor, and keeps it if it is among the best.
+    #[inline]
+    fn offer(&mut self, candidate: Candidate) {
+        if self.after.is_some_and(|after| candidate.key <= after) {
             return;
         }
         self.after_cursor += 1;
-        let candidate = Candidate { key, part, doc };
-        if !is_full {
+        if self.best.len() < self.keep {
             self.best.push(candidate);
         } else if let Some(mut worst) = self.best.peek_mut()
             && candidate < *worst

@@ -13,10 +13,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use anyhow::Context as _;
+use api_base::events::status_of;
 use api_base::place_counts::{PlaceCounts, count_places};
 use api_base::time;
 use rowlock_client::attributes::Attributes;
-use rowlock_client::types::{Event, EventId, ShardId, VenueId};
+use rowlock_client::types::{Event, EventId, EventState, ShardId, VenueId};
 use tokio::sync::Notify;
 
 use crate::availability::{Availability, LiveCounts};
@@ -26,6 +27,7 @@ use crate::lag::{Lag, LagSnapshot};
 use crate::matcher::Word;
 use crate::order::{Cursor, Sort};
 use crate::query::SearchQuery;
+use crate::runs::{Member, RunHit, run_of};
 use crate::schema::{CardText, Fields};
 use crate::staff::StaffDetails;
 use crate::storage::{Identity, Storage};
@@ -43,6 +45,29 @@ pub struct Hit {
     pub metres: Option<u64>,
     /// Only present in a staff search.
     pub staff_details: Option<StaffDetails>,
+    /// Only present in a search by run, for an event that is in one.
+    pub run: Option<RunHit>,
+}
+
+/// One date of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct RunDate {
+    pub id: EventId,
+    pub date_ms: u64,
+    pub state: EventState,
+    /// The API's status, such as `ON_SALE`.
+    pub status: &'static str,
+    pub availability: Availability,
+    pub places: PlaceCounts,
+    /// Places that are left.
+    pub available: u32,
+}
+
+impl RunDate {
+    /// Returns true if the shop lists the date: it is published, and its sale has not ended.
+    pub fn is_offered(&self) -> bool {
+        !matches!(self.status, "DRAFT" | "ENDED" | "CANCELLED")
+    }
 }
 
 /// One page of search results.
@@ -60,8 +85,8 @@ pub struct Found {
 /// Changes that wait to be committed.
 #[derive(Debug, Default)]
 struct Queue {
-    /// Latest version of each event, with its revision.
-    events: BTreeMap<EventId, (Event, u64)>,
+    /// Latest version of each event, with its run and revision.
+    events: BTreeMap<EventId, (Event, Option<EventId>, u64)>,
     /// Times at which the queued changes were made, for the lag metrics.
     changed_ms: Vec<u64>,
     positions: Vec<Option<u64>>,
@@ -153,21 +178,32 @@ impl Index {
     }
 
     /// Queues the event as it was at `revision` of its shard for the next commit, unless a newer version is known.
-    pub fn put(&self, event: Event, _attributes: &Attributes, revision: u64) {
-        if self.enqueue(event, revision) {
+    pub fn put(&self, event: Event, attributes: &Attributes, revision: u64) {
+        if self.enqueue(event, attributes, revision) {
             self.commit_needed.notify_one();
         }
     }
 
     /// Returns false if a newer version of the event is known.
-    fn enqueue(&self, event: Event, revision: u64) -> bool {
+    fn enqueue(&self, event: Event, attributes: &Attributes, revision: u64) -> bool {
         let mut queue = lock(&self.queue);
         let listed = (is_listed(&event) && is_public(event.state))
             .then_some((event.spec.city.as_str(), event.spec.category.as_str()));
         // `live` is updated under the queue's lock, so that both have the same latest version.
-        let is_newest = self.live_mut().put(event.id, revision, count_places(&event), listed);
+        let mut live = self.live_mut();
+        let is_newest = live.put(event.id, revision, count_places(&event), listed);
         if is_newest {
-            queue.events.insert(event.id, (event, revision));
+            // No date leaves its run, and the attributes may have been read before the event.
+            let run = run_of(attributes).or_else(|| live.runs.run_of(event.id));
+            let member = run.filter(|_| is_listed(&event)).map(|run| Member {
+                run,
+                date_ms: event.spec.date_ms,
+                state: event.state,
+                sale_start_ms: event.spec.sale_start_ms,
+                ends_ms: event.spec.date_ms.max(event.life.sale_ends_ms),
+            });
+            live.runs.put(event.id, member);
+            queue.events.insert(event.id, (event, run, revision));
         }
         is_newest
     }
@@ -178,7 +214,7 @@ impl Index {
     pub fn update_counts(&self, event: Event, attributes: &Attributes, revision: u64) {
         if !self.live_mut().update_counts(event.id, revision, count_places(&event)) {
             self.put(event, attributes, revision);
-        } else if self.is_persistent && self.enqueue(event, revision) {
+        } else if self.is_persistent && self.enqueue(event, attributes, revision) {
             self.commit_wanted.notify_one();
         }
     }
@@ -267,10 +303,12 @@ impl Index {
 
     /// Returns the events at a venue that begin at `from_ms` or later, including those not yet committed.
     pub fn events_at_venue(&self, venue: VenueId, from_ms: u64) -> tantivy::Result<Vec<EventId>> {
-        let waits =
-            |(event, _): &&(Event, u64)| event.spec.venue == venue && event.spec.date_ms >= from_ms;
-        let queued: BTreeSet<EventId> =
-            lock(&self.queue).events.values().filter(waits).map(|(event, _)| event.id).collect();
+        let waits = |event: &&Event| event.spec.venue == venue && event.spec.date_ms >= from_ms;
+        let queued: BTreeSet<EventId> = {
+            let queue = lock(&self.queue);
+            let events = queue.events.values().map(|(event, ..)| event);
+            events.filter(waits).map(|event| event.id).collect()
+        };
         let mut found = queued;
         for (_, segment, part) in self.view().parts() {
             for doc in self.fields.documents_at_venue(segment, venue)? {
@@ -284,6 +322,28 @@ impl Index {
             }
         }
         Ok(found.into_iter().collect())
+    }
+
+    /// Returns the id of an event's run.
+    pub fn run_of(&self, event: EventId) -> Option<EventId> {
+        self.live().runs.run_of(event)
+    }
+
+    /// Returns all dates of an event's run in order, in any state, until they are archived. It is empty if the event is
+    /// in no run.
+    pub fn dates_of_run(&self, event: EventId) -> Vec<RunDate> {
+        let (live, now_ms) = (self.live(), time::now_ms());
+        let date = |(id, member): (EventId, &Member)| {
+            let Member { date_ms, state, sale_start_ms, ends_ms, .. } = *member;
+            let places = live.get(live.number(id)?)?.counts;
+            let available = places.left(sale_start_ms, now_ms);
+            let status = status_of(state, (sale_start_ms, ends_ms), available, now_ms);
+            let availability = Availability::of(available, places.total);
+            Some(RunDate { id, date_ms, state, status, availability, places, available })
+        };
+        let mut dates: Vec<RunDate> = live.runs.members(event).filter_map(date).collect();
+        dates.sort_unstable_by_key(|date| (date.date_ms, date.id));
+        dates
     }
 
     /// Returns the events that have held places. Right after a start, the counts are those that were stored on disk.
@@ -304,8 +364,8 @@ impl Index {
             (events, changed_ms, queue.positions.clone(), read)
         };
         self.room.notify_waiters();
-        for (id, (event, revision)) in &events {
-            let document = is_listed(event).then(|| self.fields.document(event, *revision));
+        for (id, (event, run, revision)) in &events {
+            let document = is_listed(event).then(|| self.fields.document(event, *run, *revision));
             storage.replace(self.fields.key(*id), document)?;
         }
         // An index in memory needs no commit for positions alone: searches would see no change.
@@ -400,6 +460,7 @@ impl Index {
             let Some(part) = view.part(candidate.part) else { continue };
             let Ok(index) = usize::try_from(candidate.doc) else { continue };
             let Some(card) = part.columns.cards.get(index) else { continue };
+            let run = part.columns.run(index).and_then(|run| matches.runs.get(&run));
             hits.push((
                 (&part.columns, index),
                 Hit {
@@ -408,6 +469,7 @@ impl Index {
                     availability: Availability::SoldOut,
                     metres: filter.distance(&part.columns, index),
                     staff_details: None,
+                    run: run.map(|(_, found)| *found),
                 },
             ));
         }

@@ -1,8 +1,9 @@
 //! Event search, with an index that may be deleted at any time, since the shards have all of its data.
 //!
-//! Owns: the documents (tantivy: `schema`, `storage`), the numbers of places left, beside them (`availability`), and
-//! the search request (`query`) and its execution (`matcher`, `find`, [`index`]). `api_app::indexer` keeps all of it in
-//! step with the shards. Must not: be asked whether a seat is free; only the cluster knows that.
+//! Owns: the documents (tantivy: `schema`, `storage`), beside them the numbers of places left (`availability`) and the
+//! dates of each run (`runs`), and the search request (`query`) and its execution (`matcher`, `find`, [`index`]).
+//! `api_app::indexer` keeps all of it in step with the shards. Must not: be asked whether a seat is free; only the
+//! cluster knows that.
 //!
 //! Invariants:
 //! - Only published events are found, except by a staff search (`staff`).
@@ -22,6 +23,7 @@ mod matcher;
 mod order;
 mod query;
 mod ranked;
+mod runs;
 mod schema;
 mod staff;
 mod storage;
@@ -33,8 +35,10 @@ pub use self::find::Facets;
 pub use self::index::Found;
 pub use self::index::Hit;
 pub use self::index::Index;
+pub use self::index::RunDate;
 pub use self::order::Sort;
 pub use self::query::SearchQuery;
+pub use self::runs::{RUN_ATTRIBUTE, RunHit, run_of};
 pub use self::staff::EventScope;
 pub use self::staff::StaffSearch;
 pub use self::storage::Identity;

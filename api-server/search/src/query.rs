@@ -6,6 +6,7 @@ use api_base::money::Decimal;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use rowlock_client::types::OrganisationId;
 
 use crate::columns::Columns;
 use crate::geo::Near;
@@ -27,6 +28,9 @@ pub struct SearchQuery {
     pub words: Vec<QueryWord>,
     pub city: String,
     pub category: String,
+    pub organisation: Option<OrganisationId>,
+    /// True if the dates of a run count as one result.
+    pub by_run: bool,
     pub dates: Dates,
     /// Lower price bound, in thousandths of the event's currency. `price_max` has the same unit.
     pub(crate) price_min: u64,
@@ -119,6 +123,8 @@ impl SearchQuery {
             words: distinct_words(query_words(text)),
             city: query.get("city").unwrap_or("").to_owned(),
             category: query.get("category").unwrap_or("").to_owned(),
+            organisation: parse_organisation(query)?,
+            by_run: parse_group(query)?,
             dates,
             price_min: parse_price(query, "price_min")?.unwrap_or(0),
             price_max: parse_price(query, "price_max")?.unwrap_or(u64::MAX),
@@ -167,6 +173,19 @@ fn parse_dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
     let includes_running = from_ms.is_none();
     let from_ms = from_ms.unwrap_or(usual_from_ms);
     Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, includes_running })
+}
+
+fn parse_organisation(query: &Query) -> Result<Option<OrganisationId>, Problem> {
+    let wrong = |_| Problem::field("organisationId", "is not the id of an organisation");
+    query.get("organisationId").map(|id| id.parse().map_err(wrong)).transpose()
+}
+
+fn parse_group(query: &Query) -> Result<bool, Problem> {
+    match query.get("group") {
+        None => Ok(false),
+        Some("run") => Ok(true),
+        Some(_) => Err(Problem::field("group", "must be run")),
+    }
 }
 
 fn parse_price(query: &Query, name: &str) -> Result<Option<u64>, Problem> {

@@ -16,7 +16,7 @@ use crate::words::{description_terms, name_terms};
 
 /// Version of the index format. Increase it with any change of the index's contents: an index of another version is
 /// built again.
-pub(crate) const VERSION: u32 = 9;
+pub(crate) const VERSION: u32 = 10;
 
 /// Columns of numbers. Their names are stored in the index, so some differ from the constants.
 pub(crate) mod number {
@@ -49,7 +49,11 @@ pub(crate) mod number {
     /// See [`super::found_until`].
     pub(crate) const FOUND_UNTIL: &str = "found_until";
 
-    pub(crate) const ALL: [&str; 17] = [
+    /// The id of the event's run; 0 if it is in none.
+    pub(crate) const RUN_HIGH: &str = "run_high";
+    pub(crate) const RUN_LOW: &str = "run_low";
+
+    pub(crate) const ALL: [&str; 19] = [
         ID_HIGH,
         ID_LOW,
         DATE,
@@ -67,6 +71,8 @@ pub(crate) mod number {
         UTC_OFFSET,
         SOLD_UNTIL,
         FOUND_UNTIL,
+        RUN_HIGH,
+        RUN_LOW,
     ];
 }
 /// Column with all prices of an event, in thousandths of its currency.
@@ -94,6 +100,8 @@ pub struct Card {
     pub price_range: PriceRange,
     pub currency: String,
     pub image_url: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run_id: Option<String>,
 }
 
 /// The text of a [`Card`], as it is stored.
@@ -179,11 +187,12 @@ impl Fields {
         Ok(found)
     }
 
-    pub(crate) fn document(&self, event: &Event, revision: u64) -> TantivyDocument {
+    pub(crate) fn document(&self, event: &Event, run: Option<EventId>, revision: u64) -> TantivyDocument {
         let spec = &event.spec;
         let counts = count_places(event);
         let (min, max) = price_range(spec);
         let [high, low] = split_id(event.id);
+        let [run_high, run_low] = run.map_or([0, 0], split_id);
         let numbers = [
             high,
             low,
@@ -202,6 +211,8 @@ impl Fields {
             encode_utc_offset(time::utc_offset_min(spec.date_ms, &spec.time_zone)),
             sold_until(event),
             found_until(event),
+            run_high,
+            run_low,
         ];
         let place = [&spec.venue_name, &spec.city, &spec.country, &spec.category];
         let texts = [
@@ -220,6 +231,7 @@ impl Fields {
             price_range: PriceRange::between((min, max), &spec.currency),
             currency: spec.currency.clone(),
             image_url: Some(spec.image_url.clone()).filter(|url| !url.is_empty()),
+            run_id: run.map(|run| run.to_string()),
         };
         let mut document = TantivyDocument::new();
         document.add_bytes(self.id, &event.id.0.to_be_bytes());
