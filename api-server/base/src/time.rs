@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use jiff::civil::Date;
+use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
@@ -158,6 +158,21 @@ pub(crate) fn shift_local(ms: u64, zone: &str, by: SignedDuration, new_zone: &st
     let shown = to_zoned_time(ms, zone).datetime().checked_add(by).ok()?;
     let at = shown.to_zoned_datetime(TimeZone::get(new_zone).unwrap_or(TimeZone::UTC)).ok()?;
     u64::try_from(at.timestamp().as_millisecond()).ok()
+}
+
+/// Moves a time as far as the clocks in `zone` show between the two times of `moved`. So "18:00 on the day before" stays
+/// that across a change of daylight saving time. `None` if the result is out of range.
+pub fn shift_like(ms: u64, moved: (u64, u64), zone: &str) -> Option<u64> {
+    let shown = |ms| to_zoned_time(ms, zone).datetime();
+    shift_local(ms, zone, shown(moved.1).duration_since(shown(moved.0)), zone)
+}
+
+/// Parses a time without an offset, such as `2027-03-27T19:30`, by the clocks in `zone`. `None` if they skip it. Of a
+/// time that they show twice, the first counts.
+pub fn parse_local(text: &str, zone: &str) -> Option<u64> {
+    let shown: DateTime = text.parse().ok().filter(|_| !is_day(text))?;
+    let at = shown.to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC)).ok()?;
+    u64::try_from(at.timestamp().as_millisecond()).ok().filter(|_| at.datetime() == shown)
 }
 
 /// Returns the UTC offset of `zone` at the time `ms`, in minutes.

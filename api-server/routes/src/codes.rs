@@ -48,7 +48,7 @@ pub(crate) async fn find_promotion(
     Ok(find_match(typed, promotions.into_iter().map(|(it, _)| (it.code, it.closed))))
 }
 
-async fn access_codes(app: &App, event: EventId) -> Result<Vec<AccessCode>, Error> {
+pub(crate) async fn access_codes(app: &App, event: EventId) -> Result<Vec<AccessCode>, Error> {
     let mut codes = Vec::new();
     loop {
         let after = u32::try_from(codes.len()).unwrap_or(u32::MAX);

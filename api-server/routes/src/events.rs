@@ -159,6 +159,9 @@ pub(crate) struct EventView {
     created_at: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     organisation_id: Option<String>,
+    /// The run of dates that the event is in. `GET /events/{eventId}/dates` lists them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    run_id: Option<String>,
     /// Price of each category. Only shown to those who can change the event.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
@@ -222,6 +225,7 @@ impl EventView {
             max_seats_per_user: (max != 0).then_some(max),
             created_at: time::rfc3339(event.created_ms),
             organisation_id: spec.organisation.map(|id| id.to_string()),
+            run_id: app.index.run_of(event.id).map(|run| run.to_string()),
             desk_sale_end_date: None,
             sale_end_is_final: None,
             prices: None,

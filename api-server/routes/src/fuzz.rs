@@ -6,10 +6,10 @@ use api_app::http::body::parses_as;
 
 use crate::{
     api_keys, auth, blocked, bookings, buyers, cancellations, capacities, channels, chargebacks,
-    desk, doors, events, exchanges, holds, imports, lifecycle, messages, order_imports,
-    organisation_keys, organisation_webhooks, organisations, payments, promotions, refund_policy,
-    refunds, risk, scans, seat_ids, shifts, taxes, terms, three_d_secure, ticket_types, tickets,
-    transfers, users, venues, waiting_room, waitlist,
+    dates, desk, doors, events, exchanges, holds, imports, lifecycle, messages, moves,
+    order_imports, organisation_keys, organisation_webhooks, organisations, payments, promotions,
+    refund_policy, refunds, risk, scans, seat_ids, shifts, taxes, terms, three_d_secure,
+    ticket_types, tickets, transfers, users, venues, waiting_room, waitlist,
 };
 
 /// One decoder for each type of request body.
@@ -36,6 +36,9 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<channels::NewChannel>,
     parses_as::<channels::NewAccessCodes>,
     parses_as::<chargebacks::NewChargeback>,
+    parses_as::<dates::EventCopy>,
+    parses_as::<dates::NewDates>,
+    parses_as::<dates::RunChange>,
     parses_as::<desk::NewSale>,
     parses_as::<doors::ExitScan>,
     parses_as::<doors::Scan>,
@@ -48,6 +51,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<lifecycle::SalePause>,
     parses_as::<lifecycle::SaleEnd>,
     parses_as::<messages::NewMessage>,
+    parses_as::<moves::NewMove>,
     parses_as::<seat_ids::SeatSelection>,
     parses_as::<organisation_keys::NewOrganisationApiKey>,
     parses_as::<organisation_webhooks::NewWebhook>,

@@ -9,7 +9,7 @@ use rowlock_client::terms::Channel;
 use rowlock_client::types::{Event, EventId, UserId};
 use rowlock_client::{Error, key};
 
-const CHANNEL: &str = "Late sale";
+pub(crate) const CHANNEL: &str = "Late sale";
 pub(crate) const CODE: &str = "late-sale";
 
 /// Returns true if the event has a late-sale channel. The cluster checks whether it is still open.

@@ -65,14 +65,14 @@ pub(crate) struct NewRefund {
 /// The way in which a seller pays a refund. `invoice` is a bank transfer, or a credit on an invoice.
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-enum RefundTender {
+pub(crate) enum RefundTender {
     Cash,
     Card,
     Invoice,
 }
 
 impl RefundTender {
-    const fn tender(self) -> Tender {
+    pub(crate) const fn tender(self) -> Tender {
         match self {
             Self::Cash => Tender::Cash,
             Self::Card => Tender::Card,

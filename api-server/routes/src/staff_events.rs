@@ -4,6 +4,7 @@ use api_app::access;
 use api_app::app::App;
 use api_app::http::{Caller, Path, reply};
 use api_base::events::parse_status;
+use api_base::place_counts::PlaceCounts;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
@@ -44,27 +45,27 @@ struct OwnEventView<'a> {
 /// Seats, and places in standing areas.
 #[derive(Serialize, ToSchema)]
 #[schema(as = EventPlaces)]
-struct PlacesView {
+pub(crate) struct PlacesView {
     total: u32,
     available: u32,
     held: u32,
     sold: u32,
 }
 
+impl PlacesView {
+    pub(crate) const fn of(places: PlaceCounts, available: u32) -> Self {
+        Self { total: places.total, available, held: places.held, sold: places.sold }
+    }
+}
+
 impl<'a> OwnEventView<'a> {
     fn of(hit: &'a Hit) -> Option<Self> {
         let inside = hit.staff_details.as_ref()?;
-        let (places, available) = (inside.places, inside.available);
         Some(Self {
             hit: HitExtras::of(hit),
             status: inside.status,
             organisation_id: Some(inside.organisation.as_str()).filter(|id| !id.is_empty()),
-            places: PlacesView {
-                total: places.total,
-                available,
-                held: places.held,
-                sold: places.sold,
-            },
+            places: PlacesView::of(inside.places, inside.available),
         })
     }
 }

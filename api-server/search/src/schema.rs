@@ -187,7 +187,12 @@ impl Fields {
         Ok(found)
     }
 
-    pub(crate) fn document(&self, event: &Event, run: Option<EventId>, revision: u64) -> TantivyDocument {
+    pub(crate) fn document(
+        &self,
+        event: &Event,
+        run: Option<EventId>,
+        revision: u64,
+    ) -> TantivyDocument {
         let spec = &event.spec;
         let counts = count_places(event);
         let (min, max) = price_range(spec);

@@ -60,7 +60,7 @@ pub(crate) fn requirement(method: &Method, route: &str) -> Requirement {
         ["openapi.json"] => Requirement::Nothing,
         ["users", "me"] if reads => Requirement::Nothing,
         ["users", "me", "bookings"] if reads => Requirement::Scope(Scope::BookingsRead),
-        ["bookings", _, "refund" | "refunds" | "chargebacks" | "judgement", ..] => {
+        ["bookings", _, "refund" | "refunds" | "move" | "chargebacks" | "judgement", ..] => {
             Requirement::Scope(Scope::RefundsWrite)
         }
         ["bookings" | "payments", ..] => either(Scope::BookingsRead, Scope::BookingsWrite),

@@ -18,6 +18,8 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/events/{eventId}/seats/socket", "openEventSeatsSocket"),
     ("post", "/events/{eventId}/bookings", "holdAtDesk"),
     ("post", "/events/{eventId}/bookings/import", "importOrders"),
+    ("post", "/events/{eventId}/dates", "addEventDates"),
+    ("post", "/events/{eventId}/dates/apply", "applyToEventDates"),
     ("post", "/events/{eventId}/scans", "mergeScans"),
     ("post", "/events/{eventId}/channels/{channel}/seats", "keepSeatsForChannel"),
     ("post", "/events/{eventId}/channels/{channel}/codes", "addAccessCodes"),
