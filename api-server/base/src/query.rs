@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 
 use crate::problem::Problem;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Query(BTreeMap<String, String>);
 
 impl Query {

@@ -124,6 +124,23 @@ pub fn short_day(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%-d %b", "%-d. %b")
 }
 
+/// Formats the days from one time to another: `24 Nov – 3 Dec 2026`.
+pub fn display_days(first_ms: u64, last_ms: u64, zone: &str) -> String {
+    let with_year = |ms| format_localised(ms, zone, "%-d %b %Y", "%-d. %b %Y");
+    let [first, last] = [first_ms, last_ms].map(|ms| to_zoned_time(ms, zone).date());
+    if first == last {
+        return with_year(first_ms);
+    }
+    let from =
+        if first.year() == last.year() { short_day(first_ms, zone) } else { with_year(first_ms) };
+    format!("{from} – {}", with_year(last_ms))
+}
+
+/// Formats the time on the clocks of `zone`: `19:30`.
+pub fn clock(ms: u64, zone: &str) -> String {
+    to_zoned_time(ms, zone).strftime("%H:%M").to_string()
+}
+
 /// Weekday, day and month, as a calendar shows them: `Tue`, `24`, `Nov`.
 pub fn calendar_parts(ms: u64, zone: &str) -> [String; 3] {
     ["%a", "%-d", "%b"].map(|part| format_localised(ms, zone, part, part))

@@ -21,7 +21,7 @@ use axum::response::Response;
 use futures_util::stream::{self, StreamExt};
 use rowlock_client::Error;
 use rowlock_client::buyers::Order;
-use rowlock_client::types::{Booking, EventId, Page, UserId};
+use rowlock_client::types::{Booking, EventId, Page, SeatId, UserId};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -224,7 +224,8 @@ async fn search_bookings(
 ) -> Result<(Vec<(Booking, PersonView)>, Option<u32>), Problem> {
     let mut found = Vec::new();
     for _ in 0..SEARCH_PAGES_MAX {
-        let part = read_page(app, event, status_filter, after, PAGE_BOOKINGS).await?;
+        let mut part = read_page(app, event, status_filter, after, PAGE_BOOKINGS).await?;
+        part.bookings.retain(|booking| search.may_match(booking));
         for (booking, buyer) in with_buyers(app, part.bookings).await? {
             let seq = booking.id.locator().seq();
             if search.matches(&booking, &buyer) {
@@ -298,6 +299,7 @@ impl CsvExport {
             reference, the reference of a desk payment, or their buyer's name, email address or postal address. Case, \
             accents, punctuation and order don't matter. A phone number is found by its digits, in national or \
             international form; that of an account only whole. A page can have fewer than `limit`, or none, and more may follow"),
+        ("seatId" = Option<String>, Query, description = "Only bookings that have this seat. Pages are as for `q`"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 100 by default. Without it a CSV has all"),
         ("format" = Option<values::TableFormat>, Query, description = "json by default"),
@@ -322,13 +324,21 @@ pub(crate) async fn list(
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
     let layout = find::layout_of(&app, event).await?;
     let needle = query.get("q").map(str::trim).filter(|needle| !needle.is_empty());
-    if let Some(needle) = needle {
-        if csv.is_some() {
-            return Err(Problem::field("q", "can't be combined with format=csv"));
+    let search = match (needle, query.get("seatId")) {
+        (Some(_), Some(_)) => return Err(Problem::field("seatId", "can't be combined with q")),
+        (Some(needle), None) => Some(("q", OrderSearch::new(needle))),
+        (None, Some(id)) => {
+            let seat = id.parse::<SeatId>().ok().and_then(|id| id.index_in(event));
+            let seat = seat.ok_or_else(|| Problem::field("seatId", "is no seat of this event"))?;
+            Some(("seatId", OrderSearch::of_seat(seat)))
         }
-        let found =
-            search_bookings(&app, event, (status_filter, &OrderSearch::new(needle)), after, limit)
-                .await?;
+        (None, None) => None,
+    };
+    if let Some((field, search)) = search {
+        if csv.is_some() {
+            return Err(Problem::field(field, "can't be combined with format=csv"));
+        }
+        let found = search_bookings(&app, event, (status_filter, &search), after, limit).await?;
         return Ok(list_response(found, &layout));
     }
     if let (Some(csv), None) = (csv, query.get("limit")) {

@@ -32,7 +32,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use rowlock_client::Error;
 use rowlock_client::money::Paper;
 use rowlock_client::organisations::MemberRole;
-use rowlock_client::types::{Booking, BookingId, Event, UserId};
+use rowlock_client::types::{Booking, BookingId, Event, EventId, EventState, UserId};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -68,6 +68,10 @@ pub(crate) struct NewMessage {
     /// If true, nothing is sent. The response counts the bookings and has a preview of the email.
     #[serde(default)]
     dry_run: bool,
+    /// If true, the message also goes to the ticket holders of the other dates of the run that are to come. Each email
+    /// names its own date.
+    #[serde(default)]
+    all_dates: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -92,8 +96,7 @@ struct ProgressView {
 }
 
 impl NewMessage {
-    /// Validates the message, and returns the sequence number of the booking to continue after.
-    fn validate_and_parse_cursor(&self) -> Result<u32, Problem> {
+    fn validate(&self) -> Result<(), Problem> {
         let parts =
             [("subject", &self.subject, SUBJECT_CHARS_MAX), ("text", &self.text, TEXT_CHARS_MAX)];
         for (name, text, max) in parts {
@@ -104,10 +107,40 @@ impl NewMessage {
         if self.subject.chars().any(char::is_control) {
             return Err(Problem::field("subject", "must be one line"));
         }
-        match self.cursor.as_deref().unwrap_or("0").parse() {
-            Ok(after) => Ok(after),
-            Err(_) => Err(Problem::field("cursor", "must be the nextCursor of an earlier answer")),
+        Ok(())
+    }
+
+    /// Returns the date to continue with, and the sequence number of the booking to continue after. The cursor is that
+    /// number, after the date's id and a dot unless the date is `first`.
+    fn parse_cursor(&self, app: &App, first: EventId) -> Result<(EventId, u32), Problem> {
+        let cursor = self.cursor.as_deref().unwrap_or("0");
+        let is_other = |id: &EventId| {
+            self.all_dates && app.index.dates_of_run(first).iter().any(|it| it.id == *id)
+        };
+        let parsed = match cursor.split_once('.') {
+            None => Some(first).zip(cursor.parse().ok()),
+            Some((id, after)) => id.parse().ok().filter(is_other).zip(after.parse().ok()),
+        };
+        parsed
+            .ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))
+    }
+
+    /// Returns the cursor after a page of `event`. The other dates follow `first` in the order of their ids, which stays
+    /// the same if one is moved meanwhile.
+    fn next_cursor(
+        &self,
+        app: &App,
+        (first, event): (EventId, EventId),
+        next: Option<u32>,
+    ) -> Option<String> {
+        if let Some(next) = next {
+            return Some(if event == first { next.to_string() } else { format!("{event}.{next}") });
         }
+        let (dates, now_ms) = (app.index.dates_of_run(first).into_iter(), time::now_ms());
+        let to_come = dates.filter(|it| it.date_ms > now_ms && it.state != EventState::Cancelled);
+        let later =
+            to_come.map(|it| it.id).filter(|&id| id != first && (event == first || id > event));
+        later.min().filter(|_| self.all_dates).map(|id| format!("{id}.0"))
     }
 
     fn hash(&self) -> [u8; 32] {
@@ -283,8 +316,12 @@ pub(crate) async fn send(
     let request = key.request(&caller.subject, &format!("POST /events/{id}/messages"));
     app.recent_requests.check(&request, body.fingerprint)?;
     let found = access::event(&app, &id, &caller, Permission::Manage).await?;
-    let (message, event) = (&body.value, &found.value);
-    let after = message.validate_and_parse_cursor()?;
+    let (message, first) = (&body.value, found.value.id);
+    message.validate()?;
+    let (date, after) = message.parse_cursor(&app, first)?;
+    // All dates of a run have the same organisation.
+    let found = if date == first { found } else { app.inventory.event(date).await? };
+    let event = &found.value;
     require_mailer(&app)?;
     let max = if message.dry_run { DRY_RUN_BATCH } else { SEND_BATCH };
     let page = read_page(&app, event.id, Some("CONFIRMED"), after, max).await?;
@@ -308,10 +345,10 @@ pub(crate) async fn send(
         let queued = sends.buffer_unordered(CONCURRENT_SENDS_MAX).try_collect::<()>().await;
         queued.map_err(Problem::after_side_effect)?;
     }
-    let has_preview = message.dry_run && after == 0;
+    let has_preview = message.dry_run && date == first && after == 0;
     let preview = has_preview.then(|| mailing.text(&format!("{}/orders/…", app.public_url)));
     let reply_to = mailing.author.reply_to.clone().filter(|_| has_preview);
-    let next_cursor = page.next.map(|next| next.to_string());
+    let next_cursor = message.next_cursor(app, (first, date), page.next);
     let view = ProgressView { sent, skipped: all - sent, preview, reply_to, next_cursor };
     Ok(reply::json(StatusCode::OK, &view))
 }

@@ -17,7 +17,7 @@ use api_app::http::idempotency::Request;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::payment::after_restore;
 use api_app::payment::refunds::pay_owed;
-use api_app::{find, receipts};
+use api_app::{find, language, receipts};
 use api_base::i18n::t;
 use api_base::money::Amount;
 use api_base::places::{are_tickets_withheld, place_count, places};
@@ -402,6 +402,7 @@ async fn carry_out(
         None => {
             let sale = moving.sale(tender, reference, returned)?;
             moving.name_buyer().await?;
+            language::carry_over(app, old, new).await;
             sale
         }
     };

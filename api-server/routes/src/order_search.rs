@@ -7,6 +7,8 @@ use rowlock_client::types::Booking;
 use crate::user_view::PersonView;
 
 pub(crate) struct OrderSearch {
+    /// If set, the search is for the bookings that have this seat, and has no words.
+    seat: Option<u32>,
     words: SearchWords,
     /// The same search, read as a phone number and the words beside it.
     phone: Option<(PhoneNumber, SearchWords)>,
@@ -18,10 +20,22 @@ impl OrderSearch {
             typed.split_whitespace().partition(|word| word.contains(char::is_alphabetic));
         let phone = PhoneNumber::parse(&digits.concat());
         let phone = phone.map(|number| (number, SearchWords::new(&words.join(" "))));
-        Self { words: SearchWords::new(typed), phone }
+        Self { seat: None, words: SearchWords::new(typed), phone }
+    }
+
+    pub(crate) fn of_seat(seat: u32) -> Self {
+        Self { seat: Some(seat), ..Self::new("") }
+    }
+
+    /// Returns false if the booking can't match, whoever its buyer is.
+    pub(crate) fn may_match(&self, booking: &Booking) -> bool {
+        self.seat.is_none_or(|seat| booking.seats.contains(&seat))
     }
 
     pub(crate) fn matches(&self, booking: &Booking, buyer: &PersonView) -> bool {
+        if self.seat.is_some() {
+            return self.may_match(booking);
+        }
         let PersonView { name, email, phone, address, account_phone, .. } = buyer;
         let texts: Vec<&str> =
             [name, email, phone, address].into_iter().filter_map(Option::as_deref).collect();

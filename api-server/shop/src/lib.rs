@@ -12,6 +12,7 @@ mod booking;
 mod booking_page;
 mod card_form;
 mod checkout;
+mod dates;
 mod email_links;
 mod embed;
 mod event;

@@ -21,8 +21,8 @@ async function consequences(event) {
   const [taken, { events }] = await Promise.all([api.get(`/events/${event.id}/money`), api.get("/reports/sales", { events: event.id })]);
   const back = taken.provider + taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) - taken.refunded - taken.chargedBack;
   const tickets = t("{0} will stop working.", count(events[0].total.tickets, "ticket"));
-  const owed = back > 0 ? t("{0} Their buyers get {1} back.", tickets, money(back, taken.currency)) : t("{0} Nothing has to be paid back.", tickets);
-  const cash = taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) > 0 && t("What was paid at the desk has to be given back there; the list of orders shows to whom.");
+  const owed = back > 0 ? t("{0} Their buyers get {1} back.", tickets, money(back, taken.currency)) : t("{0} Nothing has to be refunded.", tickets);
+  const cash = taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) > 0 && t("What was paid at the desk has to be refunded there; the list of orders shows to whom.");
   return [t("{0} Everybody who has tickets gets an email.", owed), cash].filter(Boolean);
 }
 
@@ -46,7 +46,7 @@ export const cancelButton = (event, reload) =>
     grace.addEventListener("change", explain);
     explain();
     const choice = maxGraceSeconds > 0 ? [field(t("Time to take it back"), { as: grace }), effect] : [effect, el("p.small.soft", t("There is no grace period yet, because the operator has not finalised the upgrade."))];
-    const sure = await ask(t("Cancel “{0}”?", event.name), [when(event.date, event.timeZone), ...lines, ...choice], { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
+    const sure = await ask(t("Cancel “{0}”?", event.name), [when(event.date, event.timeZone), ...(event.runId ? [t("The other dates stay as they are.")] : []), ...lines, ...choice], { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
     if (!sure) return;
     await cancel(event, Number(grace.value));
     reload();

@@ -34,7 +34,7 @@ export default async function exchange({ order: id, me, signal }) {
   const send = async (paid) => {
     const give = old.filter(({ input }) => input.checked).flatMap((line) => line.places);
     await api.post(`/bookings/${booking.bookingId}/exchange`, { ...places.cart(), givePlaces: give, ...(paid && { paid }) });
-    say(t("Changed. The old tickets stop working; the new ones are in the order."));
+    say(booking.buyer?.email ? t("Changed. The old tickets stop working; the new ones go to {0}.", booking.buyer.email) : t("Changed. The old tickets stop working; the new ones are in the order."));
     location.hash = back;
   };
 
@@ -47,14 +47,14 @@ export default async function exchange({ order: id, me, signal }) {
     const gets = coming.reduce((all, line) => all + line.places, 0);
     fill(
       side,
-      el("fieldset", el("legend", t("These go back")), old.map(({ words, input }) => el("label.check", input, words))),
-      el("h2", t("These come")),
+      el("fieldset", el("legend", t("Current seats")), old.map(({ words, input }) => el("label.check", input, words))),
+      el("h2", t("New seats")),
       coming.length === 0 ? el("p.soft", t("Choose {0} on the map.", count(gives, "seat"))) : el("table.bill", el("tbody", coming.map(row))),
       coming.length > 0 && gives > 0 && (more > 0 ? difference(more, event, cashStep, send) : [more < 0 && el("p", t("{0} less. The difference is refunded.", money(-more, event.currency))), doing(gets < gives ? t("Change, and refund {0}", count(gives - gets, "ticket")) : t("Change seats"), () => send(), "main")]),
     );
   }
   show();
-  return el("div.stack.wide", el("a.small", { href: back }, `← ${booking.bookingReference}`), el("h1", t("Change seats")), me.sells(event) ? el("div.sides", places.element, side) : el("p", t("Only those who sell for this event can change its seats.")));
+  return el("div.stack.wide", el("a.small", { href: back }, `← ${booking.bookingReference}`), el("div.line.apart", el("h1", t("Change seats")), event.runId && el("a.button", { href: `${back}/move` }, t("Move to another date"))), me.sells(event) ? el("div.sides", places.element, side) : el("p", t("Only those who sell for this event can change its seats.")));
 }
 
 /** Gives new places the price that was paid for old ones of the same category and ticket type, as the server does. */

@@ -2,12 +2,13 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
+import { when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { orderRow } from "./orders.js";
 
 /** Events count as current for this long: one of last night still has customers. */
 const SINCE_MS = 2 * 24 * 60 * 60 * 1000;
-const EVENTS_MAX = 50;
+const EVENTS_MAX = 100;
 const AT_ONCE = 4;
 const PAGE = 500;
 const PAGES_MAX = 10;
@@ -49,7 +50,7 @@ export default async function find({ query, me, signal }) {
       const some = mine.slice(at, at + AT_ONCE);
       fill(state, t("Looking through {0}", some[0].name));
       const found = await Promise.all(some.map((event) => within(event, wanted)));
-      found.forEach((its, index) => list.append(...its.map((booking) => orderRow(booking, some[index].timeZone, some[index].name))));
+      found.forEach((its, index) => list.append(...its.map((booking) => orderRow(booking, some[index].timeZone, `${some[index].name}, ${when(some[index].date, some[index].timeZone)}`))));
       list.hidden = list.childElementCount === 0;
     }
     const more = pagination.nextCursor ? t(" Later events were not looked through: their own list of orders has a search, too.") : "";

@@ -1,11 +1,11 @@
 // The guest list: free tickets, each under a name.
 
 import * as api from "../shared/api.js";
-import { el } from "../shared/dom.js";
+import { el, fill } from "../shared/dom.js";
 import { count } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
-import { field, form, say, select } from "../shared/ui.js";
+import { complain, field, form, say, select } from "../shared/ui.js";
 import { eventHead, placesOf, reload, ticketCount } from "./parts.js";
 
 const PAGE = 500;
@@ -29,6 +29,45 @@ export async function giveAway(event, cart, { name, email, reason }) {
   return api.post(`/bookings/${held.bookingId}/confirm-direct`, { tender: "complimentary", reason: [name, reason || t("guest list")].join(", ") });
 }
 
+/** Reads a pasted line: a name, and in any order perhaps an email address and a number of tickets. */
+function readGuest(line) {
+  const [email] = line.match(/[^\s,;<>]+@[^\s,;<>]+/) ?? [];
+  const cells = line.replace(email ?? /^/, "").split(/[\t,;<>]/).map((cell) => cell.trim()).filter(Boolean);
+  const many = cells.find((cell) => /^\d+$/.test(cell));
+  return { name: cells.filter((cell) => cell !== many).join(", ") || email, email, quantity: Number(many ?? 1) };
+}
+
+function cartOf(where, quantity) {
+  const [kind, ...rest] = where.split(" ");
+  return kind === "area" ? { areas: [{ areaId: rest[0], quantity }] } : { bestAvailable: { quantity, categories: [rest.join(" ")] } };
+}
+
+/** Adds many guests. Each line leaves the field once it is done, so the rest can be sent again. */
+function pastedList(event, where, done) {
+  const fields = form(
+    {
+      action: t("Add all"),
+      main: false,
+      async send({ list, where, reason }, { elements }) {
+        const lines = list.split("\n").filter((line) => line.trim() !== "");
+        const [all, failed] = [lines.length, []];
+        while (lines.length > 0) {
+          const { quantity, ...guest } = readGuest(lines[0]);
+          await giveAway(event, cartOf(where, quantity), { ...guest, reason }).catch((problem) => failed.push({ line: lines[0], problem }));
+          lines.shift();
+          elements.list.value = [...failed.map(({ line }) => line), ...lines].join("\n");
+        }
+        say(t("{0} added.", count(all - failed.length, "guest")));
+        await done();
+        if (failed.length > 0) complain(elements.list, t("These were not added. {0}: {1}", failed[0].line, failed[0].problem.message));
+      },
+    },
+    field(t("Guests, one on each line"), { type: "textarea", name: "list", required: true, rows: 6, placeholder: "Anna Ek, anna@example.org, 2", hint: t("Name, and if you like an email address and the number of tickets.") }),
+    el("div.columns", field(t("Seats for all"), { as: select({ name: "where" }, where) }), field(t("Note for all"), { name: "reason", optional: true, maxlength: 150, placeholder: t("Press") })),
+  );
+  return el("details", el("summary", t("Paste a list")), fields);
+}
+
 export default async function guests({ event: id, me }) {
   const event = await api.get(`/events/${id}`);
   const [map, seats, its] = await Promise.all([api.get(`/venues/${event.venue.id}/seat-map`), api.get(`/events/${id}/seats`), guestsOf(id)]);
@@ -39,10 +78,8 @@ export default async function guests({ event: id, me }) {
     {
       action: t("Add to the list"),
       async send({ name, email, many, where, reason }) {
-        const [kind, ...rest] = where.split(" ");
         const quantity = Number(many);
-        const cart = kind === "area" ? { areas: [{ areaId: rest[0], quantity }] } : { bestAvailable: { quantity, categories: [rest.join(" ")] } };
-        await giveAway(id, cart, { name, email, reason });
+        await giveAway(id, cartOf(where, quantity), { name, email, reason });
         say(t("{0} is on the list with {1}.", name, count(quantity, "ticket")));
         reload();
       },
@@ -62,14 +99,19 @@ export default async function guests({ event: id, me }) {
       el("span.line.apart", el("strong", booking.buyer.name ?? booking.bookingReference), el("span", count(ticketCount(booking), "ticket"))),
       el("span.small.soft", placesOf(booking).map(({ words }) => words).join("; ")),
     );
-  const total = its.reduce((all, booking) => all + ticketCount(booking), 0);
+  const list = el("section.stack");
+  const show = (its) => {
+    const total = its.reduce((all, booking) => all + ticketCount(booking), 0);
+    fill(list, el("h2", its.length > 0 ? t("{0} for {1}", count(total, "ticket"), count(its.length, "guest")) : t("Nobody is on the list yet")), its.length > 0 && el("div.card.flush.rows", its.map(row)));
+  };
+  show(its);
   return el(
     "div.stack.wide",
     eventHead(event, me, "guests"),
     el(
       "div.sides",
-      el("section.stack", el("h2", its.length > 0 ? t("{0} for {1}", count(total, "ticket"), count(its.length, "guest")) : t("Nobody is on the list yet")), its.length > 0 && el("div.card.flush.rows", its.map(row))),
-      el("section.card.stack", el("h2", t("New guest")), add, el("p.small.soft", t("For particular seats, choose them under "), el("a", { href: `#/events/${id}/sell` }, t("Sell")), t(" and take “Guest” instead of a payment."))),
+      list,
+      el("section.card.stack", el("h2", t("New guest")), add, pastedList(id, where, async () => show(await guestsOf(id))), el("p.small.soft", t("For particular seats, choose them under "), el("a", { href: `#/events/${id}/sell` }, t("Sell")), t(" and take “Guest” instead of a payment."))),
     ),
   );
 }

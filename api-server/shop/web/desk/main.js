@@ -29,6 +29,7 @@ const PAGES = [
   ["events/:event/details", () => import("./details.js")],
   ["orders/:order", () => import("./order.js")],
   ["orders/:order/exchange", () => import("./exchange.js")],
+  ["orders/:order/move", () => import("./move.js")],
   ["find", () => import("./find.js")],
   ["shifts", () => import("./shifts.js")],
   ["reports", () => import("./report.js")],

@@ -6,12 +6,13 @@ import { money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, dialog, doing, form, say } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
+import { unfinishedMove } from "./move.js";
 import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
 import { refundAmount, refundList, refundTickets } from "./refund.js";
 import { personName } from "./who.js";
 
-const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invoice"), complimentary: t("Given away"), free: t("Nothing to pay") };
+const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invoice"), complimentary: t("Complimentary"), free: t("Nothing to pay") };
 
 export default async function order({ order: id, me }) {
   const booking = await api.get(`/bookings/${id}`);
@@ -30,6 +31,7 @@ export default async function order({ order: id, me }) {
     "div.stack.wide",
     el("a.small", { href: `#/events/${event.id}/orders` }, t("← Orders of {0}", event.name)),
     el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
+    unfinishedMove(booking),
     el(
       "div.sides",
       el(
@@ -46,7 +48,7 @@ export default async function order({ order: id, me }) {
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
           booking.paymentId && el("p.small.soft", t("Paid online · {0}", booking.paymentId)),
-          me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Give money back"), () => refundAmount(booking))),
+          me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Refund an amount"), () => refundAmount(booking))),
         ),
         (booking.refunds ?? []).length > 0 && refundList(booking, event, me.manages(event)),
         papers.length > 0 && receipts(papers),
@@ -85,6 +87,7 @@ function actions(booking, event, me, buyer) {
       }),
       isOwn && doing(t("New codes"), () => renewCodes(booking)),
       el("a.button", { href: `#/orders/${booking.bookingReference}/exchange` }, t("Change seats")),
+      event.runId && el("a.button", { href: `#/orders/${booking.bookingReference}/move` }, t("Move to another date")),
       me.manages(event) && doing(t("Refund"), () => refundTickets(booking, buyer), "danger"),
     ),
   );

@@ -4,7 +4,7 @@ import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { doing, download, field, form, select } from "../shared/ui.js";
+import { doing, download, field, form, say, select } from "../shared/ui.js";
 import { bookingBadge, eventHead, placesOf } from "./parts.js";
 import { personName } from "./who.js";
 
@@ -22,6 +22,21 @@ export const orderRow = (booking, timeZone, event) =>
     el("span.small.soft", [event, booking.buyer?.email !== personName(booking.buyer) && booking.buyer?.email, placesOf(booking).map(({ words }) => words).join("; ")].filter(Boolean).join(" · ")),
     el("span.line.small.soft", bookingBadge(booking.status), `${booking.bookingReference} · ${when(booking.createdAt, timeZone)}`),
   );
+
+/** Goes to the order that has a sold seat. */
+export async function openOrderOfSeat(event, seat) {
+  let cursor;
+  try {
+    do {
+      const page = await api.get(`/events/${event.id}/bookings`, { seatId: seat.id, status: "CONFIRMED", limit: 1, cursor });
+      if (page.bookings.length > 0) return void (location.hash = `#/orders/${page.bookings[0].bookingReference}`);
+      cursor = page.nextCursor;
+    } while (cursor);
+    say(t("No order has this seat any more."));
+  } catch (problem) {
+    say(problem.message);
+  }
+}
 
 export default async function orders({ event: id, me, query }) {
   const event = await api.get(`/events/${id}`);
@@ -45,7 +60,7 @@ export default async function orders({ event: id, me, query }) {
     wanted = { q, status };
     await show();
   };
-  const search = form({ action: t("Find"), main: false, send: look }, el("div.columns", field(t("Name, email, phone or booking"), { type: "search", name: "q", optional: true }), field(t("Status"), { as: status })));
+  const search = form({ action: t("Find"), main: false, send: look }, el("div.columns", field(t("Name, email, phone or order number"), { type: "search", name: "q", optional: true }), field(t("Status"), { as: status })));
   status.addEventListener("change", () => search.requestSubmit());
   await look({ status: status.value });
   const table = doing(t("Download as table"), async () => {
@@ -54,5 +69,5 @@ export default async function orders({ event: id, me, query }) {
   const sales = doing(t("Download sales by day"), async () => {
     download(await api.file("/reports/sales", { events: id, by: "day", format: "csv", separator: separator() }), `${event.name}, sales.csv`);
   });
-  return el("div.stack.wide", eventHead(event, me, "orders"), el("section.card.stack", search), list, el("div.line", table, me.manages(event) && sales, me.manages(event) && el("a.button", { href: `#/events/${id}/write` }, t("Write to ticket holders")), me.manages(event) && el("a.button", { href: `#/events/${id}/import` }, t("Import orders"))));
+  return el("div.stack.wide", eventHead(event, me, "orders"), el("section.card.stack", search), list, el("div.line", table, me.manages(event) && sales, me.manages(event) && el("a.button", { href: `#/events/${id}/write` }, t("Email buyers")), me.manages(event) && el("a.button", { href: `#/events/${id}/import` }, t("Import orders"))));
 }

@@ -17,7 +17,7 @@ const saleTender = ({ paymentId, receipts = [] }) => (!paymentId && receipts.fin
 function tenderField(booking) {
   const sold = saleTender(booking);
   const first = ["", sold || booking.oldOrderNumber ? t("Later") : t("The way it was paid")];
-  return field(t("How does the money go back?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you pay back yourself counts in your shift.") });
+  return field(t("How is it refunded?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you refund yourself counts in your shift.") });
 }
 
 /** Sends a request with a tender. Before an upgrade is finalised, only the tender of the sale can be recorded. */
@@ -70,7 +70,7 @@ export async function refundTickets(booking, buyer) {
         el("legend", t("Which tickets?")),
         lines.map(({ words, price, places }) => el("label.check", el("input", { type: "checkbox", name: "line", value: places.join(" "), checked: true }), el("span.grow", words), el("span.number", money(price, booking.currency)))),
       ),
-      reasonField(t("Ill")),
+      reasonField(t("e.g. Can't attend")),
       booking.paidAmount !== undefined && tenderField(booking),
       el("label.check", el("input", { type: "checkbox", name: "block" }), t("Hold the seats back instead of selling them again")),
       usedNotice,
@@ -107,7 +107,7 @@ export async function refundAmount(booking) {
         send: async ({ amount, reason, tender }) => close(await postWithTender(booking, "refund", { amount: Number(amount), reason }, tender)),
       },
       field(t("Amount in {0}", currency), { type: "number", name: "amount", inputmode: "decimal", min: step, max: remainingAmount, step, required: true, hint: t("Up to {0}.", money(remainingAmount, currency)) }),
-      reasonField(t("Restricted view")),
+      reasonField(t("e.g. Restricted view")),
       tenderField(booking),
     ),
   ]);
@@ -116,14 +116,14 @@ export async function refundAmount(booking) {
 
 /** Records that a refund which is owed at the desk was paid. */
 async function settle(booking, refund) {
-  const done = await dialog(t("Pay back {0}", money(refund.amount, booking.currency)), (close) =>
+  const done = await dialog(t("Refund {0}", money(refund.amount, booking.currency)), (close) =>
     form(
       {
-        action: t("Paid back"),
+        action: t("Record the refund"),
         cancel: () => close(null),
         send: async ({ tender, reference }) => close(await postWithTender(booking, `refunds/${refund.number}/settle`, { reference: reference || `desk ${booking.bookingReference}` }, tender)),
       },
-      field(t("How does the money go back?"), { as: select({ name: "tender" }, TENDERS, saleTender(booking)), hint: t("What you pay back yourself counts in your shift.") }),
+      field(t("How is it refunded?"), { as: select({ name: "tender" }, TENDERS, saleTender(booking)), hint: t("What you refund yourself counts in your shift.") }),
       field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255 }),
     ),
   );
@@ -135,7 +135,7 @@ export function refundList(booking, event, manages) {
   const state = (refund) => {
     if (refund.status === "PAID") return badge(t("Paid"), "good");
     if (refund.paidBy !== "DESK") return badge(t("On its way"), "warn");
-    return manages ? doing(t("Pay back"), () => settle(booking, refund)) : badge(t("Owed"), "warn");
+    return manages ? doing(t("Refund now"), () => settle(booking, refund)) : badge(t("Owed"), "warn");
   };
   const details = ({ decidedAt, tender, amount, cashRounding }) =>
     [when(decidedAt, event.timeZone), TENDERS.find(([it]) => it === tender)?.[1], cashRounding && t("rounded to {0}", money(sum([amount, cashRounding], booking.currency), booking.currency))].filter(Boolean).join(" · ");

@@ -1,4 +1,4 @@
-// An email to all ticket holders of an event: written, previewed, and sent with its progress shown. The server writes
+// An email to all ticket holders of an event, or of all its dates: written, previewed, and sent with its progress shown. The server writes
 // to each booking only once, so after an interruption the same text can safely be sent again.
 
 import * as api from "../shared/api.js";
@@ -6,6 +6,7 @@ import { el, fill } from "../shared/dom.js";
 import { count, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form } from "../shared/ui.js";
+import { allDates } from "./all-dates.js";
 import { eventHead } from "./parts.js";
 
 export default async function write({ event: id, me, signal }) {
@@ -13,6 +14,8 @@ export default async function write({ event: id, me, signal }) {
   // Keeps the text until it is sent to everybody, since it has to be the same when sending resumes.
   const kept = `rowlock.letter.${id}`;
   const before = JSON.parse(localStorage.getItem(kept) ?? "{}");
+  const { others } = await allDates(event);
+  const whom = (value, words) => el("label.choice", el("input", { type: "radio", name: "whom", value, checked: (value === "all") === Boolean(before.allDates) }), words);
   const side = el("section.card.stack", { "aria-live": "polite" });
   const about = () =>
     fill(side, el("h2", t("How it works")), el("p.soft", t("You see the email and the number of recipients before anything is sent. It names your organisation, and replies go to its email address, or else to yours. An event can have five messages a day.")));
@@ -27,7 +30,8 @@ export default async function write({ event: id, me, signal }) {
     } while (cursor && !signal.aborted);
   }
 
-  const look = async (message) => {
+  const look = async ({ subject, text, whom }) => {
+    const message = { subject, text, allDates: whom === "all" };
     localStorage.setItem(kept, JSON.stringify(message));
     let [waiting, had, preview] = [0, 0, ""];
     await all({ ...message, dryRun: true }, (page) => {
@@ -66,9 +70,10 @@ export default async function write({ event: id, me, signal }) {
 
   const letter = form(
     { action: t("Preview"), send: look },
+    others.length > 0 && el("fieldset", el("legend", t("To the buyers of")), el("div.choices.two", whom("one", t("This date")), whom("all", t("All {0} dates", others.length + 1)))),
     field(t("Subject"), { name: "subject", value: before.subject ?? "", required: true, maxlength: 200, autofocus: true }),
     field(t("Text"), { type: "textarea", name: "text", value: before.text ?? "", required: true, maxlength: 10_000, rows: 12, hint: t("Event, date and the link to the tickets are added below it.") }),
   );
   about();
-  return el("div.stack.wide", eventHead(event, me, "write"), el("div.sides.even", el("section.card.stack", el("h2", t("Write to ticket holders")), letter), side));
+  return el("div.stack.wide", eventHead(event, me, "write"), el("div.sides.even", el("section.card.stack", el("h2", t("Email buyers")), letter), side));
 }

@@ -1,0 +1,91 @@
+// Work on all dates of a run. Each date is an event of its own, so each has its own result, and can be tried again.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { count, when } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+import { badge, dialog, doing } from "../shared/ui.js";
+
+/** Dates in one request, so that progress shows. */
+const BATCH = 8;
+const RESULTS = {
+  CREATED: [t("Added"), "good"],
+  EXISTS: [t("Already there"), ""],
+  APPLIED: [t("Done"), "good"],
+  SKIPPED: [t("Skipped"), ""],
+  FAILED: [t("Failed"), "danger"],
+};
+
+/** Returns all dates of the event's run, or only its own. */
+export const datesOf = async (event) => (await api.get(`/events/${event.id}/dates`)).dates;
+
+export const isToCome = ({ date, status }) => status !== "CANCELLED" && Date.parse(date) > Date.now();
+
+/**
+ * Calls `send` with batches of `dates`, and shows its results in a dialog. `send` returns a `{ result, problem }` for
+ * each date. Resolves when the dialog is closed and the work has ended, with true if no date failed.
+ */
+export async function withResults(title, dates, timeZone, send) {
+  const rows = dates.map((date) => ({ date, result: null, shown: el("li.line.apart") }));
+  const summary = el("p.strong", { role: "status" });
+  const foot = el("div.line.end");
+  const failed = () => rows.filter(({ result }) => result === "FAILED");
+  const show = (row, reason) =>
+    fill(row.shown, el("span", when(row.date.date, timeZone)), row.result ? badge(...RESULTS[row.result]) : badge(t("Waiting")), reason && el("span.small.danger-text.reason", reason));
+  async function run(some, close) {
+    for (let at = 0; at < some.length; at += BATCH) {
+      summary.textContent = t("{0} of {1} done", at, some.length);
+      const batch = some.slice(at, at + BATCH);
+      const results = await send(batch.map(({ date }) => date)).catch((problem) => batch.map(() => ({ result: "FAILED", problem })));
+      batch.forEach((row, index) => {
+        const { result, problem } = results[index];
+        row.result = result;
+        show(row, problem && (problem instanceof Error ? problem : new api.Problem(problem.status, problem)).message);
+      });
+    }
+    const left = failed();
+    summary.textContent = left.length > 0 ? t("{0} of {1} failed. Trying again does nothing twice.", left.length, rows.length) : t("Done for {0}.", count(rows.length, "date"));
+    fill(foot, el(left.length > 0 ? "button" : "button.main", { type: "button", onclick: () => close() }, t("Close")), left.length > 0 && doing(t("Try again"), () => (work = run(left, close)), "main"));
+    foot.lastChild.focus();
+  }
+  let work;
+  await dialog(title, (close) => {
+    rows.forEach((row) => show(row));
+    work = run(rows, close);
+    return [summary, el("ul.plain.results", { tabindex: "0", "aria-label": t("Dates") }, rows.map(({ shown }) => shown)), foot];
+  });
+  await work;
+  return failed().length === 0;
+}
+
+/** Calls `act` for each date, and shows the results. */
+export const forEachDate = (title, dates, timeZone, act) =>
+  withResults(title, dates, timeZone, (batch) =>
+    Promise.all(batch.map((date) => act(date).then((result) => ({ result: result === "SKIPPED" ? result : "APPLIED" }), (problem) => ({ result: "FAILED", problem })))),
+  );
+
+/**
+ * The choice to apply a change to the other dates that are to come. `element` is null if there are none. `box()` makes
+ * a further checkbox, as `{ element, isOn }`, for a page with several forms.
+ */
+export async function allDates(event) {
+  const others = event.runId ? (await datesOf(event)).filter((date) => date.id !== event.id && isToCome(date)) : [];
+  const box = (words = t("Apply to all {0} dates", others.length + 1)) => {
+    const input = el("input", { type: "checkbox", checked: others.length > 0 });
+    return { element: others.length > 0 ? el("label.check", input, words) : null, isOn: () => input.checked };
+  };
+  const { element, isOn } = box();
+  return {
+    element,
+    others,
+    box,
+    /** Copies these parts of the event, which is saved already, to the other dates. */
+    async apply(parts) {
+      if (!isOn() || parts.length === 0) return;
+      await withResults(t("Saved. Now the other dates"), others, event.timeZone, async (batch) => {
+        const { dates } = await api.post(`/events/${event.id}/dates/apply`, { parts, eventIds: batch.map(({ id }) => id) });
+        return batch.map(({ id }) => dates.find(({ eventId }) => eventId === id));
+      });
+    },
+  };
+}

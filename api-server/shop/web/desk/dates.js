@@ -1,0 +1,146 @@
+// The dates of an event's run: their list, adding dates, and copying the event for another production.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { count, local, moment, when } from "../shared/format.js";
+import { locale, t } from "../shared/texts.js";
+import { ask, badge, dialog, doing, field, form, say } from "../shared/ui.js";
+import { datesOf, forEachDate, isToCome, withResults } from "./all-dates.js";
+import { dayAfter, inRange, readDate, weekday } from "./date-list.js";
+import { eventBadge, eventHead, fullness, reload } from "./parts.js";
+
+/** Limit of the dates of a run, set by the server. */
+const DATES_MAX = 500;
+const A_MONDAY = "2024-01-01";
+
+export default async function dates({ event: id, me }) {
+  const event = await api.get(`/events/${id}`);
+  const all = await datesOf(event);
+  const drafts = all.filter((date) => date.status === "DRAFT" && isToCome(date));
+  const row = (date) =>
+    el(
+      "a.row.date",
+      { href: `#/events/${date.id}` },
+      el("span.line", el("strong", when(date.date, event.timeZone)), eventBadge(date.status), all.length > 1 && date.id === id && badge(t("This date"))),
+      date.places && fullness(date.places),
+    );
+  const publish = doing(t("Publish {0}", count(drafts.length, "draft")), async () => {
+    if (!(await ask(t("Publish {0}?", count(drafts.length, "date")), t("Everybody can then see them, and buy once the sale is open."), { action: t("Publish") }))) return;
+    await forEachDate(t("Publishing"), drafts, event.timeZone, (date) => api.post(`/events/${date.id}/publish`));
+    reload();
+  }, "main");
+  // Like grace periods, runs need cluster version 2.
+  const adding = event.maxGraceSeconds > 0 ? addForm(event, all) : el("p.soft", t("Dates can be added once the operator has finalised the upgrade."));
+  return el(
+    "div.stack.wide",
+    eventHead(event, me, "dates"),
+    el(
+      "div.sides.even",
+      el("section.card.stack", el("h2", t("Add dates")), el("p.soft", t("Each date gets this event's prices, ticket types, fees, codes and all other settings.")), adding),
+      el(
+        "section.stack",
+        el("div.line.apart", el("h2", count(all.length, "date")), all.length > 1 && drafts.length > 0 && publish),
+        el("div.card.flush.rows", all.map(row)),
+        el("div.line", all.length > 1 && el("a.button", { href: `#/reports?run=${event.runId}` }, t("Report on all dates")), doing(t("Copy as a new event"), () => copy(event))),
+      ),
+    ),
+  );
+}
+
+function addForm(event, all) {
+  const zone = event.timeZone;
+  const [ownDay, ownTime] = local(event.date, zone).split("T");
+  const today = local(Date.now(), zone).slice(0, 10);
+  const first = [dayAfter(local(all.at(-1).date, zone).slice(0, 10)), today].sort().at(-1);
+  const taken = new Set(all.filter(({ status }) => status !== "CANCELLED").map(({ date }) => local(date, zone)));
+  const isDraft = event.status === "DRAFT";
+  const removed = new Set();
+  const preview = el("ul.plain.new-dates", { "aria-label": t("New dates") });
+  const note = el("p.small.soft", { role: "status" });
+  const dayName = (at) => new Intl.DateTimeFormat(locale, { weekday: "short", timeZone: "UTC" }).format(new Date(dayAfter(A_MONDAY, at)));
+  const day = (at) => el("label.choice", el("input", { type: "checkbox", name: "weekday", value: at, checked: at === weekday(ownDay) }), dayName(at));
+
+  /** Returns the new dates that the form names, the lines that can't be read, and the number of dates left out. */
+  function wanted() {
+    const { from, until, time, list } = Object.fromEntries(new FormData(fields));
+    const lines = list.split(/[\n;]/).map((line) => line.trim()).filter(Boolean);
+    const pasted = lines.map((line) => readDate(line, time, [ownDay, today].sort().at(-1).slice(0, 8) + "01"));
+    const ranged = inRange(from, until, new FormData(fields).getAll("weekday").map(Number), time);
+    const named = [...new Set([...ranged, ...pasted.filter(Boolean)])].filter((date) => !removed.has(date)).sort();
+    const fresh = named.filter((date) => !taken.has(date) && date > local(Date.now(), zone));
+    return { fresh, unread: lines.filter((_, at) => !pasted[at]), leftOut: named.length - fresh.length };
+  }
+  function show() {
+    const { fresh, unread, leftOut } = wanted();
+    const chip = (date) => {
+      const words = when(`${date}:00Z`, "UTC");
+      const leaveOut = () => {
+        removed.add(date);
+        show();
+        button.focus();
+      };
+      return el("li", el("button", { type: "button", "aria-label": t("Leave out {0}", words), onclick: leaveOut }, words, el("span", "×")));
+    };
+    fill(preview, fresh.slice(0, DATES_MAX).map(chip));
+    preview.hidden = fresh.length === 0;
+    note.textContent = [leftOut > 0 && t("Left out, as past or already there: {0}.", count(leftOut, "date")), unread.length > 0 && t("Not understood: {0}", unread[0])].filter(Boolean).join(" ");
+    button.textContent = fresh.length > 0 ? t("Add {0}", count(fresh.length, "date")) : t("Add dates");
+  }
+  const fields = form(
+    {
+      action: t("Add dates"),
+      async send({ publish, moveSaleStart }) {
+        const { fresh, unread } = wanted();
+        const refuse = (field, detail) => new api.Problem(0, { field, detail });
+        if (unread.length > 0) throw refuse("list", t("Write “{0}” like 2027-03-27 19:30.", unread[0]));
+        if (fresh.length === 0) throw refuse("until", t("Choose a last day and weekdays, or paste a list."));
+        if (fresh.length + all.length > DATES_MAX) throw refuse("until", t("A run has up to {0} dates.", DATES_MAX));
+        // The server finds the event itself among the dates, and publishes it with them.
+        const own = isDraft && publish && isToCome(event) ? [event.date] : [];
+        const dates = [...own, ...fresh.map((date) => moment(date, zone))].map((date) => ({ date })).sort((a, b) => Date.parse(a.date) - Date.parse(b.date));
+        await withResults(t("Adding dates"), dates, zone, async (batch) => {
+          const added = await api.post(`/events/${event.id}/dates`, { dates: batch.map(({ date }) => date), publish: Boolean(publish), moveSaleStart: Boolean(moveSaleStart) });
+          return batch.map(({ date }) => added.dates.find((it) => Date.parse(it.date) === Date.parse(date)));
+        });
+        reload();
+      },
+    },
+    el(
+      "div.columns.thirds",
+      field(t("First day"), { type: "date", name: "from", value: first }),
+      field(t("Last day"), { type: "date", name: "until", autofocus: true }),
+      field(t("Begins"), { type: "time", name: "time", value: ownTime, required: true }),
+    ),
+    el("fieldset", el("legend", t("On these days")), el("div.weekdays", [0, 1, 2, 3, 4, 5, 6].map(day))),
+    el("details", el("summary", t("Or paste a list")), field(t("Dates, one on each line"), { type: "textarea", name: "list", rows: 5, placeholder: `${first} 15:00`, hint: t("From a spreadsheet or an email. A line without a time gets the time above.") })),
+    preview,
+    note,
+    el(
+      "div",
+      el("label.check", el("input", { type: "checkbox", name: "publish", checked: !isDraft }), isDraft ? t("Publish all dates now") : t("Publish the new dates")),
+      el("label.check", el("input", { type: "checkbox", name: "moveSaleStart" }), t("Stagger the sale: each date opens as far ahead as this one")),
+    ),
+  );
+  const button = fields.querySelector("[type=submit]");
+  fields.addEventListener("input", show);
+  show();
+  return fields;
+}
+
+async function copy(event) {
+  const made = await dialog(t("Copy as a new event"), (close) => [
+    el("p.soft", t("A draft with the same hall, prices and settings, for another production.")),
+    form(
+      {
+        action: t("Copy"),
+        cancel: () => close(null),
+        send: async ({ name, date }) => close(await api.post(`/events/${event.id}/copy`, { name, date: moment(date, event.timeZone) })),
+      },
+      field(t("Name"), { name: "name", value: event.name, required: true, maxlength: 255 }),
+      field(t("Begins"), { type: "datetime-local", name: "date", required: true }),
+    ),
+  ]);
+  if (!made) return;
+  say(t("Copied. Now change what is different."));
+  location.hash = `#/events/${made.id}/details`;
+}
