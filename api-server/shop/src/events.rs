@@ -71,7 +71,9 @@ pub(crate) async fn list(
             (pagination_links(&home, &query, &search_query, found.total))
         }
     };
-    let page = Page::new(t!("Events")).style("shop/home.css").script("shop/search.js");
+    let title =
+        if visitor.storefront.is_some() { visitor.brand.name.as_str() } else { t!("Events") };
+    let page = Page::new(title).style("shop/home.css").script("shop/search.js");
     Ok(with_age(page.render(&visitor, StatusCode::OK, &content), app.index.age()))
 }
 

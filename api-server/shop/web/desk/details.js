@@ -5,6 +5,7 @@ import { el } from "../shared/dom.js";
 import { count, local, moment, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, field, form, say } from "../shared/ui.js";
+import { allDates } from "./all-dates.js";
 import { kinds } from "./new-event.js";
 import { eventHead, reload } from "./parts.js";
 import { posterField } from "./poster.js";
@@ -20,6 +21,7 @@ export default async function details({ event: id, me }) {
   // Like grace periods, the desk's own end needs cluster version 2.
   const hasDeskEnd = event.maxGraceSeconds > 0;
   const canSetEnds = !event.saleEndIsFinal;
+  const run = await allDates(event);
   const poster = posterField(event.imageUrl, () => event.organisationId);
   const fields = form(
     {
@@ -42,6 +44,10 @@ export default async function details({ event: id, me }) {
         if (Object.keys(ends).length > 0) await api.put(`/events/${id}/sale-end`, ends);
         const isOther = doors !== shown(saved.doorsDate) || end !== shown(saved.endDate);
         if (isOther) await api.put(`/events/${id}/times`, { doorsDate: time(doors), endDate: time(end) });
+        // The other dates keep their own beginning, and get only the kinds of settings that were edited.
+        const hasChanged = (...names) => names.some((name) => edited.has(name));
+        const parts = { details: hasChanged("name", "category", "description", "imageUrl"), times: hasChanged(...Object.keys(FOLLOWING)), saleStart: hasChanged("saleStart") };
+        await run.apply(Object.keys(parts).filter((part) => parts[part]));
         say(t("Saved."));
         reload();
       },
@@ -61,6 +67,8 @@ export default async function details({ event: id, me }) {
     kinds(),
     field(t("What buyers should know"), { type: "textarea", name: "description", value: event.description, optional: true, maxlength: 16000, rows: 8 }),
     poster,
+    run.element,
+    run.element && el("p.hint", t("Each date keeps its own beginning.")),
   );
   const edited = new Set();
   fields.addEventListener("input", ({ target }) => {
