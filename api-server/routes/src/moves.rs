@@ -409,7 +409,7 @@ async fn carry_out(
     let tender = Some(sale.tender).filter(|&it| is_money(it)).or(tender);
     let (seller, key) = (Principal::seller(moving.caller.user), moving.request().key());
     let sold = app.inventory.confirm_direct(new.id, sale, seller, key).await;
-    let sold = sold.map_err(|error| Problem::of_booking(error, new))?.value;
+    let sold = sold.map_err(|error| Problem::of_booking(error, new).after_side_effect())?.value;
     if sold.state != BookingState::Confirmed {
         let detail = "the new booking was refunded; hold the places again";
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));

@@ -71,7 +71,7 @@ fn encoded(image: impl Into<DynamicImage>, format: ImageFormat) -> Vec<u8> {
 }
 
 /// Returns a picture whose left half is dark red, and whose right half is yellow.
-fn halves(width: u32, height: u32, format: ImageFormat) -> Vec<u8> {
+pub(crate) fn halves(width: u32, height: u32, format: ImageFormat) -> Vec<u8> {
     let colour = |x, _| Rgb(if x < width / 2 { [122, 31, 61] } else { [246, 196, 92] });
     encoded(RgbImage::from_fn(width, height, colour), format)
 }

@@ -190,7 +190,7 @@ async fn an_organiser_adds_two_taxes_rounds_cash_and_refunds_an_amount() {
     page.run("document.querySelector('.stays [type=submit]').click()").await;
     page.see("Next sale").await;
     page.run("document.querySelector('a[href^=\"#/orders/\"]').click()").await;
-    page.click("Give money back").await;
+    page.click("Refund an amount").await;
     page.fill("Amount in CHF", "10").await;
     page.fill("Reason", "Pillar").await;
     page.check("refund-amount").await;

@@ -79,6 +79,8 @@ mod refunds;
 mod reported_issues;
 mod restores;
 mod route_cases;
+mod run_pages;
+mod runs;
 mod saga;
 mod sales;
 mod schemas;

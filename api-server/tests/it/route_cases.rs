@@ -335,6 +335,28 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(GET, "/events/{eventId}", All, &[200], none),
         case(PATCH, "/events/{eventId}", Organiser, &[200], |_| json!({"name": "Another"})),
         case(POST, "/events/{eventId}/publish", Organiser, &[200], none),
+        case(GET, "/events/{eventId}/dates", All, &[200], none),
+        case(
+            POST,
+            "/events/{eventId}/dates",
+            Organiser,
+            &[200],
+            |_| json!({"dates": ["2099-12-16T19:00"]}),
+        ),
+        case(
+            POST,
+            "/events/{eventId}/dates/apply",
+            Organiser,
+            &[200],
+            |_| json!({"parts": ["prices"]}),
+        ),
+        case(
+            POST,
+            "/events/{eventId}/copy",
+            Organiser,
+            &[201],
+            |_| json!({"date": "2099-12-16T19:00:00Z"}),
+        ),
         case(POST, "/events/{eventId}/cancel", Organiser, &[200], |_| json!({"graceSeconds": 60})),
         case(POST, "/events/{eventId}/uncancel", Organiser, &[200], none),
         case(POST, "/events/{eventId}/pause", Organiser, &[200], |_| json!({"reason": "storm"})),
@@ -544,6 +566,14 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(GET, "/bookings/{bookingId}/receipt.pdf", OwnerOrOrganiser, &[200], none),
         case(GET, "/bookings/{bookingId}/receipts", OwnerOrOrganiser, &[200], none),
         case(POST, "/bookings/{bookingId}/exchange", OwnerOrOrganiser, &[200], free_seat),
+        // The world has no desk hold for another date.
+        case(
+            POST,
+            "/bookings/{bookingId}/move",
+            Seller,
+            &[422],
+            |world| json!({"toBookingId": world.free}),
+        ),
         case(POST, "/bookings/{bookingId}/extend", Owner, &[200], none),
         case(POST, "/bookings/{bookingId}/release", Owner, &[200], |_| json!({"places": [0]})),
         case(
