@@ -64,7 +64,10 @@ async fn guest_buys_from_another_website_at_the_first_price_shown() {
         json!([0, "en-GB"])
     );
 
-    let mut taps = 1;
+    let mut taps = 2;
+    phone.click("Thu 17 Dec").await;
+    phone.see("17 Dec 2099, 19:30").await;
+    phone.see("Best seats").await;
     tap_map(&mut phone, 0.5, 0.45).await;
     phone.see("Done").await;
     for (seat, sum) in [(10, "$25.50 · 1 ticket"), (11, "$51.00 · 2 tickets")] {

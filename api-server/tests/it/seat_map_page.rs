@@ -128,7 +128,7 @@ async fn until_drawn(page: &mut Browser, least: u32, fits: &str) {
     until(page, &format!("{texts}.filter(({{ text, x, y }}) => {fits}).length >= {least}")).await;
 }
 
-/// An event in the sample's concert hall, with a fee of $1.50 per ticket, and a concession.
+/// An event in the sample's concert hall, with a fee of $1.50 per ticket, a concession and a second date.
 pub(crate) async fn concert(server: &Server) -> String {
     let mut hall = venue_body();
     let plan = include_str!("../../../cluster/assets/sample/concert-hall.json");
@@ -144,6 +144,9 @@ pub(crate) async fn concert(server: &Server) -> String {
     put(server, &event, "ticket-types", json!({"ticketTypes": [{"name": "Adult"}, concession]}))
         .await;
     put(server, &event, "fees", json!({"fees": [{"name": "Booking fee", "perPlace": 1.5}]})).await;
+    let dates = json!({"dates": ["2099-12-17T19:30"]});
+    let added = server.post(&format!("/events/{event}/dates"), "organiser", dates).await;
+    assert_eq!(added.at("/dates/0/result"), "CREATED", "{}", added.text);
     event
 }
 
@@ -236,9 +239,13 @@ async fn map_on_a_desktop_has_offers_section_shapes_and_a_list_for_keyboards() {
     let url = server.serve().await;
     let mut page = browser(Screen::Desktop).await;
     page.open(&format!("{url}/events/{concert}")).await;
-    for words in
-        ["Wheelchair spaces", "Concession $13.50", "Prices include Booking fee", "with a card"]
-    {
+    for words in [
+        "Wheelchair spaces",
+        "Concession $13.50",
+        "Prices include Booking fee",
+        "with a card",
+        "17 Dec",
+    ] {
         page.see(words).await;
     }
     page.click("Circle Centre, row").await;

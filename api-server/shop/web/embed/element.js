@@ -4,7 +4,7 @@
 // cookies. Until the map is there, and if it can't be loaded, the element's own content stays in view.
 
 const NAME = "rowlock-event";
-const STYLES = ["../shared/rowlock.css", "../shop/shop.css", "../shop/event.css", "./embed.css"];
+const STYLES = ["../shared/rowlock.css", "../shop/event.css", "./embed.css"];
 /** Longest wait before an opened sale is loaded, so that all who wait don't ask at once. */
 const SPREAD_MS = 5_000;
 const DARK = { light: "not all", dark: "all", auto: "(prefers-color-scheme: dark)" };
