@@ -40,6 +40,12 @@ async fn a_theatre_sets_prices_with_one_save_sells_without_fees_and_reads_its_re
     let admitted = server.call(Method::POST, "/tickets/redeem", "organiser", "", Some(scan)).await;
     assert_eq!(admitted.status, 200, "{} {}", given.text, admitted.text);
     read_reports(&mut page).await;
+
+    // A sold seat opens its order. All three in the balcony are sold.
+    page.run(&format!("location.hash = '#/events/{event}/sell'")).await;
+    page.click("Choose from a list").await;
+    page.click("Seat 2,").await;
+    page.see("Change seats").await;
 }
 
 async fn set_prices(page: &mut Browser, server: &Server, event: &str) {

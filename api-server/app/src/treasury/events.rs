@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
+use api_search::RUN_ATTRIBUTE;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::types::{Event, EventId, OrganisationId, ShardId, VenueId};
@@ -15,8 +16,6 @@ use crate::app::App;
 const PAGE_EVENTS: u32 = 500;
 /// Archived events that are read at once.
 const READS_MAX: usize = 8;
-/// Attribute that the dates of a run have in common.
-const RUN: &str = "run";
 
 /// The part of an event that a report needs.
 #[derive(Clone, Debug)]
@@ -87,12 +86,12 @@ pub async fn of_run(
     date: Event,
 ) -> Result<Vec<EventSummary>, Problem> {
     let attributes = app.fresh_attributes(date.id).await?;
-    let Some(run) = attributes.get(RUN) else { return Ok(vec![date.into()]) };
+    let Some(run) = attributes.get(RUN_ATTRIBUTE) else { return Ok(vec![date.into()]) };
     let mut dates = Vec::new();
     for event in events {
         // The dates of a run are in one hall.
         if event.venue == date.spec.venue
-            && app.fresh_attributes(event.id).await?.get(RUN) == Some(run)
+            && app.fresh_attributes(event.id).await?.get(RUN_ATTRIBUTE) == Some(run)
         {
             dates.push(event);
         }
