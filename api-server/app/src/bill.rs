@@ -41,21 +41,28 @@ pub async fn load_fees_for_bill(inventory: &Client, booking: &Booking) -> Vec<Fe
 
 /// Returns the discount, fee and tax lines that, added to the prices of the booking's places, give its total.
 pub fn lines(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
-    let extras = &booking.extras;
-    let mut lines = Vec::new();
-    if extras.discount != 0 {
-        let name = t!("Discount {0}", extras.promotion).trim_end().to_owned();
-        lines.push(Line { name, minor: -i128::from(extras.discount) });
-    }
-    lines.extend(fee_lines(booking, layout, fees));
-    let on_top = extras.taxes.iter().filter(|tax| !tax.included);
-    lines.extend(on_top.map(|tax| Line { name: tax_name(tax), minor: tax.tax.into() }));
+    let mut lines = Vec::from_iter(discount_line(booking));
+    lines.extend(charges(booking, layout, fees));
     let prices: i128 = places(booking).map(|place| i128::from(place.price)).sum();
     let sum = prices + lines.iter().map(|line| line.minor).sum::<i128>();
     let rest = i128::from(booking.total) - sum;
     if rest != 0 {
         lines.push(Line { name: name_of_rest(booking, rest).to_owned(), minor: rest });
     }
+    lines
+}
+
+pub fn discount_line(booking: &Booking) -> Option<Line> {
+    let extras = &booking.extras;
+    let name = t!("Discount {0}", extras.promotion).trim_end().to_owned();
+    (extras.discount != 0).then(|| Line { name, minor: -i128::from(extras.discount) })
+}
+
+/// Returns the fees, and the taxes that are added.
+pub fn charges(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
+    let mut lines = fee_lines(booking, layout, fees);
+    let on_top = booking.extras.taxes.iter().filter(|tax| !tax.included);
+    lines.extend(on_top.map(|tax| Line { name: tax_name(tax), minor: tax.tax.into() }));
     lines
 }
 
@@ -140,24 +147,6 @@ fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout, is_waived: bool) ->
             u64::try_from((base * u128::from(hundredths) + whole / 2) / whole * step).ok()
         }
     }
-}
-
-/// Returns the note on fees that is shown beside prices; empty if there are no fees.
-pub fn fee_note(fees: &[Fee], layout: &Layout, currency: &str) -> String {
-    let note = |fee: &Fee| {
-        let sum = match fee.sum {
-            Sum::PerPlace(minor) => t!("{0} a ticket", money::display(minor, currency)),
-            Sum::PerBooking(minor) => t!("{0} an order", money::display(minor, currency)),
-            Sum::Share(part) | Sum::RoundedShare(part) => {
-                format!("{} %", decimal(&money::percentage(part)))
-            }
-        };
-        let only: Vec<&str> = fee.categories.iter().map(|&it| layout.category_name(it)).collect();
-        let only = if only.is_empty() { String::new() } else { format!(" ({})", only.join(", ")) };
-        format!("{} {sum}{only}", fee.name)
-    };
-    let all: Vec<String> = fees.iter().map(note).collect();
-    if all.is_empty() { String::new() } else { t!("Plus fees: {0}", all.join(" · ")) }
 }
 
 #[cfg(test)]

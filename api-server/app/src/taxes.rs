@@ -1,14 +1,8 @@
-//! The taxes of an event as buyers and organisers need them before a hold: which apply, and what they add to a price.
+//! The taxes of an event as buyers and organisers need them before a hold: which of them apply.
 
 use api_base::i18n::{decimal, t};
 use api_base::money;
 use rowlock_client::terms::{EventTerms, PriceRules, Tax};
-use rowlock_proto::currency::steps;
-
-use crate::layout::Layout;
-
-/// 100 %, in thousandths of a percent.
-const WHOLE_RATE: u128 = 100_000;
 
 /// An event's taxes, and the indexes of the additional ones.
 #[derive(Clone, Copy, Debug)]
@@ -57,25 +51,6 @@ impl<'a> Taxes<'a> {
             || tax.fees.iter().any(|fee| reaches(&|it| it.fees.contains(fee))))
     }
 
-    /// Returns what a booking of one place costs before fees: its price, and the taxes on top of it.
-    pub fn price_with_taxes(self, price: u64, category: u32, currency: &str) -> u64 {
-        let steps = steps(currency.as_bytes());
-        let round = |part: u128, whole: u128, step: u64| {
-            let whole = whole * u128::from(step);
-            u64::try_from((part + whole / 2) / whole * u128::from(step)).unwrap_or(u64::MAX)
-        };
-        let charged = self.charged(|tax| tax.categories.contains(&category));
-        let rates = |included: bool| {
-            let its = charged.iter().filter(move |(_, tax)| tax.included == included);
-            its.map(|(_, tax)| u128::from(tax.rate))
-        };
-        let included: u128 = rates(true).sum();
-        let inside = round(u128::from(price) * included, WHOLE_RATE + included, steps.counted);
-        let net = u128::from(price.saturating_sub(inside));
-        let on_top = rates(false).map(|rate| round(net * rate, WHOLE_RATE, steps.charged));
-        on_top.fold(price, u64::saturating_add)
-    }
-
     /// Returns the taxes that are added to some price, each with its rate.
     pub(crate) fn added(self) -> Vec<String> {
         let added =
@@ -84,24 +59,5 @@ impl<'a> Taxes<'a> {
         let mut names: Vec<String> = added.map(|(_, tax)| name(tax)).collect();
         names.dedup();
         names
-    }
-
-    pub fn has_any_on_top(self) -> bool {
-        self.all.iter().any(|tax| !tax.included)
-    }
-
-    /// Returns the note on taxes that is shown beside prices; empty if none comes on top.
-    pub fn note(self, layout: &Layout) -> String {
-        let on_top =
-            (0..).zip(self.all).filter(|(at, tax)| !tax.included && !self.is_unreachable(*at));
-        let note = |(_, tax): (u32, &Tax)| {
-            let categories = tax.categories.iter().map(|&it| layout.category_name(it));
-            let only: Vec<&str> = categories.chain(tax.fees.iter().map(String::as_str)).collect();
-            let only =
-                if only.is_empty() { String::new() } else { format!(" ({})", only.join(", ")) };
-            format!("{} {} %{only}", tax.name, decimal(&money::rate(tax.rate)))
-        };
-        let all: Vec<String> = on_top.map(note).collect();
-        if all.is_empty() { String::new() } else { t!("Plus taxes: {0}", all.join(" · ")) }
     }
 }

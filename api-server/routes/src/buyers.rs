@@ -86,25 +86,29 @@ fn check_buyer(buyer: &Buyer) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Reads a guest's name and email address from a form.
-pub fn parse_guest(email: &str, name: &str) -> Result<Buyer, Problem> {
-    let (email, name) = (Some(email.to_owned()), Some(name.to_owned()));
-    let buyer = NewBuyer { email, name, phone: None, address: None }.validate()?;
-    require_email(&buyer)?;
-    Ok(buyer)
-}
-
-/// Returns the booking's buyer with the name and postal address from a form.
-pub fn with_address(booking: &Booking, name: &str, address: &str) -> Result<Buyer, Problem> {
+/// Returns the booking's buyer with those details that a form has. All of them may be empty.
+pub fn with_details(
+    booking: &Booking,
+    email: Option<&str>,
+    name: Option<&str>,
+    address: Option<&str>,
+) -> Result<Buyer, Problem> {
     let known = booking.extras.buyer.as_deref().cloned().unwrap_or_default();
-    // Browsers send line breaks as CRLF.
-    let (name, address) = (name.trim().to_owned(), address.trim().replace("\r\n", "\n"));
-    let buyer = Buyer { name, address, ..known };
+    let buyer = Buyer {
+        email: email.map_or(known.email, key::normal_email),
+        name: name.map_or(known.name, |name| name.trim().to_owned()),
+        phone: known.phone,
+        // Browsers send line breaks as CRLF.
+        address: address.map_or(known.address, |address| address.trim().replace("\r\n", "\n")),
+    };
+    if buyer == Buyer::default() {
+        return Ok(buyer);
+    }
     check_buyer(&buyer)?;
-    Ok(buyer)
+    Ok(Buyer { email: plain_address(&buyer.email), ..buyer })
 }
 
-fn require_email(buyer: &Buyer) -> Result<(), Problem> {
+pub fn require_email(buyer: &Buyer) -> Result<(), Problem> {
     if buyer.email.is_empty() {
         return Err(Problem::field("buyer.email", "is needed: the tickets are sent there"));
     }

@@ -9,11 +9,14 @@ use api_routes::{bookings, promotions, receipts, ticket_downloads};
 use axum::extract::State;
 use axum::response::Response;
 use rowlock_client::key;
+use rowlock_client::types::BookingState;
 use rowlock_proto::ErrorCode;
 
 use crate::booking_page::render;
 use crate::extractors::{BookingForm, IdentifiedVisitor};
+use crate::feedback::Part;
 use crate::redirects::redirect;
+use crate::{buyer, ticket_types};
 
 pub(crate) async fn show(
     State(app): State<App>,
@@ -31,14 +34,43 @@ pub(crate) async fn set_promotion(
     let (id, code) = (order.booking.id.to_string(), order.form_data.get("code"));
     let set =
         promotions::set_hold_promotion(&app, &order.caller, &id, code, key::request_key()).await;
-    order.respond(&app, set).await
+    order.respond_in(&app, Part::Promotion, set).await
+}
+
+pub(crate) async fn set_ticket_types(
+    State(app): State<App>,
+    order: BookingForm,
+) -> Result<Response, Problem> {
+    let types = order.form_data.get_all("type");
+    let set = ticket_types::set(&app, &order.caller, &order.booking, &types).await;
+    order.respond_in(&app, Part::Tickets, set).await
+}
+
+/// Stores the buyer's details without paying.
+pub(crate) async fn set_buyer(
+    State(app): State<App>,
+    order: BookingForm,
+) -> Result<Response, Problem> {
+    let BookingForm { booking, caller, form_data } = &order;
+    let saved = match booking.state {
+        BookingState::Held => buyer::save(&app, caller, booking, form_data).await,
+        _ => Err(Problem::invalid("an order can only be changed before the payment")),
+    };
+    let Ok(booking) = &saved else { return order.respond_in(&app, Part::Buyer, saved).await };
+    let mut response = redirect(&order.path());
+    buyer::store_token(&app, (&form_data.visitor, caller), booking, &mut response);
+    Ok(response)
 }
 
 pub(crate) async fn release(
     State(app): State<App>,
-    BookingForm { booking, caller, form_data }: BookingForm,
+    order: BookingForm,
 ) -> Result<Response, Problem> {
-    bookings::release_hold(&app, booking.id, caller.user).await?;
+    let BookingForm { booking, caller, form_data } = &order;
+    if let Err(error) = bookings::release_hold(&app, booking.id, caller.user).await {
+        let refused = Err::<(), _>(Problem::of_booking(error, booking));
+        return order.respond_in(&app, Part::Page, refused).await;
+    }
     let mut response = redirect(&format!("/events/{}", booking.event));
     form_data.visitor.clear_hold_cookie(&mut response);
     Ok(response)
@@ -88,5 +120,5 @@ pub(crate) async fn extend(
         Err(error) if error.code() == Some(ErrorCode::HoldAlreadyExtended) => Ok(()),
         Err(error) => Err(Problem::of_booking(error, booking)),
     };
-    order.respond(&app, extended).await
+    order.respond_in(&app, Part::Tickets, extended).await
 }

@@ -16,7 +16,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::Booking;
 
-use crate::visitor::{SubmittedForm, Visitor};
+use crate::visitor::SubmittedForm;
 use crate::{template, web};
 
 /// Loads the provider's script and then ours, which depends on it. Both are deferred.
@@ -30,22 +30,22 @@ fn script_tags(cards: &CardForm) -> Markup {
     }
 }
 
-/// Renders the card form.
-pub(crate) fn pay_form(visitor: &Visitor, booking: &Booking, cards: &CardForm) -> Markup {
+/// Renders the place of the provider's fields, for the payment's form.
+pub(crate) fn fields(cards: &CardForm) -> Markup {
     html! {
-        form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" }
-            data-card-key=(cards.key) data-amount=(cards.amount)
-            data-currency=(booking.currency.to_ascii_lowercase()) data-capture=(cards.capture) {
-            (template::form_token_field(visitor))
-            (template::nonce_field())
-            input type="hidden" name="method" value="";
-            div #card {}
-            p.error role="alert" {}
-            button.main type="submit" disabled {
-                (t!("Pay {0}", money::display(booking.total, &booking.currency)))
-            }
-        }
+        div #card data-card-key=(cards.key) {}
+        p.error #card-error role="alert" {}
         (script_tags(cards))
+    }
+}
+
+/// Renders the button that pays by card. The script enables it.
+pub(crate) fn button(booking: &Booking, cards: &CardForm) -> Markup {
+    html! {
+        button.main type="submit" disabled data-amount=(cards.amount)
+            data-currency=(booking.currency.to_ascii_lowercase()) data-capture=(cards.capture) {
+            (t!("Pay {0}", money::display(booking.total, &booking.currency)))
+        }
     }
 }
 
@@ -58,14 +58,14 @@ pub(crate) fn challenge_page(
 ) -> Response {
     let title = t!("One more step");
     let content = html! {
-        p { (t!("Your bank asks you to confirm the payment. Your seats are kept meanwhile.")) }
+        p { (t!("Your bank asks you to confirm the payment. Your seats stay reserved meanwhile.")) }
         form method="post" action={ "/bookings/" (booking.id) "/pay" }
             data-card-key=(cards.key) data-secret=(action.client_secret.reveal()) {
             (template::form_token_field(&form_data.visitor))
             // Submitting this form repeats the same payment request, which returns the payment's outcome.
             input type="hidden" name="nonce" value=(form_data.get("nonce"));
             input type="hidden" name="method" value=(form_data.get("method"));
-            p.error role="alert" {}
+            p.error #card-error role="alert" {}
             button type="submit" { (t!("I have answered")) }
         }
         (script_tags(cards))

@@ -1,61 +1,243 @@
-//! The checkout's forms: buyer details, payment methods, and extending the hold.
+//! The checkout: one page with the order, its ticket types, the buyer's details and the payment.
+//!
+//! `web/shop/checkout.js` sends the forms that are marked `data-quiet` in the background, and replaces the elements
+//! that are marked `data-changes` by those of the answer. So nothing that was typed is lost.
 
 use api_app::app::App;
-use api_app::auth::orders;
+use api_app::http::Caller;
+use api_app::payment::pay::declined_problem;
+use api_app::pictures::Poster;
+use api_app::prices::PriceList;
+use api_app::seller::Seller;
+use api_app::{find, refund_rule};
 use api_base::i18n::{t, translate};
-use api_base::money;
+use api_base::places::places;
+use api_base::problem::Problem;
 use api_base::query::encode;
+use api_base::ticket_days::{DaysByType, remove_expired_types};
+use api_base::{money, time};
 use api_payments::provider::CardForm;
+use api_routes::booking_view::remaining_s;
+use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{Booking, BookingState};
+use rowlock_client::types::{Booking, BookingState, Event};
 
+use crate::feedback::{self, Feedback, Part};
+use crate::template::{self, Notice, Page};
 use crate::visitor::Visitor;
-use crate::{card_form, template};
+use crate::{buyer, card_form, checkout_bill, notices, order_summary};
 
-/// Renders a form for each way to pay the booking.
-pub(crate) fn payment_forms(
+pub(crate) async fn render(
+    app: &App,
+    (visitor, caller): (&Visitor, &Caller),
+    booking: &Booking,
+    feedback: Feedback<'_>,
+) -> Result<Response, Problem> {
+    let status = Notice::status_of(feedback.notice);
+    // The buyer may come back from a bank that refused, with nothing but the booking to say so.
+    let is_declined = booking.state == BookingState::Held && !booking.decline_reason.is_empty();
+    let declined = (is_declined && feedback.notice.is_none())
+        .then(|| feedback::of_payment(&declined_problem(&booking.decline_reason, booking)));
+    let feedback = match &declined {
+        Some(notice) => Feedback { notice: Some(notice), part: Part::Payment, ..feedback },
+        None => feedback,
+    };
+    let event = app.inventory.event(booking.event).await?.value;
+    let seller = Seller::of(app, &event).await;
+    let order = render_order(app, visitor, (booking, &event), seller.as_ref(), feedback).await?;
+    let buyer_fields = buyer::fields(app, (visitor, caller), booking, feedback).await;
+    // A free booking needs no card, and providers reject a payment of 0.
+    let cards = (booking.total != 0)
+        .then(|| app.provider.card_form(booking.total, &booking.currency))
+        .flatten();
+    let (path, left_s) =
+        (format!("/bookings/{}", booking.id), remaining_s(booking, time::now_ms()));
+    let content = html! {
+        div.checkout {
+            (extend_form(visitor, booking))
+            header.line.apart {
+                h1 { (t!("Checkout")) }
+                p.clock #clock data-changes {
+                    (t!("Your seats are reserved for "))
+                    (template::countdown(booking.expires_ms, &event.spec.time_zone, left_s, &path))
+                }
+            }
+            (feedback.render(Part::Page))
+            div.steps {
+                (order)
+                form.card.pay #pay method="post" action={ (path) "/pay" } {
+                    (template::form_token_field(visitor))
+                    @if caller.order.is_some() {
+                        input type="hidden" name="proof" value=(buyer::proof(app, visitor, booking));
+                    }
+                    section.stack {
+                        (buyer_fields)
+                        @if visitor.account.is_none() && booking.state == BookingState::Held {
+                            p.small.soft { (t!("You need no account. If you have one: "))
+                                a href={ "/sign-in?next=" (encode(&path)) } { (t!("Sign in")) } }
+                        }
+                    }
+                    section.stack {
+                        (payment_fields(app, booking, cards.as_ref(), feedback))
+                        div.stack.tight {
+                            p.small.soft { (refund_rule::text(booking, &event)) }
+                            (notices::at_checkout(visitor))
+                            @if let Some(seller) = &seller { (seller.terms()) }
+                        }
+                    }
+                }
+                form.cancel method="post" action={ (path) "/release" } {
+                    (template::form_token_field(visitor))
+                    button.text type="submit" { (t!("Cancel order")) }
+                }
+            }
+        }
+    };
+    let clock = html! { (t!("Reserved")) " " strong.number data-clock { (template::clock_digits(left_s)) } };
+    let page = Page::new(t!("Checkout")).style("shop/checkout.css").script("shop/checkout.js");
+    let page = page.clock(clock).render(visitor, status, &content);
+    Ok(match &cards {
+        Some(cards) => card_form::with_content_security_policy(page, cards),
+        None => page,
+    })
+}
+
+/// Renders the event, the bill and the promotion code.
+async fn render_order(
     app: &App,
     visitor: &Visitor,
+    (booking, event): (&Booking, &Event),
+    seller: Option<&Seller>,
+    feedback: Feedback<'_>,
+) -> Result<Markup, Problem> {
+    let layout = find::layout_of(app, event.id).await?;
+    let found = app.inventory.terms_with_price_rules(event.id, 0, 0).await?;
+    let (mut terms, rules) = found.value;
+    remove_expired_types(&mut terms, found.at.log_time_ms.max(time::now_ms()));
+    let prices = PriceList::of(event, &terms, &rules);
+    let days = DaysByType::read(&app.inventory, booking).await?.of(places(booking));
+    let path = format!("/bookings/{}", booking.id);
+    Ok(html! {
+        section.card.order.stack #order data-changes data-types={ (path) "/ticket-types" } aria-label=(t!("Your order")) {
+            div.what {
+                (order_summary::render_heading(event, &days, seller))
+                @if let Some(poster) = Poster::of(&event.spec.image_url) { img src=(poster.card()) alt=""; }
+            }
+            (feedback.render(Part::Tickets))
+            (checkout_bill::render(booking, &layout, &prices, &terms.fees))
+            @if booking.state == BookingState::Held {
+                div.extras {
+                    (promotion_form(visitor, booking, feedback))
+                    p { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
+                }
+            }
+        }
+    })
+}
+
+fn promotion_form(visitor: &Visitor, booking: &Booking, feedback: Feedback<'_>) -> Markup {
+    let code = &booking.extras.promotion;
+    let is_refused = feedback.part == Part::Promotion;
+    html! {
+        form.stack.tight method="post" action={ "/bookings/" (booking.id) "/promotion" } data-quiet {
+            (template::form_token_field(visitor))
+            @if code.is_empty() {
+                details open[is_refused] {
+                    summary { (t!("Do you have a promotion code?")) }
+                    div.code-entry {
+                        label { (t!("Promotion code"))
+                            input name="code" maxlength="64" required autocomplete="off" value=[feedback.entered("code")]; }
+                        button type="submit" { (t!("Apply")) }
+                    }
+                }
+            } @else {
+                p { (t!("Promotion code")) " " strong { (code) } " · "
+                    button.text type="submit" { (t!("Remove")) } }
+            }
+            (feedback.render(Part::Promotion))
+        }
+    }
+}
+
+/// Renders the button that extends the hold. The page's script hides it until little time is left, and then announces
+/// it to screen readers.
+fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
+    let can_extend = booking.state == BookingState::Held && !booking.extras.extended;
+    html! {
+        div #late role="status" data-changes {
+            @if can_extend {
+                form method="post" action={ "/bookings/" (booking.id) "/extend" } data-quiet {
+                    (template::form_token_field(visitor))
+                    button type="submit" { (t!("I need more time")) }
+                }
+            }
+        }
+    }
+}
+
+/// Renders the ways to pay. The form also sends the total that it shows, so that no other is charged.
+fn payment_fields(
+    app: &App,
     booking: &Booking,
     cards: Option<&CardForm>,
+    feedback: Feedback<'_>,
 ) -> Markup {
     html! {
-        @if let Some(email) = orders::buyer_email(booking) {
-            p { (t!("Your tickets go to ")) strong { (email) } "." }
+        @if booking.total != 0 { h2 #payment data-changes { (t!("Payment")) } }
+        @if app.provider.is_test() {
+            p.notice.warn.small {
+                (t!("This shop takes play money: no card is charged, and the tickets are marked TEST."))
+            }
         }
-        @if booking.total == 0 {
-            (free_form(visitor, booking))
-        } @else {
-            @if booking.state == BookingState::Held { (address_form(visitor, booking)) }
-            @if let Some(cards) = cards { (card_form::pay_form(visitor, booking, cards)) }
-            (other_method_forms(app, visitor, booking, cards.is_some()))
-        }
-    }
-}
-
-fn free_form(visitor: &Visitor, booking: &Booking) -> Markup {
-    html! {
-        form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
-            (template::form_token_field(visitor))
+        @if let Some(cards) = cards { (card_form::fields(cards)) }
+        div.stack #methods data-changes {
             (template::nonce_field())
-            button.main type="submit" { (t!("Get the free tickets")) }
+            input type="hidden" name="total" value=(money::decimal(booking.total, &booking.currency));
+            @if booking.total == 0 {
+                (feedback.render(Part::Payment))
+                button.main type="submit" { (t!("Get the free tickets")) }
+            } @else {
+                (methods(app, booking, cards, feedback))
+            }
         }
     }
 }
 
-/// Renders the payment methods other than the card form.
-fn other_method_forms(
+fn methods(
     app: &App,
-    visitor: &Visitor,
     booking: &Booking,
-    takes_cards: bool,
+    cards: Option<&CardForm>,
+    feedback: Feedback<'_>,
 ) -> Markup {
     let can_charge =
         |method: &str| app.provider.can_charge(method, booking.total, &booking.currency);
     let (offered, refused): (Vec<_>, Vec<_>) =
         app.provider.offered_methods().iter().partition(|(method, _)| can_charge(method));
     let price = money::display(booking.total, &booking.currency);
-    let explanations = html! {
+    let has_list = cards.is_none() && offered.len() > 1;
+    html! {
+        @if has_list {
+            fieldset.methods {
+                legend.unseen { (t!("Pay with")) }
+                @for (index, (method, name)) in offered.iter().enumerate() {
+                    label {
+                        input type="radio" name="method" value=(method) required checked[index == 0];
+                        (translate(name))
+                    }
+                }
+            }
+        }
+        (feedback.render(Part::Payment))
+        @if let Some(cards) = cards { (card_form::button(booking, cards)) }
+        @if has_list {
+            button.main type="submit" { (t!("Pay {0}", price)) }
+        } @else {
+            @for (method, name) in &offered {
+                button.main[cards.is_none()] type="submit" name="method" value=(method) {
+                    (t!("Pay {0} with {1}", price, name))
+                }
+            }
+        }
         @for (method, name) in &refused {
             @let minimum = app.provider.minimum_charge(method, &booking.currency);
             p {
@@ -66,113 +248,9 @@ fn other_method_forms(
                 }
             }
         }
-        @if offered.is_empty() && refused.is_empty() && !takes_cards {
+        @if offered.is_empty() && refused.is_empty() && cards.is_none() {
             p.error {
                 (t!("This shop can't take {0} online. Nothing was charged: please tell the organiser.", price))
-            }
-        }
-    };
-    let only = if let [only] = offered[..] { Some(only) } else { None };
-    if offered.is_empty() {
-        return explanations;
-    }
-    html! {
-        (explanations)
-        form.pay.stack method="post" action={ "/bookings/" (booking.id) "/pay" } {
-            (template::form_token_field(visitor))
-            (template::nonce_field())
-            @if let Some((method, _)) = only {
-                input type="hidden" name="method" value=(method);
-            } @else {
-                fieldset {
-                    legend { (t!("Pay with")) }
-                    div.stack.tight {
-                        @for (index, (method, name)) in offered.iter().enumerate() {
-                            label.choice {
-                                input type="radio" name="method" value=(method) required checked[index == 0];
-                                (translate(name))
-                            }
-                        }
-                    }
-                }
-            }
-            button.main type="submit" {
-                @match only {
-                    Some((_, name)) => (t!("Pay {0} with {1}", price, name)),
-                    None => (t!("Pay {0}", price)),
-                }
-            }
-        }
-    }
-}
-
-/// Renders the form for the buyer's email and name, prefilled if the visitor has signed in since
-/// the hold.
-pub(crate) async fn buyer_form(app: &App, visitor: &Visitor, booking: &Booking) -> Markup {
-    let user = match &visitor.account {
-        Some(account) => app.inventory.user(account.user).await.ok().map(|found| found.value.user),
-        None => None,
-    };
-    let (name, email) = user.map_or_else(Default::default, |user| {
-        (format!("{} {}", user.first_name, user.last_name).trim().to_owned(), user.email)
-    });
-    let here = encode(&format!("/bookings/{}", booking.id));
-    html! {
-        form.stack method="post" action={ "/bookings/" (booking.id) "/buyer" } {
-            (template::form_token_field(visitor))
-            h2 { (t!("Where do your tickets go?")) }
-            label { (t!("Email")) input type="email" name="email" required autocomplete="email" value=(email); }
-            label { (t!("Name")) (template::optional_marker())
-                input name="name" maxlength="100" autocomplete="name" value=(name); }
-            button.main type="submit" { (t!("Continue to payment")) }
-        }
-        @if visitor.account.is_none() {
-            p.small { (t!("You need no account. If you have one: "))
-                a href={ "/sign-in?next=" (here) } { (t!("Sign in")) } }
-        }
-    }
-}
-
-/// Renders the button that extends the hold. When little time is left, the page's script shows the
-/// button and announces it to screen readers.
-pub(crate) fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
-    let can_extend = booking.state == BookingState::Held && !booking.extras.extended;
-    html! {
-        div #late role="status" {
-            @if can_extend {
-                form method="post" action={ "/bookings/" (booking.id) "/extend" } {
-                    (template::form_token_field(visitor))
-                    button type="submit" { (t!("I need more time")) }
-                }
-            }
-        }
-    }
-}
-
-fn address_form(visitor: &Visitor, booking: &Booking) -> Markup {
-    let buyer = booking.extras.buyer.as_deref().cloned().unwrap_or_default();
-    let lines: Vec<&str> = std::iter::once(&*buyer.name).chain(buyer.address.lines()).collect();
-    html! {
-        form method="post" action={ "/bookings/" (booking.id) "/address" } {
-            (template::form_token_field(visitor))
-            details {
-                summary {
-                    @if buyer.address.is_empty() {
-                        (t!("Do you need an address on the receipt?"))
-                    } @else {
-                        (t!("On the receipt: {0}", lines.join(", ")))
-                    }
-                }
-                div.stack {
-                    label { (t!("Name or company"))
-                        input name="name" maxlength="100" required autocomplete="name" value=(buyer.name); }
-                    label { (t!("Postal address"))
-                        textarea name="address" maxlength="500" rows="3" autocomplete="street-address" {
-                            (buyer.address)
-                        }
-                    }
-                    button type="submit" { (t!("Save")) }
-                }
             }
         }
     }

@@ -9,7 +9,8 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use rowlock_client::types::Booking;
 
-use crate::booking_page::render;
+use crate::booking_page::{render, render_with};
+use crate::feedback::{self, Feedback, Part};
 use crate::redirects::{redirect, redirect_to_sign_in};
 use crate::template::Notice;
 use crate::visitor::{SubmittedForm, Visitor};
@@ -61,6 +62,31 @@ impl FromRequest<App> for BookingForm {
 impl BookingForm {
     pub(crate) fn path(&self) -> String {
         format!("/bookings/{}", self.booking.id)
+    }
+
+    /// Renders the checkout with a message in one of its parts, and with what was entered.
+    pub(crate) async fn show(
+        &self,
+        app: &App,
+        part: Part,
+        notice: &Notice,
+    ) -> Result<Response, Problem> {
+        let (visitor, id) = (&self.form_data.visitor, self.booking.id.to_string());
+        let feedback = Feedback { notice: Some(notice), part, form: Some(&self.form_data) };
+        render_with(app, visitor, &self.caller, &id, feedback).await
+    }
+
+    /// Like `respond`, for a form of the checkout: the error stands in the part that it is about.
+    pub(crate) async fn respond_in<T>(
+        &self,
+        app: &App,
+        part: Part,
+        done: Result<T, Problem>,
+    ) -> Result<Response, Problem> {
+        let Err(problem) = done else { return Ok(redirect(&self.path())) };
+        let explain =
+            if part == Part::Payment { feedback::of_payment } else { feedback::of_change };
+        self.show(app, part, &explain(&problem)).await.or(Err(problem))
     }
 
     /// Redirects to the booking's page if `done` is a success, or else renders that page with the error.

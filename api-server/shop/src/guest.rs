@@ -1,5 +1,4 @@
-//! Pages for guest buyers: enter name and email after the hold, open a booking by its secret link,
-//! and request that link again.
+//! Pages for guest buyers: open a booking by its secret link, and request that link again.
 
 use api_app::app::App;
 use api_app::auth::person::check_email;
@@ -7,37 +6,15 @@ use api_app::auth::{emails, orders};
 use api_app::http::Path;
 use api_base::i18n::t;
 use api_base::problem::Problem;
-use api_routes::buyers;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::key;
 
-use crate::extractors::BookingForm;
 use crate::redirects::redirect;
 use crate::template::{self, Notice};
 use crate::visitor::{SubmittedForm, Visitor};
-
-/// Sets the buyer, and stores the booking's new token, which depends on the email address.
-pub(crate) async fn set_buyer(
-    State(app): State<App>,
-    order: BookingForm,
-) -> Result<Response, Problem> {
-    let BookingForm { booking, form_data, .. } = &order;
-    let updated = async {
-        let buyer = buyers::parse_guest(form_data.get("email"), form_data.get("name"))?;
-        buyers::set_guest_buyer(&app, booking, buyer).await
-    };
-    let updated = updated.await;
-    let email = updated.as_ref().ok().and_then(|known| orders::buyer_email(&known.value));
-    let token = email.map(|email| orders::token(&app, booking.id, email));
-    let mut response = order.respond(&app, updated).await?;
-    if let Some(token) = token {
-        form_data.visitor.store_order_token(&mut response, &token);
-    }
-    Ok(response)
-}
 
 /// Opens a booking by the secret link from an email.
 pub(crate) async fn open(
@@ -48,10 +25,10 @@ pub(crate) async fn open(
     let visit = orders::authenticate(&app, &token).await?;
     let Some(booking) = visit.and_then(|visit| visit.caller.order) else {
         let content = html! {
-            (template::notice(t!("This link does not work any more.")))
+            (template::notice(t!("This link no longer works. We can send you a new one.")))
             (find_booking_form_content(&visitor))
         };
-        return Ok(template::page(&visitor, StatusCode::NOT_FOUND, t!("Your booking"), &content));
+        return Ok(template::page(&visitor, StatusCode::NOT_FOUND, t!("Your order"), &content));
     };
     let mut response = redirect(&format!("/bookings/{booking}"));
     visitor.store_order_token(&mut response, &token);
@@ -67,14 +44,14 @@ fn find_booking_form_content(visitor: &Visitor) -> Markup {
             button.main type="submit" { (t!("Send me the links")) }
         }
     };
-    template::card(t!("Find your booking"), &content)
+    template::card(t!("Find your order"), &content)
 }
 
 pub(crate) async fn find_form(visitor: Visitor) -> Response {
     template::page(
         &visitor,
         StatusCode::OK,
-        t!("Find your booking"),
+        t!("Find your order"),
         &find_booking_form_content(&visitor),
     )
 }
@@ -86,7 +63,7 @@ pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Re
         Ok(()) => {
             let text =
                 t!("If tickets were bought with this address, the links are on their way there.");
-            (StatusCode::OK, template::card(t!("Find your booking"), &html! { p { (text) } }))
+            (StatusCode::OK, template::card(t!("Find your order"), &html! { p { (text) } }))
         }
         Err(problem) => {
             let notice = Notice::from(&problem);
@@ -94,5 +71,5 @@ pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Re
             (notice.status, html! { (template::notice(&notice.text)) (form) })
         }
     };
-    template::page(&form_data.visitor, status, t!("Find your booking"), &content)
+    template::page(&form_data.visitor, status, t!("Find your order"), &content)
 }

@@ -10,19 +10,25 @@ mod account;
 mod alternative;
 mod booking;
 mod booking_page;
+mod buyer;
 mod card_form;
 mod checkout;
+mod checkout_bill;
 mod dates;
+mod email_field;
 mod email_links;
 mod embed;
 mod event;
 mod events;
 mod extractors;
+mod feedback;
 mod guest;
+mod guest_account;
 mod hall;
 mod hold;
 mod invitation;
 mod language;
+mod lapsed;
 mod my_tickets;
 mod new_codes;
 mod notices;
@@ -35,7 +41,6 @@ mod payment_return;
 mod personal_data;
 pub mod pictures;
 mod reader;
-mod receipt_address;
 mod redirects;
 mod reference;
 mod reservation;
@@ -86,6 +91,10 @@ pub fn router(app: &App) -> Router<App> {
             get(redirects::to_parent).merge(post(waiting_room::enter)),
         )
         .route(
+            "/events/{eventId}/queue/guest",
+            get(redirects::to_parent).merge(post(waiting_room::enter_as_guest)),
+        )
+        .route(
             "/events/{eventId}/queue/leave",
             get(redirects::to_parent).merge(post(waiting_room::leave)),
         )
@@ -93,6 +102,10 @@ pub fn router(app: &App) -> Router<App> {
         .route(
             "/events/{eventId}/waitlist/join",
             get(redirects::to_parent).merge(post(waitlist::join)),
+        )
+        .route(
+            "/events/{eventId}/waitlist/guest",
+            get(redirects::to_parent).merge(post(waitlist::join_as_guest)),
         )
         .route(
             "/events/{eventId}/waitlist/leave",
@@ -114,11 +127,11 @@ pub fn router(app: &App) -> Router<App> {
         .route("/bookings/{bookingId}/pay", get(redirects::to_parent).merge(post(payment::pay)))
         .route(
             "/bookings/{bookingId}/buyer",
-            get(redirects::to_parent).merge(post(guest::set_buyer)),
+            get(redirects::to_parent).merge(post(booking::set_buyer)),
         )
         .route(
             "/bookings/{bookingId}/address",
-            get(redirects::to_parent).merge(post(receipt_address::set)),
+            get(redirects::to_parent).merge(post(booking::set_buyer)),
         )
         .route(
             "/bookings/{bookingId}/promotion",
@@ -126,7 +139,7 @@ pub fn router(app: &App) -> Router<App> {
         )
         .route(
             "/bookings/{bookingId}/ticket-types",
-            get(ticket_types::show).merge(post(ticket_types::set)),
+            get(redirects::to_parent).merge(post(booking::set_ticket_types)),
         )
         .route(
             "/bookings/{bookingId}/release",

@@ -57,7 +57,7 @@ pub(crate) fn render_bill(booking: &Booking, layout: &Layout, fees: &[Fee]) -> M
 }
 
 /// Renders a place's label, so that a seat's name stays on one line.
-fn place_markup(layout: &Layout, kind: PlaceKind) -> Markup {
+pub(crate) fn place_markup(layout: &Layout, kind: PlaceKind) -> Markup {
     match kind {
         PlaceKind::Seat(seat) => {
             let label = SeatLabel::of(layout, seat);

@@ -20,7 +20,8 @@ use axum::response::Response;
 use rowlock_client::types::BookingState;
 use rowlock_proto::ErrorCode;
 
-use crate::booking_page::render;
+use crate::booking_page::render_with;
+use crate::feedback::{self, Feedback, Part};
 use crate::redirects::{RETURN_PATH, redirect, redirect_to_sign_in};
 use crate::storefront;
 use crate::template::Notice;
@@ -69,7 +70,7 @@ pub(crate) async fn resume(
             Notice { status: StatusCode::OK, text: text.to_owned() }
         }
         BookingState::Held if !now.decline_reason.is_empty() => {
-            Notice::from(&declined_problem(&now.decline_reason, &now))
+            feedback::of_payment(&declined_problem(&now.decline_reason, &now))
         }
         BookingState::Held
         | BookingState::Confirmed
@@ -78,7 +79,8 @@ pub(crate) async fn resume(
         | BookingState::RefundDue
         | BookingState::Refunded => return Ok(redirect(&format!("/bookings/{id}"))),
     };
-    let page = render(&app, &visitor, caller, &booking, Some(&notice)).await;
+    let feedback = Feedback { notice: Some(&notice), part: Part::Payment, form: None };
+    let page = render_with(&app, &visitor, caller, &booking, feedback).await;
     page.map_err(Problem::after_side_effect)
 }
 

@@ -277,17 +277,6 @@ pub(crate) fn page(
     Page::new(title).render(visitor, status, content)
 }
 
-/// Like `page`, but the browser loads `next` after a delay.
-pub(crate) fn refreshing_page(
-    visitor: &Visitor,
-    status: StatusCode,
-    title: &str,
-    next: Option<Refresh<'_>>,
-    content: &Markup,
-) -> Response {
-    Page::new(title).refresh(next).render(visitor, status, content)
-}
-
 /// Renders a titled card, the usual container of a form.
 pub(crate) fn card(title: &str, content: &Markup) -> Markup {
     html! {
@@ -320,12 +309,17 @@ pub(crate) fn countdown(until_ms: u64, zone: &str, left_s: u64, then: &str) -> M
     let format_time = if left_s < SOON_S { time::display_time } else { time::display };
     let until = t!(" (until {0})", format_time(until_ms, zone));
     html! {
-        strong.number #countdown data-then=(then) {
-            (left_s / 60) ":" (format!("{:02}", left_s % 60))
-        }
-        (t!(" minutes"))
+        strong.number #countdown data-then=(then) { (clock_digits(left_s)) }
         // A short countdown shows its end time only if scripts are off, because then it doesn't count down.
         @if left_s < SHORT_S { noscript { (until) } } @else { (until) }
+    }
+}
+
+/// Formats a time that is left as `9:58`, or as `2:09:58` from an hour on.
+pub(crate) fn clock_digits(left_s: u64) -> String {
+    match left_s / 3_600 {
+        0 => format!("{}:{:02}", left_s / 60, left_s % 60),
+        hours => format!("{hours}:{:02}:{:02}", left_s / 60 % 60, left_s % 60),
     }
 }
 
@@ -357,7 +351,7 @@ pub(crate) fn optional_notice(notice: Option<&Notice>) -> Markup {
 }
 
 /// Turns an error detail into a sentence, with a capital letter and a full stop.
-fn to_sentence(text: &str) -> String {
+pub(crate) fn to_sentence(text: &str) -> String {
     let mut chars = text.chars();
     let first = chars.next().map(|character| character.to_uppercase().to_string());
     let end = if text.ends_with(['.', '!', '?']) { "" } else { "." };

@@ -363,6 +363,8 @@ impl Visitor {
 
     pub(crate) fn end_session(&self, response: &mut Response) {
         self.cookies.set(response, SESSION_COOKIE, "", Some(0));
+        // The secret also signs in to accounts that were opened with an email address alone.
+        self.cookies.set(response, CSRF_COOKIE, "", Some(0));
     }
 }
 

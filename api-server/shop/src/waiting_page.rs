@@ -16,7 +16,7 @@ use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 
 use crate::redirects::redirect_to_sign_in;
-use crate::template::{self, Notice, Refresh};
+use crate::template::{self, Notice, Page, Refresh};
 use crate::visitor::{SubmittedForm, Visitor};
 
 /// The content of a waiting page, and the seconds after which to refresh it.
@@ -33,9 +33,8 @@ pub(crate) fn page(
     event: &Event,
     path: &str,
     page_content: &PageContent,
-    refusal: Option<&Problem>,
+    notice: Option<&Notice>,
 ) -> Response {
-    let notice = refusal.map(refusal_notice);
     let card = html! {
         div.stack.tight {
             h2 { a.quiet href={ "/events/" (event.id) } { (event.spec.name) } }
@@ -44,23 +43,22 @@ pub(crate) fn page(
         }
         (page_content.body)
     };
-    let content = html! { (template::optional_notice(notice.as_ref())) (template::card(page_content.title, &card)) };
+    let content =
+        html! { (template::optional_notice(notice)) (template::card(page_content.title, &card)) };
     let next = page_content.after_s.map(|after_s| Refresh { path, after_s });
-    template::refreshing_page(
-        visitor,
-        Notice::status_of(notice.as_ref()),
-        page_content.title,
-        next,
-        &content,
-    )
+    let page = Page::new(page_content.title).style("shop/checkout.css").refresh(next);
+    page.render(visitor, Notice::status_of(notice), &content)
 }
 
 /// Converts a refusal to a notice, replacing details that only make sense in the API.
-fn refusal_notice(refusal: &Problem) -> Notice {
+pub(crate) fn refusal_notice(refusal: &Problem) -> Notice {
     let text = match refusal.code {
         ErrorCode::QueueNotOpen => t!("The waiting room is not open yet."),
         ErrorCode::WaitlistNotNeeded => {
-            t!("Such places are on sale now: choose them on the event's page.")
+            t!("Such tickets are available now: choose them on the event's page.")
+        }
+        ErrorCode::NotAllowed => {
+            t!("Confirm your email address first: open the link in our email.")
         }
         _ => return Notice::from(refusal),
     };

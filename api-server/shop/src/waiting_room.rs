@@ -11,11 +11,10 @@ use api_app::max_age::{MaxAge, Reads};
 use api_app::{access, proof_of_work};
 use api_base::i18n::t;
 use api_base::problem::Problem;
-use api_base::query::encode;
 use api_base::time;
 use api_routes::waiting_room_positions;
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use maud::{Markup, html};
 use rowlock_client::key;
 use rowlock_client::queue::{Queue, QueuePhase, QueuePlace, QueueStanding};
@@ -23,9 +22,10 @@ use rowlock_client::types::{Event, EventId};
 use rowlock_proto::ErrorCode;
 
 use crate::redirects::redirect;
-use crate::template;
-use crate::visitor::Visitor;
+use crate::template::{self, Notice};
+use crate::visitor::{SubmittedForm, Visitor};
 use crate::waiting_page::{self, PageContent, WaitingForm, leave_form, none_if_not_found};
+use crate::{email_field, guest_account};
 
 /// Bounds of the reload interval without scripts. The interval shrinks as the visitor's turn
 /// approaches.
@@ -35,6 +35,8 @@ const WAITING_S_MAX: u64 = 60;
 const RELOAD_S_MAX: u64 = 600;
 /// An admission expires slightly later than its displayed time, so the page reloads this many seconds after it.
 const GRACE_S: u64 = 5;
+/// An opening gets a countdown when it is less than this many seconds away.
+const COUNTDOWN_S_MAX: u64 = 24 * 60 * 60;
 
 /// The state of a waiting room for one visitor.
 #[derive(Debug)]
@@ -105,8 +107,8 @@ impl WaitingRoom {
                 @if let Some(until_ms) = self.admission_end_ms() {
                     (self.countdown(until_ms, &format!("/events/{event}")))
                 } @else {
-                    p { (t!("Tickets are in high demand. Join the queue to choose seats.")) }
-                    @if !self.is_open() { (self.opening_time()) }
+                    p { (t!("Tickets are in high demand, so there is a waiting room. You only need an email address to enter.")) }
+                    @if !self.is_open() { (self.opening_time(event)) }
                     p { a.button.main href=(path_of(event)) { (t!("To the waiting room")) } }
                 }
             }
@@ -117,19 +119,26 @@ impl WaitingRoom {
         html! {
             p.clock {
                 (t!("It is your turn. You can choose seats for "))
-                (template::countdown(until_ms, &self.zone, self.seconds_until(until_ms), then)) "."
+                (template::countdown(until_ms, &self.zone, self.seconds_until(until_ms), then))
             }
         }
     }
 
-    fn opening_time(&self) -> Markup {
+    fn opening_time(&self, event: EventId) -> Markup {
         let opens_ms = self.queue.rules.draw_opens_ms;
+        let left_s = self.seconds_until(opens_ms);
         html! {
             p { (t!("It opens on ")) strong { (time::display(opens_ms, &self.zone)) } "." }
+            @if left_s < COUNTDOWN_S_MAX {
+                p.opening {
+                    (t!("Opens in")) " "
+                    strong.number #countdown data-then=(path_of(event)) { (template::clock_digits(left_s)) }
+                }
+            }
         }
     }
 
-    fn content(&self, app: &App, visitor: &Visitor, event: EventId) -> PageContent {
+    fn content(&self, app: &App, visitor: &Visitor, event: EventId, email: &str) -> PageContent {
         if self.queue.phase == QueuePhase::Closed {
             let body = html! {
                 p { (t!("Nobody has to wait here any more.")) }
@@ -139,10 +148,12 @@ impl WaitingRoom {
         }
         let Some(place) = &self.place else {
             let opens_s = self.seconds_until(self.queue.rules.draw_opens_ms);
-            let after_s = (!self.is_open()).then_some((opens_s + 1).min(RELOAD_S_MAX));
+            // A reload would empty a guest's field.
+            let reloads = !self.is_open() && visitor.caller.is_some();
+            let after_s = reloads.then_some((opens_s + 1).min(RELOAD_S_MAX));
             return PageContent {
                 title: t!("Waiting room"),
-                body: self.join_form(visitor, event),
+                body: self.join_form(visitor, event, email),
                 after_s,
             };
         };
@@ -170,31 +181,38 @@ impl WaitingRoom {
             QueueStanding::Over => {
                 let body = html! {
                     p { (t!("A turn ends when its visitor has bought tickets, or when its time is over.")) }
-                    p { (t!("Seats that you hold stay yours until their own time is over.")) }
-                    (self.join_form(visitor, event))
+                    p { (t!("Seats that you have reserved stay yours until the reservation expires.")) }
+                    (self.join_form(visitor, event, email))
                 };
                 PageContent { title: t!("Your turn is over"), body, after_s: None }
             }
             QueueStanding::Left => {
-                let body = self.join_form(visitor, event);
+                let body = self.join_form(visitor, event, email);
                 PageContent { title: t!("You left the waiting room"), body, after_s: None }
             }
         }
     }
 
     /// Renders the form to join the waiting room, or its opening time.
-    fn join_form(&self, visitor: &Visitor, event: EventId) -> Markup {
+    fn join_form(&self, visitor: &Visitor, event: EventId, email: &str) -> Markup {
         let path = path_of(event);
         html! {
-            @if !self.is_open() { (self.opening_time()) }
+            @if !self.is_open() { (self.opening_time(event)) }
             p { (self.order_text()) }
             @if visitor.caller.is_none() {
-                p { a.button.main href={ "/sign-in?next=" (encode(&path)) } { (t!("Sign in to enter")) } }
-                p { (t!("If you have entered before, you still have your place: sign in to see it.")) }
-            } @else if self.is_open() {
-                form method="post" action={ (path) "/enter" } {
+                form.stack method="post" action={ (path) "/guest" } {
                     (template::form_token_field(visitor))
-                    button.main type="submit" { (t!("Enter the waiting room")) }
+                    (email_field::render(email, true))
+                    button.main type="submit" {
+                        @if self.is_open() { (t!("Enter the waiting room")) } @else { (t!("Get ready")) }
+                    }
+                }
+                (guest_account::small_print(&path))
+            } @else {
+                form.stack.tight method="post" action={ (path) "/enter" } {
+                    (template::form_token_field(visitor))
+                    button.main type="submit" disabled[!self.is_open()] { (t!("Enter the waiting room")) }
+                    @if !self.is_open() { p.small.soft { (t!("You are ready. The button works as soon as it opens.")) } }
                 }
             }
         }
@@ -212,7 +230,7 @@ impl WaitingRoom {
             );
         }
         let order = if self.is_open() {
-            t!("If you enter now, you join the end of the line.")
+            t!("If you enter now, you come after everybody who is waiting.")
         } else {
             t!("First come, first served.")
         };
@@ -237,7 +255,7 @@ impl WaitingRoom {
         let warning = if self.queue.phase == QueuePhase::Entering {
             t!("You can come back, and be in the draw, until entries close.")
         } else {
-            t!("You lose your place. If you come back, you join the end of the line.")
+            t!("You lose your place. If you come back, you start again at the end.")
         };
         html! {
             div role="status" data-line={ (BASE) "/events/" (event) "/queue/stream?token=" (token) } data-slack=(slack_s) {
@@ -245,7 +263,7 @@ impl WaitingRoom {
                 p data-part="position" hidden[!waits] {
                     // Screen readers announce the position when the estimate changes, not on every
                     // admission.
-                    (t!("You are number ")) strong aria-live="off" { (place.position) } (t!(" in line."))
+                    (t!("You are number ")) strong aria-live="off" { (place.position) } (t!(" in the waiting room."))
                 }
                 p data-part="minutes" hidden[minutes.is_none()] {
                     @if slack_s == 0 {
@@ -290,10 +308,10 @@ impl WaitingRoom {
             (self.countdown(place.admitted_until_ms, &path))
             p { a.button.main href={ "/events/" (place.event) } { (t!("Choose your seats")) } }
             p {
-                (t!("Seats that you hold by then stay yours until their own time is over. If you hold none, your turn \
-                     goes to the next, and you can enter again at the end of the line."))
+                (t!("Seats that you reserve by then stay yours until the reservation expires. Otherwise your turn goes to the \
+                     next person, and you can enter again."))
             }
-            (leave_form(visitor, &leave, t!("Leave the queue"), warning, t!("Give my turn to the next")))
+            (leave_form(visitor, &leave, t!("Leave the waiting room"), warning, t!("Give my turn to the next")))
         }
     }
 
@@ -351,10 +369,11 @@ async fn load_content(
     app: &App,
     visitor: &Visitor,
     event: &Event,
+    email: &str,
 ) -> Result<Option<PageContent>, Problem> {
     let reads = MaxAge::CURRENT.reads(app, event.id);
     let Some(room) = WaitingRoom::find(&reads, visitor, event).await? else { return Ok(None) };
-    let content = room.content(app, visitor, event.id);
+    let content = room.content(app, visitor, event.id, email);
     let body = html! {
         (content.body)
         p.small.soft { (t!("Reloading this page or entering again does not change anybody's place.")) }
@@ -368,10 +387,11 @@ async fn render_page(
     app: &App,
     visitor: &Visitor,
     id: &str,
-    refusal: Option<&Problem>,
+    refusal: Option<&Notice>,
+    email: &str,
 ) -> Result<Response, Problem> {
     let event = access::visible_event(app, id, visitor.caller.as_ref()).await?.value;
-    let Some(content) = load_content(app, visitor, &event).await? else {
+    let Some(content) = load_content(app, visitor, &event, email).await? else {
         return Ok(redirect(&format!("/events/{}", event.id)));
     };
     Ok(waiting_page::page(visitor, &event, &path_of(event.id), &content, refusal))
@@ -385,8 +405,8 @@ async fn redirect_or_show_error(
 ) -> Result<Response, Problem> {
     let event = submitted.event.id;
     let Some(problem) = refusal else { return Ok(redirect(&path_of(event))) };
-    let page =
-        render_page(app, &submitted.form_data.visitor, &event.to_string(), Some(&problem)).await;
+    let (visitor, notice) = (&submitted.form_data.visitor, waiting_page::refusal_notice(&problem));
+    let page = render_page(app, visitor, &event.to_string(), Some(&notice), "").await;
     // If the page can't be rendered, return the form's own error.
     page.or(Err(problem))
 }
@@ -396,7 +416,37 @@ pub(crate) async fn show(
     visitor: Visitor,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    render_page(&app, &visitor, &id, None).await
+    render_page(&app, &visitor, &id, None, "").await
+}
+
+/// Signs a visitor in by an email address, and enters the waiting room if it is open.
+pub(crate) async fn enter_as_guest(
+    State(app): State<App>,
+    Path(id): Path<String>,
+    mut form_data: SubmittedForm,
+) -> Result<Response, Problem> {
+    let event = access::cached_visible_event(&app, &id, None).await?;
+    let reads = MaxAge::CURRENT.reads(&app, event.id);
+    let Some(room) = WaitingRoom::find_open(&reads, &form_data.visitor, &event).await? else {
+        return Ok(redirect(&path_of(event.id)));
+    };
+    let (caller, session) = match guest_account::sign_in(&app, &mut form_data).await {
+        Ok(signed_in) => signed_in,
+        Err(notice) => {
+            let (visitor, email) = (&form_data.visitor, form_data.get("email"));
+            return render_page(&app, visitor, &id, Some(&notice), email).await;
+        }
+    };
+    let visitor = form_data.visitor.clone();
+    let mut response = if room.is_open() {
+        Box::pin(enter(State(app.clone()), WaitingForm { event, caller, form_data }))
+            .await
+            .into_response()
+    } else {
+        redirect(&path_of(event.id))
+    };
+    visitor.start_session(&mut response, &session);
+    Ok(response)
 }
 
 pub(crate) async fn enter(

@@ -292,7 +292,8 @@ async fn ticket_type_is_neither_offered_nor_sold_after_its_last_day() {
     assert_eq!(types.iter().map(|it| &it["name"]).collect::<Vec<_>>(), ["Day 2", "Pass"]);
     let mut shop = pages::Browser::new(&show.server);
     let page = shop.open(&show.path("")).await;
-    let asked = shop.submit(&page, &show.path("/hold"), &format!("{}=1", show.pit)).await;
+    let held = shop.submit(&page, &show.path("/hold"), &format!("{}=1", show.pit)).await;
+    let asked = shop.open(&pages::location(&held)).await;
     assert!(asked.text.contains("Day 2") && !asked.text.contains("Day 1"), "{}", asked.text);
 }
 

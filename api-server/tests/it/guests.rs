@@ -208,8 +208,8 @@ async fn shop_holds_seats_before_asking_for_buyer() {
     let again = browser.submit(&page, &format!("{path}/hold"), &format!("seat={}", seats[0])).await;
     assert_eq!(location(&again), booking);
     let checkout = browser.open(&booking).await;
-    assert!(checkout.text.contains("Where do your tickets go?"), "{}", checkout.text);
-    assert!(!checkout.text.contains("pm_card_visa") && checkout.text.contains("id=\"countdown\""));
+    assert!(checkout.text.contains("Where should we send your tickets?"), "{}", checkout.text);
+    assert!(checkout.text.contains("pm_card_visa") && checkout.text.contains("id=\"countdown\""));
     let pay = format!("{booking}/pay");
     let too_early = browser.submit(&checkout, &pay, "method=pm_card_visa").await;
     assert_eq!(too_early.status, 422, "{}", too_early.text);
@@ -246,7 +246,7 @@ async fn a_guest_who_holds_places_of_two_events_can_buy_both() {
     }
     for booking in &bookings {
         let checkout = browser.open(booking).await;
-        assert!(checkout.text.contains("Where do your tickets go?"), "{}", checkout.text);
+        assert!(checkout.text.contains("Where should we send your tickets?"), "{}", checkout.text);
         let buyer = "email=bea%40example.org&name=Bea";
         let known = browser.submit(&checkout, &format!("{booking}/buyer"), buyer).await;
         assert_eq!(location(&known), *booking);

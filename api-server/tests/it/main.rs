@@ -17,6 +17,8 @@ mod browser;
 mod buyers;
 mod cancellations;
 mod chargebacks;
+mod checkout;
+mod checkout_page;
 mod cluster;
 mod configuration;
 mod connections;

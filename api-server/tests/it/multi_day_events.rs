@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::browser::{self, Screen};
 use crate::harness::{Reply, Server};
-use crate::pages::Browser;
+use crate::pages::{Browser, location};
 
 struct Festival {
     server: Server,
@@ -89,10 +89,12 @@ async fn passes_and_day_tickets_share_capacity() {
     let path = format!("/events/{}", festival.event);
     let page = browser.open(&path).await;
     let chosen = format!("{}=1", festival.pit);
-    let asked = browser.submit(&page, &format!("{path}/hold"), &chosen).await;
-    assert!(asked.text.contains(r#"<option value="Friday">Friday"#), "{}", asked.text);
+    let booking = location(&browser.submit(&page, &format!("{path}/hold"), &chosen).await);
+    let asked = browser.open(&booking).await;
+    assert!(asked.text.contains(r#"<option value="Friday" selected>Friday"#), "{}", asked.text);
     let out = r#"<option value="Saturday" disabled>Saturday · $250.00 · Sold out"#;
     assert!(asked.text.contains(out), "{}", asked.text);
+    assert_eq!(location(&browser.submit(&asked, &format!("{booking}/release"), "").await), path);
 
     // Seats are free, but nobody could use them.
     assert_eq!(festival.hold("carl", 1, "Friday").await.status, 201);

@@ -10,6 +10,7 @@ use crate::harness::{Reply, Server};
 use crate::psp::{PUBLISHABLE_KEY, Psp};
 
 /// A browser: it keeps cookies and follows nothing by itself.
+#[derive(Clone)]
 pub(crate) struct Browser<'a> {
     server: &'a Server,
     cookies: Vec<(String, String)>,
@@ -115,7 +116,7 @@ async fn visitor_finds_books_pays_and_gets_tickets() {
     let page = browser.open(&path).await;
     let gone = browser.submit(&page, &format!("{path}/hold"), &fields).await;
     assert_eq!(gone.status, 409);
-    assert!(gone.text.contains("quicker"));
+    assert!(gone.text.contains("have just gone"));
 }
 
 #[tokio::test]
@@ -169,12 +170,13 @@ async fn lines_add_up_to_the_total_before_and_after_payment() {
     assert_eq!(set.status, 200, "{}", set.text);
     let mut browser = Browser::new(&server);
     let before = browser.open(&format!("/events/{event}")).await;
-    let said = "Plus fees: Service $2.50 a ticket · Order $1.95 an order";
+    let said = "Prices include Service ($2.50 per ticket), Order ($1.95, once per order).";
     assert!(before.text.contains(said), "{}", before.text);
     let booking = held(&mut browser, &event).await;
     let lines = ["$80.00", "Service", "$5.00", "Order", "$1.95", "$166.95"];
     let checkout = browser.open(&booking).await;
-    assert!(lines.iter().all(|line| checkout.text.contains(line)), "{}", checkout.text);
+    let full = ["$82.50", "Includes Service", "$5.00", "Order", "$1.95", "$166.95"];
+    assert!(full.iter().all(|line| checkout.text.contains(line)), "{}", checkout.text);
     let paid = browser.submit(&checkout, &format!("{booking}/pay"), "method=pm_card_visa").await;
     assert_eq!(location(&paid), booking);
     let tickets = browser.open(&booking).await;
@@ -246,7 +248,8 @@ async fn at_the_bank(browser: &mut Browser<'_>) -> (String, Reply) {
 
 #[tokio::test]
 async fn sandbox_simulates_three_d_secure_challenge() {
-    for (answer, shown) in [("yes", "is confirmed"), ("no", "Pay $160.00")] {
+    for (answer, shown) in [("yes", "is confirmed"), ("no", "Your bank didn't confirm the payment")]
+    {
         let server = Server::new();
         let mut browser = Browser::new(&server);
         let (booking, page) = at_the_bank(&mut browser).await;
@@ -535,7 +538,7 @@ async fn visitor_can_buy_standing_places() {
     let booking = location(&browser.submit(&page, &hold, &format!("{floor}=2")).await);
     let checkout = browser.open(&booking).await;
     assert!(checkout.text.contains("$500.00") && checkout.text.contains("Pit"));
-    // With a seat as well, it is another booking.
+    // Another choice replaces the first.
     let seat = &server.seats(&event).await[1];
     let both = browser.submit(&page, &hold, &format!("seat={seat}&{floor}=1")).await;
     let checkout = browser.open(&location(&both)).await;

@@ -516,7 +516,7 @@ async fn return_page_shows_decline() {
     let back = fake.return_url();
     let told = browser.open(back.strip_prefix("https://shop.example").unwrap()).await;
     assert_eq!(told.status, 402, "{}", told.text);
-    assert!(told.text.contains("instrument declined"), "{}", told.text);
+    assert!(told.text.contains("Try another way to pay"), "{}", told.text);
 }
 
 #[tokio::test]

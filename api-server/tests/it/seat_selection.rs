@@ -67,7 +67,7 @@ async fn selection_is_held_after_visitor_registers() {
     let led = register(&mut other, &form, "bob").await;
     assert!(led.starts_with(&path) && !led.contains("hold="), "{led}");
     let page = other.open(&led).await;
-    assert!(page.text.contains("No longer free: BALCONY · row A · seat 2"), "{}", page.text);
+    assert!(page.text.contains("Sorry, A2 and A3 have just gone."), "{}", page.text);
 }
 
 #[tokio::test]
@@ -114,7 +114,7 @@ async fn slower_buyer_keeps_the_rest_of_their_selection() {
     let fields = format!("seat={}&seat={}&{floor}=2", seats[1], seats[2]);
     let refused = browser.submit(&page, &format!("{path}/hold"), &fields).await;
     assert_eq!(refused.status, 409);
-    let words = "Someone was quicker. No longer free: BALCONY · row A · seat 3.";
+    let words = "Sorry, A3 has just gone.";
     assert!(refused.text.contains(words), "{}", refused.text);
     assert!(is_chosen(&refused, &seats[1]) && !is_chosen(&refused, &seats[2]));
     let (_, standing) = refused.text.split_once(&format!("name=\"{floor}\"")).unwrap();
@@ -152,26 +152,28 @@ async fn visitor_chooses_ticket_type_for_each_place() {
     let (mut browser, hold) = (Browser::new(&server), format!("{path}/hold"));
     let page = browser.open(&path).await;
     let chosen = format!("seat={}&seat={}", seats[0], seats[1]);
-    let asked = browser.submit(&page, &hold, &chosen).await;
-    for words in ["Who are the tickets for?", "up to &lt;15&gt;; 1 at most", "Child · $40.00"] {
-        assert!(asked.text.contains(words), "{words}: {}", asked.text);
-    }
-    // The chosen ticket types are kept while they sign in.
-    let said = format!("{chosen}&type=Adult&type=Child&account=1");
-    let sign_in = location(&browser.submit(&asked, &hold, &said).await);
-    let form = new_here(&mut browser, &sign_in).await;
-    let booking = register(&mut browser, &form, "ann").await;
+    let booking = location(&browser.submit(&page, &hold, &chosen).await);
     let checkout = browser.open(&booking).await;
-    for words in ["seat 2</span> · Child", "$120.00"] {
+    for words in ["up to &lt;15&gt;; 1 at most", "Child · $40.00", "Pay $160.00"] {
         assert!(checkout.text.contains(words), "{words}: {}", checkout.text);
     }
-
-    let mut other = Browser::new(&server);
-    sign_up(&mut other, "bob", &path).await;
-    let chosen = format!("seat={}&seat={}", seats[2], seats[3]);
-    let page = other.open(&path).await;
-    let asked = other.submit(&page, &hold, &chosen).await;
-    let refused = other.submit(&asked, &hold, &format!("{chosen}&type=Child&type=Child")).await;
+    let types = format!("{booking}/ticket-types");
+    let refused = browser.submit(&checkout, &types, "type=Child&type=Child").await;
     assert_eq!(refused.status, 409, "{}", refused.text);
-    assert!(refused.text.contains("Who are the tickets for?"), "{}", refused.text);
+    assert!(refused.text.contains("at most 1 of “Child”"), "{}", refused.text);
+    assert_eq!(browser.submit(&checkout, &types, "type=Child").await.status, 422);
+    assert_eq!(
+        location(&browser.submit(&checkout, &types, "type=Adult&type=Child").await),
+        booking
+    );
+    assert!(browser.open(&booking).await.text.contains("Pay $120.00"));
+
+    // Types in the event's form are kept while the visitor signs in.
+    let mut other = Browser::new(&server);
+    let page = other.open(&path).await;
+    let chosen = format!("seat={}&seat={}&type=Adult&type=Child&account=1", seats[3], seats[4]);
+    let sign_in = location(&other.submit(&page, &hold, &chosen).await);
+    let form = new_here(&mut other, &sign_in).await;
+    let booking = register(&mut other, &form, "ann").await;
+    assert!(other.open(&booking).await.text.contains("Pay $375.00"));
 }

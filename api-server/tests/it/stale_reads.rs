@@ -61,7 +61,7 @@ async fn p9_anonymous_reads_may_be_stale_but_buyers_and_organisers_read_current_
     let seat = format!("seat={}", seats[0]);
     let gone = ann.submit(&page, &format!("{path}/hold"), &seat).await;
     assert_eq!(gone.status, 409);
-    assert!(gone.text.contains("Someone was quicker") && gone.text.contains("After"));
+    assert!(gone.text.contains("has just gone") && gone.text.contains("After"));
     sign_up(&mut ann, "ann", &path).await;
     let page = ann.open(&path).await;
     assert!(page.text.contains("After") && age_ms(&page).is_none());

@@ -44,7 +44,7 @@ async fn admitted_visitor_chooses_seats_and_waiting_one_sees_position() {
     let outside = ann.open(&path).await;
     says(&outside, &[&format!("href=\"{queue}\"")]);
     assert!(!outside.text.contains(&hold), "{}", outside.text);
-    says(&ann.open(&queue).await, &["Sign in to enter", "Reloading this page"]);
+    says(&ann.open(&queue).await, &["name=\"email\"", "Reloading this page"]);
     // As if the session ended while its user was reading.
     let form = ann.open("/sign-in").await;
     let back = ann.submit(&form, &format!("{queue}/enter"), "").await;
@@ -53,7 +53,7 @@ async fn admitted_visitor_chooses_seats_and_waiting_one_sees_position() {
     let turn = entered(&mut ann, "ann", &queue).await;
     says(&turn, &["It is your turn", "id=\"countdown\"", &format!("href=\"{path}\"")]);
     let line = entered(&mut bob, "bob", &queue).await;
-    says(&line, &[IN_LINE, "number <strong aria-live=\"off\">1</strong> in line"]);
+    says(&line, &[IN_LINE, "number <strong aria-live=\"off\">1</strong> in the waiting room"]);
     // The duration of a whole pass: by then there is room at the latest.
     says(&line, &["within about <strong>15</strong> min"]);
     says(&line, &[&format!("http-equiv=\"refresh\" content=\"10;url={queue}\"")]);
@@ -88,7 +88,7 @@ async fn expired_admission_passes_to_next_visitor_and_allows_rejoining() {
 
     server.cluster.advance(15 * MINUTE_MS + 1_000);
     let over = ann.open(&queue).await;
-    says(&over, &["Your turn is over", "end of the line"]);
+    says(&over, &["Your turn is over", "after everybody who is waiting"]);
     assert_eq!(ann.submit(&over, &hold, &seat).await.status, 403);
     let turn = bob.open(&queue).await;
     says(&turn, &["It is your turn", "Give my turn to the next"]);
@@ -114,7 +114,7 @@ async fn draw_is_announced_beforehand_and_verifiable_afterwards() {
     sign_up(&mut ann, "ann", &queue).await;
     let early = ann.open(&queue).await;
     says(&early, &["It opens on", "takes part in a draw", "http-equiv=\"refresh\""]);
-    assert!(!early.text.contains("Enter the waiting room"), "{}", early.text);
+    says(&early, &["Opens in", "disabled>Enter the waiting room"]);
     let refused = ann.submit(&early, &format!("{queue}/enter"), "").await;
     assert_eq!(refused.status, 409);
     says(&refused, &["not open yet", "It opens on"]);
@@ -160,7 +160,7 @@ async fn visitor_joins_waitlist_when_sold_out_and_buys_returned_places() {
     let mut ann = Browser::new(&server);
     let seats = ann.open(&format!("/events/{event}")).await;
     says(&seats, &["Sold out", &format!("href=\"{list}\"")]);
-    says(&ann.open(&list).await, &["Sign in to join"]);
+    says(&ann.open(&list).await, &["name=\"email\""]);
 
     sign_up(&mut ann, "ann", &list).await;
     let form = ann.open(&list).await;
@@ -175,7 +175,7 @@ async fn visitor_joins_waitlist_when_sold_out_and_buys_returned_places() {
 
     give_back(&server, &all, &[0, 1]).await;
     let offer = ann.open(&list).await;
-    says(&offer, &["There are places for you", "id=\"countdown\""]);
+    says(&offer, &["There are tickets for you", "id=\"countdown\""]);
     let booking = location(&ann.submit(&offer, &format!("{list}/accept"), "").await);
     let checkout = ann.open(&booking).await;
     says(&checkout, &["Checkout", "$160.00"]);
@@ -199,18 +199,38 @@ async fn visitor_chooses_ticket_types_after_accepting_offer() {
     ann.submit(&form, &format!("{list}/join"), "quantity=2").await;
     give_back(&server, &all, &[0, 1]).await;
     let offer = ann.open(&list).await;
-    let cases = location(&ann.submit(&offer, &format!("{list}/accept"), "").await);
-    let page = ann.open(&cases).await;
-    says(&page, &["Who are the tickets for?", "Adult · $80.00", "Child · $40.00"]);
-    let odd = ann.submit(&page, &cases, "type=Adult&type=Dog").await;
-    assert_eq!(odd.status, 422);
-    let checkout = location(&ann.submit(&page, &cases, "type=Adult&type=Child").await);
-    says(&ann.open(&checkout).await, &["Checkout", "$120.00", " · Child"]);
-    // Both are adults again, which is what was offered.
-    let page = ann.open(&cases).await;
-    says(&page, &["selected"]);
-    assert_eq!(location(&ann.submit(&page, &cases, "type=Adult&type=Adult").await), checkout);
-    says(&ann.open(&checkout).await, &["$160.00"]);
+    let checkout = location(&ann.submit(&offer, &format!("{list}/accept"), "").await);
+    let (page, types) = (ann.open(&checkout).await, format!("{checkout}/ticket-types"));
+    says(&page, &["Checkout", "Adult · $80.00", "Child · $40.00"]);
+    assert_eq!(ann.submit(&page, &types, "type=Adult&type=Dog").await.status, 422);
+    assert_eq!(location(&ann.submit(&page, &types, "type=Adult&type=Child").await), checkout);
+    says(&ann.open(&checkout).await, &["Pay $120.00"]);
+    assert_eq!(location(&ann.open(&types).await), checkout);
+}
+
+#[tokio::test]
+async fn email_address_alone_opens_only_its_own_account_in_its_own_browser() {
+    let server = Server::new();
+    let event = guarded(&server, json!({"admission": {"paused": true}})).await;
+    let queue = format!("/events/{event}/queue");
+    let (guest, mut bea) = (format!("{queue}/guest"), Browser::new(&server));
+    let room = bea.open(&queue).await;
+    let typo = bea.submit(&room, &guest, "email=bea%40gmial.com").await;
+    assert_eq!(typo.status, 422);
+    says(&typo, &["Did you mean bea@gmail.com?"]);
+    // The second time stands for a session that has ended.
+    for _ in 0..2 {
+        assert_eq!(location(&bea.submit(&room, &guest, "email=bea%40gmail.com").await), queue);
+        says(&bea.open(&queue).await, &["number <strong aria-live=\"off\">1</strong>"]);
+    }
+    bea.submit(&room, "/sign-out", "").await;
+    for mut browser in [bea, Browser::new(&server)] {
+        let room = browser.open(&queue).await;
+        let refused = browser.submit(&room, &guest, "email=bea%40gmail.com").await;
+        assert_eq!(refused.status, 409);
+        says(&refused, &["This address has an account", "Set a password by email"]);
+        says(&browser.open(&queue).await, &["name=\"email\""]);
+    }
 }
 
 #[tokio::test]
@@ -229,7 +249,7 @@ async fn an_offer_that_is_declined_on_the_page_goes_to_the_next() {
     let offer = ann.open(&list).await;
     assert_eq!(location(&ann.submit(&offer, &leave, "").await), list);
     says(&ann.open(&list).await, &["You declined the offer", &join]);
-    says(&bob.open(&list).await, &["There are places for you"]);
+    says(&bob.open(&list).await, &["There are tickets for you"]);
 
     // Nobody can wait for places that are on sale.
     let all = format!("/bookings/{all}");
@@ -237,5 +257,5 @@ async fn an_offer_that_is_declined_on_the_page_goes_to_the_next() {
     let page = ann.open(&list).await;
     let refused = ann.submit(&page, &join, "quantity=1").await;
     assert_eq!(refused.status, 409);
-    says(&refused, &["Such places are on sale now"]);
+    says(&refused, &["Such tickets are available now"]);
 }

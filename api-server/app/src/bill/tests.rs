@@ -80,9 +80,6 @@ fn each_fee_gets_a_named_line() {
     ];
     let expected = ["Service £12.50", "Order £1.95", "Restoration £4.35"];
     assert_lines(&booking(0, 1_880), &fees, &expected);
-    let words = fee_note(&fees[1..3], &layout(), "GBP");
-    assert_eq!(words, "Plus fees: Order £1.95 an order · Restoration 7.25 % (Stalls)");
-    assert_eq!(fee_note(&[], &layout(), "GBP"), "");
 }
 
 #[test]

@@ -145,6 +145,9 @@ impl Policy {
             // A password reset computes a password hash, like a sign-in, even if its link is invalid.
             "/auth/password-reset/confirm" | "/reset-password" => Some(Self::SignIn),
             "/auth/register" | "/register" => Some(Self::Register),
+            "/events/{eventId}/queue/guest" | "/events/{eventId}/waitlist/guest" => {
+                Some(Self::Register)
+            }
             "/auth/password-reset"
             | "/forgotten-password"
             | "/users/me/verification"

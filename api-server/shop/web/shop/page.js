@@ -7,33 +7,46 @@ const LATE_S = 120;
 
 // Countdown, such as at the checkout. It starts from the remaining time in the page: by a visitor's clock that is ahead
 // it would end early, and the next page would be requested every few seconds until the real end.
-const clock = document.getElementById("countdown");
-if (clock) {
-  const [minutes, seconds] = clock.textContent.split(":").map(Number);
-  const until = Date.now() + (minutes * 60 + seconds) * 1000;
-  const title = document.title;
-  // Warns visitors who can extend their hold before it ends, also in another tab and by a screen reader.
+const title = document.title;
+let clock = null;
+let until = 0;
+let more = null;
+
+function tick() {
   const late = document.getElementById("late");
-  const more = late?.querySelector("form");
-  more?.remove();
-  const warn = () => {
+  // The checkout replaces its clock when the hold changes.
+  if (!clock?.isConnected) {
+    clock = document.getElementById("countdown");
+    until = Date.now() + clock.textContent.split(":").reduce((sum, part) => sum * 60 + Number(part), 0) * 1000;
+    more = late?.querySelector("form");
+    more?.remove();
+  }
+  const left = Math.max(0, Math.ceil((until - Date.now()) / 1000));
+  const two = (number) => String(number).padStart(2, "0");
+  const [hours, minutes] = [Math.floor(left / 3600), Math.floor(left / 60) % 60];
+  const digits = `${hours > 0 ? `${hours}:${two(minutes)}` : minutes}:${two(left % 60)}`;
+  for (const shown of [clock, ...document.querySelectorAll("[data-clock]")]) shown.textContent = digits;
+  // Warns visitors before their hold ends, also in another tab and by a screen reader.
+  const isLate = late && left <= LATE_S;
+  if (isLate && !late.className) {
     const words = document.createElement("p");
-    words.textContent = more ? t("Two minutes are left. Do you need more?") : t("Less than two minutes are left.");
+    words.textContent = more ? t("Time is nearly up. Need longer?") : t("Time is nearly up.");
     late.append(words, ...(more ? [more] : []));
     late.className = "notice warn";
-  };
-  const tick = () => {
-    const left = Math.max(0, Math.ceil((until - Date.now()) / 1000));
-    clock.textContent = `${Math.floor(left / 60)}:${String(left % 60).padStart(2, "0")}`;
-    if (late && left <= LATE_S) {
-      if (!late.className) warn();
-      document.title = `${clock.textContent} · ${title}`;
-    }
-    if (left > 0) setTimeout(tick, 250);
-    else setTimeout(() => location.replace(clock.dataset.then), 3000);
-  };
-  tick();
+  }
+  document.title = isLate ? `${digits} · ${title}` : title;
+  if (left > 0) setTimeout(tick, 250);
+  else setTimeout(end, 3000);
 }
+
+function end() {
+  if (!clock.isConnected) tick();
+  // Leaving would lose what a guest is typing into the waiting room's form, which works from now on anyway.
+  else if (clock.closest(".opening") && document.querySelector("[name=email]")?.value) clock.closest(".opening").remove();
+  else location.replace(clock.dataset.then);
+}
+
+if (document.getElementById("countdown")) tick();
 
 // Pages that will soon be replaced by another. If that one can't be loaded, this one stays and tries again.
 const page = document.querySelector("[data-next]");

@@ -1,0 +1,96 @@
+// Changes the order without leaving the checkout, so that the address and the card that were typed stay.
+
+import { el } from "../shared/dom.js";
+import { t } from "../shared/texts.js";
+
+const pay = document.getElementById("pay");
+const parts = (page) => [...page.querySelectorAll("[data-changes]")];
+const outline = (page) => [...parts(page), ...page.querySelectorAll("#card")].map(({ id }) => id).join();
+const controls = () => [...document.querySelectorAll("#order :is(select, summary, button)")];
+
+/** Changes that were sent or wait for their turn. */
+let pending = 0;
+let last = Promise.resolve();
+
+/** Replaces the parts that depend on the order by those of `page`. */
+function show(page) {
+  const focused = controls().indexOf(document.activeElement);
+  const method = pay.querySelector("[name=method]:checked")?.value;
+  document.getElementById("message")?.remove();
+  // A parsed document has no scripts, so the contents of this element would become real.
+  for (const fallback of page.querySelectorAll("noscript")) fallback.remove();
+  for (const part of parts(page)) document.getElementById(part.id).replaceWith(part);
+  for (const radio of pay.querySelectorAll("[type=radio]")) if (radio.value === method) radio.checked = true;
+  document.dispatchEvent(new Event("checkout-changed"));
+  (document.querySelector("#order #message") ?? controls()[focused])?.focus();
+  total.textContent = document.querySelector("#order .total").innerText;
+}
+
+function send(action, fields) {
+  pending += 1;
+  pay.setAttribute("aria-busy", "true");
+  last = last.then(async () => {
+    const answer = await fetch(action, { method: "POST", headers: { accept: "text/html" }, body: new URLSearchParams(fields) });
+    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+    // The order has become free or has ended, or the answer is an error page.
+    if (outline(page) !== outline(document)) location.replace(document.getElementById("countdown").dataset.then);
+    else if (pending === 1) show(page);
+  }).catch(() => {
+    document.getElementById("message")?.remove();
+    const words = t("That change did not reach us. Check your connection, and try again.");
+    document.querySelector("#order .bill").before(el("p.notice.danger", { id: "message", role: "alert" }, words));
+  }).finally(() => {
+    pending -= 1;
+    if (pending === 0) pay.removeAttribute("aria-busy");
+  });
+}
+
+/** Tells screen readers the new total. */
+const total = el("p.unseen", { role: "status" });
+pay.append(total);
+
+document.addEventListener("change", ({ target }) => {
+  if (target.name !== "type") return;
+  const fields = [...new FormData(pay)].filter(([name]) => name === "type" || name === "form_token");
+  send(document.getElementById("order").dataset.types, fields);
+});
+
+// This captures the event, so that it comes before the card form's handler.
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (form.hasAttribute("data-quiet")) {
+    event.preventDefault();
+    send(form.getAttribute("action"), new FormData(form));
+  } else if (form === pay && pending > 0) {
+    // The button is about to show another total.
+    event.preventDefault();
+  }
+}, true);
+
+document.addEventListener("submit", (event) => {
+  if (event.target !== pay || event.defaultPrevented) return;
+  event.submitter?.setAttribute("aria-busy", "true");
+  remember(null);
+});
+addEventListener("pageshow", () => pay.querySelector("button[aria-busy]")?.removeAttribute("aria-busy"));
+
+// Until the buyer pays, this tab keeps their details: for a change of seats, or a new reservation.
+const KEPT = "rowlock-buyer";
+const details = [...pay.querySelectorAll("[name=email], [name=name]")];
+
+function remember(values) {
+  try {
+    if (values) sessionStorage.setItem(KEPT, JSON.stringify(values));
+    else sessionStorage.removeItem(KEPT);
+  } catch {
+    // The browser allows no storage, so they are typed again.
+  }
+}
+
+pay.addEventListener("input", () => remember(details.map(({ value }) => value)));
+try {
+  const kept = JSON.parse(sessionStorage.getItem(KEPT)) ?? [];
+  details.forEach((input, at) => (input.value ||= kept[at] ?? ""));
+} catch {
+  // As above.
+}
