@@ -81,7 +81,7 @@ fn sign_in_failed(app: &App, visitor: &Visitor, problem: &Problem, next: &str) -
 async fn callback_url(app: &App, headers: &HeaderMap) -> String {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("");
     let organisation = brand::organisation_at_host(app, host).await;
-    format!("{}{CALLBACK_PATH}", app.brand(organisation).await.base_url)
+    app.brand(organisation).await.base_url + CALLBACK_PATH
 }
 
 /// Sends the visitor to the issuer.

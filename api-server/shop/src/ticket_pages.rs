@@ -47,8 +47,8 @@ pub(crate) async fn show(
     let event = app.inventory.event(booking.event).await?.value;
     visitor.brand = app.brand(event.spec.organisation).await;
     let layout = find::layout_of(&app, booking.event).await?;
-    let held = places(booking).filter(|place| place.holder(booking) == holder);
-    let days = DaysByType::read(&app.inventory, booking).await?.of(held);
+    let by_type = DaysByType::read(&app.inventory, booking).await?;
+    let days = by_type.of(places(booking).filter(|place| place.holder(booking) == holder));
     let seller = Seller::of(&app, &event).await;
     let mut views = tickets::transferred_tickets(&app, booking, &layout, holder);
     views.sort_by_key(|view| view.place != first);

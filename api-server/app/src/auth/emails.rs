@@ -219,7 +219,8 @@ pub fn send_taken_back(app: &App, to: String, event: &str) {
             "The person who sent you a ticket for {0} has taken it back. Its code no longer works.\n",
             event
         );
-        send_email(&app, to, &t!("Your ticket was taken back: {0}", event), text).await
+        let subject = t!("Your ticket was taken back: {0}", event);
+        send_email(&app, to, &subject, text).await
     }));
 }
 
