@@ -31,8 +31,8 @@ pub(crate) async fn privacy(State(app): State<App>, visitor: Visitor) -> Result<
         h2 { (t!("What we store, and why")) }
         ul {
             li { (t!("For an order: your email address, the name and postal address if you give them, your tickets and payments, and when a ticket was scanned. We need these to fulfil the contract with you.")) }
-            li { (t!("For an account: your name, email address and settings, and a hash of your password.")) }
-            li { (t!("Against fraud and ticket bots: your network address, and how often you ask for seats. This is our legitimate interest.")) }
+            li { (t!("For an account: your name, email address, settings, phone number if you give one, and a hash of your password. For a ticket that you send on: your friend's email address.")) }
+            li { (t!("Against fraud and ticket bots: your unpaid reservations and, for a short time, your network address and a fingerprint of your card. This is our legitimate interest.")) }
         }
         p { (t!("Card numbers go straight to the payment provider. This shop never stores them.")) }
         h2 { (t!("Who receives it")) }
@@ -40,7 +40,7 @@ pub(crate) async fn privacy(State(app): State<App>, visitor: Visitor) -> Result<
         h2 { (t!("Cookies")) }
         p { (t!("This shop's cookies keep you signed in, remember your reservation, your orders and your language, and protect forms. None is used for advertising or tracking.")) }
         h2 { (t!("How long we keep it")) }
-        p { (t!("Until you delete your account or the details of your order, or we no longer need them. Receipts are kept for as long as tax law requires.")) }
+        p { (t!("Until you delete your account or the details of your order. Receipts stay, because tax law requires it, and so do the order's seats and amounts, without your name.")) }
         h2 { (t!("Your rights")) }
         p { (t!("You can see, correct, download and delete your data, object to its use, and complain to a data protection authority.")) }
         p.line {

@@ -80,9 +80,11 @@ async fn account_page(
                         div { button type="submit" { (t!("Send the confirmation link again")) } }
                     }
                 }
-                p.line {
+                form.line method="post" action="/sign-out" {
+                    (template::form_token_field(visitor))
                     a href="/bookings" { (t!("My tickets")) }
                     a href="/forgotten-password?next=%2Faccount" { (t!("Set a new password")) }
+                    button.text type="submit" { (t!("Sign out")) }
                 }
             }
             (download_card("/account/export.json"))

@@ -1,5 +1,7 @@
 //! The reader of a response: their language, and their wish for pages instead of problem documents.
 
+use api_app::app::App;
+use api_app::brand;
 use api_app::http::path::BASE;
 use api_base::i18n::{Language, refusal, t};
 use api_base::problem::MEDIA_TYPE;
@@ -14,12 +16,14 @@ use crate::template;
 
 const PROBLEM_BYTES_MAX: usize = 256 << 10;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub struct Reader {
     /// The language of pages, emails and documents. The API's responses don't depend on it.
     language: Option<Language>,
     /// True if the request is outside the API, and its client accepts HTML.
     wants_page: bool,
+    /// The `Host` header, if the reader wants pages.
+    host: Option<HeaderValue>,
 }
 
 impl Reader {
@@ -30,11 +34,12 @@ impl Reader {
                 .get(header::ACCEPT)
                 .and_then(|value| value.to_str().ok())
                 .is_some_and(|accept| accept.contains("text/html"));
-        Self { language: Language::from_headers(request.headers()), wants_page }
+        let host = wants_page.then(|| request.headers().get(header::HOST).cloned()).flatten();
+        Self { language: Language::from_headers(request.headers()), wants_page, host }
     }
 
     /// Awaits a response in the reader's language. A problem becomes an error page if the reader wants pages.
-    pub async fn serve(self, answering: impl Future<Output = Response>) -> Response {
+    pub async fn serve(self, app: &App, answering: impl Future<Output = Response>) -> Response {
         let response = Language::scope_of_request(self.language, answering).await;
         if !self.wants_page || !is_problem(&response) {
             return response;

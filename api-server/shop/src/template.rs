@@ -152,13 +152,18 @@ impl<'a> Page<'a> {
                 }
             }
         };
-        let document = self.document(Some(visitor), &header, content);
+        let document = self.document(Some(visitor), brand, &header, content);
         visitor.with_csrf_cookie((status, document).into_response())
     }
 
-    fn document(&self, visitor: Option<&Visitor>, header: &Markup, content: &Markup) -> Markup {
-        let (links, plain) = (web::Links::current(), Brand::plain(""));
-        let brand = visitor.map_or(&plain, |visitor| &visitor.brand);
+    fn document(
+        &self,
+        visitor: Option<&Visitor>,
+        brand: &Brand,
+        header: &Markup,
+        content: &Markup,
+    ) -> Markup {
+        let links = web::Links::current();
         let own_icon = brand.organisation.is_none().then(|| links.to("shared/icon.svg"));
         let (next, colours) = (self.next, theme::css(brand));
         html! {
@@ -245,7 +250,6 @@ impl Preview {
 
 fn footer(visitor: Option<&Visitor>, brand: &Brand) -> Markup {
     use api_app::brand::Notice::{Accessibility, Privacy, Withdrawal};
-    let at_host = visitor.and_then(|visitor| visitor.at_host);
     html! {
         footer.foot {
             @if let Some(visitor) = visitor {
@@ -260,7 +264,7 @@ fn footer(visitor: Option<&Visitor>, brand: &Brand) -> Markup {
             }
             @if brand.organisation.is_none() {
                 a href="/reference" { (t!("Developers")) }
-            } @else if at_host.is_none() {
+            } @else if visitor.is_some_and(|visitor| visitor.at_host.is_none()) {
                 a href="/" { (t!("All events")) }
             }
         }
@@ -330,14 +334,14 @@ pub(crate) fn optional_marker() -> Markup {
 
 /// Renders an error page. The visitor is unknown here, so the link in the header must suit both
 /// signed-in and anonymous visitors.
-pub(crate) fn error_page(title: &str, detail: &str) -> Markup {
+pub(crate) fn error_page(brand: &Brand, title: &str, detail: &str) -> Markup {
     let content = html! {
         p { (to_sentence(detail)) }
         p { a.button.main href="/" { (t!("All events")) } }
     };
     let header =
         html! { nav aria-label=(t!("Account")) { a href="/bookings" { (t!("My tickets")) } } };
-    Page::new(title).document(None, &header, &card(title, &content))
+    Page::new(title).document(None, brand, &header, &card(title, &content))
 }
 
 /// Renders a warning for the top of a page.

@@ -4,8 +4,8 @@ use api_app::brand::{Brand, Colour};
 use api_base::query::encode;
 use maud::html;
 
-/// `--sunk` of `rowlock.css`, the darkest ground of a light page.
-const LIGHT_GROUND: Colour = Colour::new([0xef, 0xed, 0xe8]);
+/// As dark as the darkest grounds of a light page in `rowlock.css`: `--sunk`, and those of notices.
+const LIGHT_GROUND: Colour = Colour::new([0xe2, 0xed, 0xe6]);
 /// `--card` and `--paper` of a dark page.
 const DARK_CARD: Colour = Colour::new([0x1e, 0x1d, 0x24]);
 const DARK_PAPER: Colour = Colour::new([0x14, 0x13, 0x18]);

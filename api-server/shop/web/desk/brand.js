@@ -97,6 +97,7 @@ export default async function brandPage({ organisation: id, query }) {
     else reload();
   }
 
+  const address = (slug) => t("Your events are listed at {0}", `${location.host}/o/${slug.trim().toLowerCase() || id}`);
   const text = (label, name, options) => field(label, { name, value: brand[name] ?? "", optional: true, ...options });
   const fields = form(
     { action: t("Save"), guard: true, sticky: true, send },
@@ -108,7 +109,7 @@ export default async function brandPage({ organisation: id, query }) {
     el(
       "section.card.stack",
       el("h2", t("Your page")),
-      text(t("Short name"), "slug", { value: brand.slug ?? slugOf(brand.name), maxlength: 63, autocapitalize: "none", hint: t("Your events are listed at {0}/o/ and this name.", location.host) }),
+      text(t("Short name"), "slug", { value: brand.slug ?? slugOf(brand.name), maxlength: 63, autocapitalize: "none", hint: address(brand.slug ?? slugOf(brand.name)) }),
       text(t("Introduction"), "about", { type: "textarea", rows: 3, maxlength: 500 }),
       text(t("Website"), "website", { type: "url", placeholder: "https://" }),
       el(
@@ -129,7 +130,10 @@ export default async function brandPage({ organisation: id, query }) {
       ),
     ),
   );
-  fields.addEventListener("input", ({ target }) => target.type === "color" && paint());
+  fields.addEventListener("input", ({ target }) => {
+    if (target.type === "color") paint();
+    if (target.name === "slug") document.getElementById(`${target.id}-hint`).textContent = address(target.value);
+  });
   // Messages need the field to be on the page.
   setTimeout(paint);
   darken.hidden = true;

@@ -87,7 +87,7 @@ export default async function newEvent({ me, query }) {
     el(
       "section.card.stack",
       el("h2", t("Prices")),
-      el("div.columns", field(t("Currency"), { as: currency }), amount(t("Booking fee per ticket"), currency.value, { name: "fee", optional: true, hint: t("Included in every price that buyers see.") })),
+      el("div.columns", field(t("Currency"), { as: currency }), amount(t("Booking fee per ticket"), currency.value, { name: "fee", optional: true, hint: t("Added to each price. Buyers see the sum from the start.") })),
       prices,
       currencies(),
     ),
