@@ -56,6 +56,8 @@ async fn confirmed(
     let days = DaysByType::read(&app.inventory, booking).await?.of(places(booking));
     let mut views = ticket_views(app, booking, layout);
     add_friends(app, booking, &mut views).await;
+    // The codes to show at the door come first.
+    views.sort_by_key(|view| view.qr_code.is_none());
     let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
     let actions = |view: &TicketView| ticket_cards::transfer_action(visitor, view, can_send);
     let has_codes = views.iter().any(|view| view.qr_code.is_some());

@@ -7,9 +7,9 @@ use api_app::payment::refunds::pay_owed;
 use api_app::receipts::note_refund;
 use api_app::{access, find, refund_rule};
 use api_base::i18n::t;
-use api_base::money;
 use api_base::places::places;
 use api_base::problem::Problem;
+use api_base::{money, time};
 use api_routes::return_quotes::quote;
 use api_routes::tickets::ticket_views;
 use axum::extract::State;
@@ -128,6 +128,7 @@ async fn question_page(
     let card = html! {
         div.about-ticket {
             p.strong { (event.spec.name) }
+            p { (time::display(event.spec.date_ms, &event.spec.time_zone)) }
             @for place in places(booking).filter(|place| numbers.contains(&place.number)) {
                 p { (place_label(&layout, place.kind)) }
             }
@@ -143,7 +144,10 @@ async fn question_page(
             }
             None => { p { (refund_rule::text(booking, &event)) } }
         }
-        p { (t!("The money goes back the way you paid. Returned tickets stop working, and this can't be undone.")) }
+        p {
+            @if sum.is_none_or(|sum| sum.amount != 0) { (t!("The money goes back the way you paid.")) " " }
+            (t!("Returned tickets stop working, and this can't be undone."))
+        }
         form.stack.tight method="post" action={ "/bookings/" (booking.id) "/return" } {
             (template::form_token_field(visitor))
             (template::nonce_field())

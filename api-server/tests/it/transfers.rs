@@ -137,6 +137,8 @@ async fn guest_sends_a_ticket_whose_new_code_alone_admits_and_returns_one_after_
     phone.check("sent").await;
     phone.click("Back to your tickets").await;
     phone.see("Sent to ben@example.org").await;
+    phone.click("Take the ticket back").await;
+    phone.see("Your friend's code will stop working").await;
     phone.check("tickets-one-sent").await;
 
     phone.click("Return tickets").await;
@@ -173,12 +175,15 @@ async fn accounts_sign_in_show_their_tickets_and_are_deleted_on_their_page() {
     let flow = crate::issuer_sign_in::client_of_new_issuer().await;
     let server = Server::with(|options| {
         options.public_url = format!("http://{}", listener.local_addr().unwrap());
-        options.mailer = Arc::new(NullMailer);
         options.code_flow = Some(flow);
     });
     let order = Order::of(&server, returnable_event(&server).await).await;
     let account = json!({"email": BEN, "password": "correct horse", "firstName": "Ben"});
     assert_eq!(server.post("/auth/register", "", account).await.status, 201);
+    let emails = server.until_emails(1).await;
+    let link = emails[0].split_once("verify-email?token=").unwrap().1;
+    let token = json!({"token": link.split_whitespace().next().unwrap()});
+    assert_eq!(server.post("/auth/verify-email", "", token).await.status, 204);
     assert_eq!(order.send(0, BEN).await.at("/canTakeBack"), false);
     order.take_back(0).await.problem(404, "ticket-not-found");
     settle(&server).await;
