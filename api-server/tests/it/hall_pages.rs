@@ -43,6 +43,13 @@ async fn saved_map(page: &mut Browser) -> Value {
     .await
 }
 
+async fn drag(page: &mut Browser, from: (f64, f64), to: (f64, f64)) {
+    for (kind, (x, y)) in [("mousePressed", from), ("mouseMoved", to), ("mouseReleased", to)] {
+        let event = json!({"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1});
+        page.call("Input.dispatchMouseEvent", event).await;
+    }
+}
+
 async fn resize(page: &mut Browser, width: u32, height: u32) {
     let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
     page.call("Emulation.setDeviceMetricsOverride", size).await;
@@ -77,6 +84,13 @@ async fn hall_is_traced_in_the_whole_window_copied_and_uploaded() {
     page.see("176 seats").await;
     page.check("hall-editor").await;
 
+    // The tables are dragged onto the stalls, which is warned of and undone.
+    drag(&mut page, (385.0, 720.0), (385.0, 420.0)).await;
+    page.see("Seats of “Tables” lie on others.").await;
+    page.click("Save hall").await;
+    page.check("hall-editor-warning").await;
+    page.click("Undo").await;
+
     page.click("Picture").await;
     choose_file(&mut page, ".editor", "plan.png", "image/png", "no picture").await;
     page.see("This picture can't be read.").await;
@@ -109,14 +123,7 @@ async fn hall_is_traced_in_the_whole_window_copied_and_uploaded() {
     page.click("Single seats").await;
     let [left, top, right, bottom] = edges(&mut page, ".editor canvas").await;
     let middle = (top + bottom) / 2.0;
-    for (kind, x, y) in [
-        ("mousePressed", left + 5.0, top + 5.0),
-        ("mouseMoved", right - 5.0, middle - 100.0),
-        ("mouseReleased", right - 5.0, middle - 100.0),
-    ] {
-        let event = json!({"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1});
-        page.call("Input.dispatchMouseEvent", event).await;
-    }
+    drag(&mut page, (left + 5.0, top + 5.0), (right - 5.0, middle - 100.0)).await;
     page.fill("Category", "Front").await;
     page.check("hall-editor-seats").await;
     page.click("Set category").await;

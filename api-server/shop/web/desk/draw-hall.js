@@ -1,7 +1,7 @@
 // Editor for halls, in the whole window: blocks are moved on the map, and changed by their numbers beside it.
 
 import { el, fill, fresh } from "../shared/dom.js";
-import { count } from "../shared/format.js";
+import { count, number } from "../shared/format.js";
 import { follow, sight } from "../shared/gestures.js";
 import { placesWords } from "../shared/hall.js";
 import { SeatMap, inkOn } from "../shared/seat-map.js";
@@ -68,6 +68,7 @@ export function hallEditor(first, source, { closed, save }) {
   const chosen = new Set();
   const panel = el("div.stack");
   const total = el("p.soft", { role: "status" });
+  const legend = el("ul.plain.legend.small", { "aria-label": t("Categories") });
   const notes = el("ul.plain.stack.tight.notice.warn", { "aria-label": t("Things to check") });
   const canvas = el("canvas", { role: "application", tabindex: 0, "aria-label": t("The hall as it is drawn. Arrow keys move the chosen block."), onkeydown: nudge });
   const placesNow = () => placesOf(mapOf(planOf("", drawing, true)));
@@ -199,6 +200,15 @@ export function hallEditor(first, source, { closed, save }) {
     undo.disabled = past.length === 0;
     redo.disabled = future.length === 0;
     total.textContent = placesWords(places.count, areas().reduce((sum, { capacity }) => sum + capacity, 0));
+    const sums = places.categories.map(() => 0);
+    for (const category of places.category) sums[category] += 1;
+    for (const [, category, capacity] of places.areas) sums[category] += capacity;
+    const swatch = (backgroundColor) => {
+      const it = el("i");
+      Object.assign(it.style, { backgroundColor });
+      return it;
+    };
+    fill(legend, places.categories.map(([name, colour], at) => el("li", swatch(colour), el("span", name), el("span.soft.number", number(sums[at])))));
     const problems = problemsOf(drawing.blocks, places);
     notes.hidden = problems.length === 0;
     fill(notes, problems.map(({ block, text }) => el("li", el("button.text", { type: "button", onclick: () => choose(block) }, text))));
@@ -322,7 +332,7 @@ export function hallEditor(first, source, { closed, save }) {
   function add(block) {
     const isTaken = (name) => drawing.blocks.some((it) => it.name.trim() === name);
     let name = block.name;
-    for (let number = 2; isTaken(name); number += 1) name = `${block.name.replace(/ \d+$/, "")} ${number}`;
+    for (let next = 2; isTaken(name); next += 1) name = `${block.name.replace(/ \d+$/, "")} ${next}`;
     const { left, right, bottom } = places.box;
     const added = { ...block, name, x: Math.round((left + right) / 2 / UNIT_MM), y: 0 };
     // The ends of curved or rotated rows reach forward.
@@ -371,7 +381,7 @@ export function hallEditor(first, source, { closed, save }) {
     ),
     el("div.bar", more("rows", t("Balcony")), more("tables", t("Tables")), more("standing", t("Standing")), undo, redo),
     element,
-    el("div.side.stack", tabs, panel, notes, el("div", el("button.text.small", { type: "button", onclick: exportPlan }, t("Save as a pretix plan")))),
+    el("div.side.stack", tabs, panel, notes, legend, el("div", el("button.text.small", { type: "button", onclick: exportPlan }, t("Save as a pretix plan")))),
   );
   showPanel();
   review();

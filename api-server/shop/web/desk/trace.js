@@ -41,7 +41,9 @@ export function tracing(key, hallBox, changed) {
   /** `{ url, x, y, width, opacity }`, where x and y are its middle. */
   let picture = JSON.parse(localStorage.getItem(key) ?? "null");
   let image = null;
+  const file = el("input", { type: "file", accept: "image/*", onchange: take });
   const settings = el("div.stack");
+  const panel = el("div.stack", field(t("Picture to trace"), { as: file, hint: t("A scan or photo of the seating plan. It stays in this browser, and buyers never see it.") }), settings);
   const store = () => (picture ? keep(key, JSON.stringify(picture)) : localStorage.removeItem(key));
 
   function box() {
@@ -54,6 +56,8 @@ export function tracing(key, hallBox, changed) {
   async function show(next) {
     image = next && (await decoded(next.url));
     picture = next;
+    if (!next) file.value = "";
+    complain(file, "");
     store();
     showSettings();
     changed();
@@ -82,7 +86,6 @@ export function tracing(key, hallBox, changed) {
   function showSettings() {
     fill(
       settings,
-      field(t("Picture to trace"), { type: "file", accept: "image/*", onchange: take, hint: t("A scan or photo of the seating plan. It stays in this browser, and buyers never see it.") }),
       image && [
         number(t("Width (m)"), "width", 1_000, { type: "number", min: 1, max: 1_000, step: 0.1, required: true, hint: t("Drag the picture, and change its width until its seats are as far apart as those on the map.") }),
         number(t("Opacity"), "opacity", 0.01, { type: "range", min: 10, max: 100 }),
@@ -95,7 +98,7 @@ export function tracing(key, hallBox, changed) {
   if (picture) show(picture).catch(() => show(null));
   return {
     box,
-    panel: () => settings,
+    panel: () => panel,
     keep: store,
     forget: () => localStorage.removeItem(key),
     move(x, y) {
