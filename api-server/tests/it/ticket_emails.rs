@@ -77,9 +77,10 @@ impl Theatre {
         let mut venue = venue_with_floor();
         venue["seatMapCompanion"]["areas"][0]["capacity"] = json!(200);
         let venue = change(Method::POST, "/venues".into(), venue).await;
-        let event =
-            json!({"organisationId": id, "name": name, "doorsDate": "2099-12-15T18:30:00Z"});
+        let event = json!({"organisationId": id, "name": name});
         let event = server.event_by("organiser", venue.text_at("/id"), event).await;
+        let doors = json!({"doorsDate": "2099-12-15T18:30:00Z"});
+        change(Method::PUT, format!("/events/{event}/times"), doors).await;
         let policy = json!({"hoursBefore": 24});
         change(Method::PUT, format!("/events/{event}/refund-policy"), policy).await;
         let seats = server.seats(&event).await;
@@ -191,7 +192,7 @@ fn draw_from_pdf(file: &str) -> String {
 async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
     let theatre = Theatre::new("The Tempest").await;
     let (server, event) = (&theatre.server, &theatre.event);
-    let paid = theatre.buy(&[1, 2]).await;
+    let paid = theatre.buy(&[0, 1]).await;
     let email = theatre.email(ANN, "Your tickets: The Tempest").await;
     assert_eq!(email.header("From"), "\"Quay Theatre\" <noreply@localhost>");
     assert_eq!(email.header("Reply-To"), "box@quay.example");
@@ -214,7 +215,7 @@ async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
 
     let mut phone = Browser::start(Screen::Phone).await;
     show(&mut phone, &email, 390, "email-tickets").await;
-    phone.see("Row A · Seat 3").await;
+    phone.see("Row A · Seat 2").await;
     let pictures = phone.run("[...document.images].map((it) => it.alt)").await;
     assert_eq!(
         (pictures[0].as_str(), pictures.as_array().unwrap().len()),
@@ -223,12 +224,12 @@ async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
     show(&mut phone, &email, 900, "email-tickets-wide").await;
 
     // An exchange at the desk sends new tickets, and a refund in cash promises no transfer.
-    let exchange = json!({"give": [theatre.seats[2]], "seatIds": [theatre.seats[0]]});
+    let exchange = json!({"give": [theatre.seats[1]], "seatIds": [theatre.seats[2]]});
     done(server.post(&(path_of(&paid) + "/exchange"), "organiser", exchange).await);
     let changed = done(server.get(&path_of(&paid), "ann").await);
     let new = theatre.email(ANN, "Your seats have changed").await;
     show(&mut phone, &new, 390, "email-exchange").await;
-    phone.see("Row A · Seat 1").await;
+    phone.see("Row A · Seat 3").await;
     let sell = async |sale: Value| {
         let held = done(server.post(&format!("/events/{event}/bookings"), "organiser", sale).await);
         let cash =
@@ -253,7 +254,7 @@ async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
     phone.call("Emulation.setDeviceMetricsOverride", window).await;
     phone.open(&format!("{url}/t/{}", token(&email))).await;
     phone.see("1 ticket from your email is no longer valid").await;
-    phone.see("Row A · Seat 2").await;
+    phone.see("Row A · Seat 1 (wheelchair space)").await;
     phone.check("ticket-link").await;
     for (file, path) in [
         ("ticket.pdf", "download"),
