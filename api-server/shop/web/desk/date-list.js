@@ -1,7 +1,5 @@
 // Lists of dates, as times on the clocks of the hall such as 2027-03-27T19:30: from a range of days, or from pasted text.
 
-import { locale } from "../shared/texts.js";
-
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** Longest range, in days. A year that is being typed would otherwise make a list of thousands. */
 const RANGE_DAYS_MAX = 731;
@@ -14,8 +12,9 @@ const DAY_FORMS = [
   new RegExp(`\\b${DAY}\\.? ${MONTH}${YEAR}`),
   new RegExp(`${MONTH} ${DAY}\\b${YEAR}`),
   /\b(?<day>\d{1,2})\.(?<month>\d{1,2})\.(?<year>\d{4}|\d{2}\b)?/,
-  locale === "en-US" ? /\b(?<month>\d{1,2})\/(?<day>\d{1,2})(?:\/(?<year>\d{4}|\d{2}\b))?/ : /\b(?<day>\d{1,2})\/(?<month>\d{1,2})(?:\/(?<year>\d{4}|\d{2}\b))?/,
 ];
+const MONTH_FIRST = /\b(?<month>\d{1,2})\/(?<day>\d{1,2})(?:\/(?<year>\d{4}|\d{2}\b))?/;
+const DAY_FIRST = /\b(?<day>\d{1,2})\/(?<month>\d{1,2})(?:\/(?<year>\d{4}|\d{2}\b))?/;
 const TIME = /^\D*(\d{1,2})(?:[:.](\d{2})(?::00)?)? ?(am|pm|uhr)?\D*$/;
 
 const two = (number) => String(number).padStart(2, "0");
@@ -34,9 +33,9 @@ export function inRange(from, until, weekdays, time) {
 }
 
 /** Reads one date. Without a time it gets `usualTime`, and without a year the first on which it is `from` or later. */
-export function readDate(line, usualTime, from) {
+export function readDate(line, usualTime, from, isMonthFirst = false) {
   const text = line.toLowerCase().replace(/\s+/g, " ");
-  const found = DAY_FORMS.map((form) => form.exec(text)).find(Boolean);
+  const found = [...DAY_FORMS, isMonthFirst ? MONTH_FIRST : DAY_FIRST].map((form) => form.exec(text)).find(Boolean);
   if (!found) return null;
   const { day, name, year, month = MONTHS.findIndex((it) => it.split("|").includes(name)) + 1 } = found.groups;
   const inYear = (year) => `${year}-${two(month)}-${two(day)}`;

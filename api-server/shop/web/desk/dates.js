@@ -53,6 +53,9 @@ function addForm(event, all) {
   const today = local(Date.now(), zone).slice(0, 10);
   const first = [dayAfter(local(all.at(-1).date, zone).slice(0, 10)), today].sort().at(-1);
   const taken = new Set(all.filter(({ status }) => status !== "CANCELLED").map(({ date }) => local(date, zone)));
+  const thisMonth = `${[ownDay, today].sort().at(-1).slice(0, 8)}01`;
+  // Browsers all over the world are set to American English, so the hall decides how 05/04 is read.
+  const isMonthFirst = locale === "en-US" && zone.startsWith("America/");
   const isDraft = event.status === "DRAFT";
   const removed = new Set();
   const preview = el("ul.plain.new-dates", { "aria-label": t("New dates") });
@@ -64,7 +67,7 @@ function addForm(event, all) {
   function wanted() {
     const { from, until, time, list } = Object.fromEntries(new FormData(fields));
     const lines = list.split(/[\n;]/).map((line) => line.trim()).filter(Boolean);
-    const pasted = lines.map((line) => readDate(line, time, [ownDay, today].sort().at(-1).slice(0, 8) + "01"));
+    const pasted = lines.map((line) => readDate(line, time, thisMonth, isMonthFirst));
     const ranged = inRange(from, until, new FormData(fields).getAll("weekday").map(Number), time);
     const named = [...new Set([...ranged, ...pasted.filter(Boolean)])].filter((date) => !removed.has(date)).sort();
     const fresh = named.filter((date) => !taken.has(date) && date > local(Date.now(), zone));
