@@ -152,7 +152,7 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.click("Choose from a list").await;
     page.click("Seat 1,").await;
     page.click("Move to another date").await;
-    page.click("Fri 3 Apr").await;
+    page.click("Fri, Apr 3").await;
     page.see("Reserve the same seats").await;
     page.check("move").await;
     page.click("Reserve the same seats").await;
@@ -161,7 +161,7 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     let before = server.emails().len();
     page.click("Move the tickets").await;
     page.see("moved from BKG-").await;
-    page.see("3 Apr 2099").await;
+    page.see("Apr 3, 2099").await;
     page.check("moved").await;
     let available = async |at: usize| server.get(&format!("/events/{}", dates[at]), "alice").await;
     assert!(
@@ -188,6 +188,23 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.see("the new ones go to alice@example.com").await;
     let email = until_email(server, "Your seats have changed").await;
     assert_eq!(email.all("application/pdf").len(), 1);
+}
+
+/// The seat is sold on one of the other dates.
+async fn hold_back_a_seat_on_all_dates(server: &Server, page: &mut Browser, event: &str) {
+    let seat = json!({"seatIds": [server.seats(event).await[4]], "reason": "Camera"});
+    assert_eq!(
+        server.post(&format!("/events/{event}/block-seats"), "admin", seat).await.status,
+        204
+    );
+    page.run(&format!("location.hash = '#/events/{event}/dates'")).await;
+    page.click("Apply settings to all dates").await;
+    page.click("Seats that are held back").await;
+    page.check("apply-settings").await;
+    page.click("Apply to 11 dates").await;
+    page.see("1 of 11 failed").await;
+    page.check("date-failed").await;
+    page.click("Close").await;
 }
 
 async fn add_guests_and_write_to_all(page: &mut Browser, event: &str) {
@@ -232,7 +249,7 @@ async fn find_the_run_in_the_shop(server: &Server, url: &str) {
     page.draw().await;
     page.run("new Promise((done) => document.readyState === 'complete' ? done() : addEventListener('load', done))").await;
     page.run("window.stayed = true; document.querySelector('[name=q]').focus()").await;
-    page.type_keys("temp").await;
+    page.call("Input.insertText", json!({"text": "temp"})).await;
     page.see("1 event").await;
     let found = "[window.stayed, location.search, document.querySelectorAll('.show').length]";
     assert_eq!(page.run(found).await, json!([true, "?q=temp", 1]));
@@ -268,6 +285,7 @@ async fn theatre_puts_twelve_dates_on_sale_in_at_most_forty_entries() {
     }
     paste_dates_and_change_all(&server, &mut page, &dates).await;
     move_a_visitor(&server, &mut page, &dates).await;
+    hold_back_a_seat_on_all_dates(&server, &mut page, &dates[0]).await;
     add_guests_and_write_to_all(&mut page, &dates[0]).await;
     find_the_run_in_the_shop(&server, &url).await;
     page.open(&format!("{url}/")).await;

@@ -11,10 +11,16 @@ const BATCH = 8;
 const RESULTS = {
   CREATED: [t("Added"), "good"],
   EXISTS: [t("Already there"), ""],
+  PUBLISHED: [t("Published"), "good"],
   APPLIED: [t("Done"), "good"],
   SKIPPED: [t("Skipped"), ""],
   FAILED: [t("Failed"), "danger"],
 };
+
+function reasonOf(problem) {
+  if (problem.code === "seat-taken") return t("Some of the seats are sold or reserved on this date.");
+  return (problem instanceof Error ? problem : new api.Problem(problem.status, problem)).message;
+}
 
 /** Returns all dates of the event's run, or only its own. */
 export const datesOf = async (event) => (await api.get(`/events/${event.id}/dates`)).dates;
@@ -40,13 +46,14 @@ export async function withResults(title, dates, timeZone, send) {
       batch.forEach((row, index) => {
         const { result, problem } = results[index];
         row.result = result;
-        show(row, problem && (problem instanceof Error ? problem : new api.Problem(problem.status, problem)).message);
+        show(row, problem && reasonOf(problem));
       });
     }
     const left = failed();
     summary.textContent = left.length > 0 ? t("{0} of {1} failed. Trying again does nothing twice.", left.length, rows.length) : t("Done for {0}.", count(rows.length, "date"));
     fill(foot, el(left.length > 0 ? "button" : "button.main", { type: "button", onclick: () => close() }, t("Close")), left.length > 0 && doing(t("Try again"), () => (work = run(left, close)), "main"));
     foot.lastChild.focus();
+    left[0]?.shown.scrollIntoView({ block: "nearest" });
   }
   let work;
   await dialog(title, (close) => {
@@ -63,6 +70,13 @@ export const forEachDate = (title, dates, timeZone, act) =>
   withResults(title, dates, timeZone, (batch) =>
     Promise.all(batch.map((date) => act(date).then((result) => ({ result: result === "SKIPPED" ? result : "APPLIED" }), (problem) => ({ result: "FAILED", problem })))),
   );
+
+/** Copies these parts of the event to other dates, and shows the results. */
+export const applyParts = (title, event, others, parts) =>
+  withResults(title, others, event.timeZone, async (batch) => {
+    const { dates } = await api.post(`/events/${event.id}/dates/apply`, { parts, eventIds: batch.map(({ id }) => id) });
+    return batch.map(({ id }) => dates.find(({ eventId }) => eventId === id));
+  });
 
 /**
  * The choice to apply a change to the other dates that are to come. `element` is null if there are none. `box()` makes
@@ -81,11 +95,7 @@ export async function allDates(event) {
     box,
     /** Copies these parts of the event, which is saved already, to the other dates. */
     async apply(parts) {
-      if (!isOn() || parts.length === 0) return;
-      await withResults(t("Saved. Now the other dates"), others, event.timeZone, async (batch) => {
-        const { dates } = await api.post(`/events/${event.id}/dates/apply`, { parts, eventIds: batch.map(({ id }) => id) });
-        return batch.map(({ id }) => dates.find(({ eventId }) => eventId === id));
-      });
+      if (isOn() && parts.length > 0) await applyParts(t("Saved. Now the other dates"), event, others, parts);
     },
   };
 }

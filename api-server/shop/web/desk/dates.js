@@ -4,24 +4,36 @@ import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { count, local, moment, when } from "../shared/format.js";
 import { locale, t } from "../shared/texts.js";
-import { ask, badge, dialog, doing, field, form, say } from "../shared/ui.js";
-import { datesOf, forEachDate, isToCome, withResults } from "./all-dates.js";
+import { ask, dialog, doing, field, form, say } from "../shared/ui.js";
+import { applyParts, datesOf, forEachDate, isToCome, withResults } from "./all-dates.js";
 import { dayAfter, inRange, readDate, weekday } from "./date-list.js";
 import { eventBadge, eventHead, fullness, reload } from "./parts.js";
 
 /** Limit of the dates of a run, set by the server. */
 const DATES_MAX = 500;
 const A_MONDAY = "2024-01-01";
+/** The settings that other dates can take over, with their parts in the API. */
+const SETTINGS = [
+  [t("Name, description and poster"), "details"],
+  [t("Doors, end and times of sale"), "times saleStart"],
+  [t("Prices and ticket types"), "prices ticketTypes capacities"],
+  [t("Fees and taxes"), "fees taxes"],
+  [t("Returns, limits and other rules"), "refundPolicy transfers limits risk waitlist"],
+  [t("Codes and presales"), "promotions channels"],
+  [t("Seats that are held back"), "blocked"],
+  [t("Waiting room"), "waitingRoom"],
+];
 
 export default async function dates({ event: id, me }) {
   const event = await api.get(`/events/${id}`);
   const all = await datesOf(event);
   const drafts = all.filter((date) => date.status === "DRAFT" && isToCome(date));
+  const others = all.filter((date) => date.id !== id && isToCome(date));
   const row = (date) =>
     el(
       "a.row.date",
-      { href: `#/events/${date.id}` },
-      el("span.line", el("strong", when(date.date, event.timeZone)), eventBadge(date.status), all.length > 1 && date.id === id && badge(t("This date"))),
+      { href: `#/events/${date.id}`, "aria-current": all.length > 1 && date.id === id && "true" },
+      el("span.line", el("strong", when(date.date, event.timeZone)), eventBadge(date.status)),
       date.places && fullness(date.places),
     );
   const publish = doing(t("Publish {0}", count(drafts.length, "draft")), async () => {
@@ -41,7 +53,12 @@ export default async function dates({ event: id, me }) {
         "section.stack",
         el("div.line.apart", el("h2", count(all.length, "date")), all.length > 1 && drafts.length > 0 && publish),
         el("div.card.flush.rows", all.map(row)),
-        el("div.line", all.length > 1 && el("a.button", { href: `#/reports?run=${event.runId}` }, t("Report on all dates")), doing(t("Copy as a new event"), () => copy(event))),
+        el(
+          "div.line",
+          others.length > 0 && doing(t("Apply settings to all dates"), () => apply(event, others)),
+          all.length > 1 && el("a.button", { href: `#/reports?run=${event.runId}` }, t("Report on all dates")),
+          doing(t("Copy as a new event"), () => copy(event)),
+        ),
       ),
     ),
   );
@@ -103,13 +120,14 @@ function addForm(event, all) {
         const dates = [...own, ...fresh.map((date) => moment(date, zone))].map((date) => ({ date })).sort((a, b) => Date.parse(a.date) - Date.parse(b.date));
         await withResults(t("Adding dates"), dates, zone, async (batch) => {
           const added = await api.post(`/events/${event.id}/dates`, { dates: batch.map(({ date }) => date), publish: Boolean(publish), moveSaleStart: Boolean(moveSaleStart) });
-          return batch.map(({ date }) => added.dates.find((it) => Date.parse(it.date) === Date.parse(date)));
+          const results = batch.map(({ date }) => added.dates.find((it) => Date.parse(it.date) === Date.parse(date)));
+          return results.map((it) => (it.eventId === event.id && it.result === "EXISTS" ? { result: "PUBLISHED" } : it));
         });
         reload();
       },
     },
     el(
-      "div.columns.thirds",
+      "div.range",
       field(t("First day"), { type: "date", name: "from", value: first }),
       field(t("Last day"), { type: "date", name: "until", autofocus: true }),
       field(t("Begins"), { type: "time", name: "time", value: ownTime, required: true }),
@@ -128,6 +146,21 @@ function addForm(event, all) {
   fields.addEventListener("input", show);
   show();
   return fields;
+}
+
+async function apply(event, others) {
+  const send = (close) => (_, fields) => {
+    const parts = new FormData(fields).getAll("parts").flatMap((names) => names.split(" "));
+    if (parts.length === 0) throw new api.Problem(0, { detail: t("Choose at least one.") });
+    close(parts);
+  };
+  const choice = ([words, value]) => el("label.check", el("input", { type: "checkbox", name: "parts", value }), words);
+  const parts = await dialog(t("Apply settings to all dates"), (close) =>
+    form({ action: t("Apply to {0}", count(others.length, "date")), cancel: () => close(null), send: send(close) }, el("fieldset", el("legend", t("Take from {0}:", when(event.date, event.timeZone))), SETTINGS.map(choice))),
+  );
+  if (!parts) return;
+  await applyParts(t("Apply settings to all dates"), event, others, parts);
+  reload();
 }
 
 async function copy(event) {
