@@ -93,7 +93,7 @@ async fn answer(wrapped: Arc<Wrapped>, request: Request) -> Result<Response, Inf
         let caught = AssertUnwindSafe(check_and_route(&wrapped, request)).catch_unwind().await;
         caught.unwrap_or_else(panic_response)
     });
-    let mut response = exchange.run(pin!(reader.serve(routed))).await;
+    let mut response = exchange.run(pin!(reader.serve(&wrapped.app, routed))).await;
     // Browsers hide a response without these headers from scripts, so refusals need them too.
     if has_cors {
         cors::allow(response.headers_mut());

@@ -45,7 +45,7 @@ impl Reader {
             return response;
         }
         // Boxed, so that it does not enlarge the future of every request.
-        Box::pin(problem_as_page(response, self.language.unwrap_or_default())).await
+        Box::pin(problem_as_page(app, response, self)).await
     }
 }
 
@@ -54,8 +54,17 @@ fn is_problem(response: &Response) -> bool {
     kind.is_some_and(|kind| kind.as_bytes() == MEDIA_TYPE.as_bytes())
 }
 
-async fn problem_as_page(response: Response, language: Language) -> Response {
+async fn problem_as_page(app: &App, response: Response, reader: Reader) -> Response {
     let (mut parts, body) = response.into_parts();
+    let language = reader.language.unwrap_or_default();
+    // A request that was refused for the load must not cause reads.
+    let is_shed =
+        [StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE].contains(&parts.status);
+    let organisation = match reader.host.as_ref().and_then(|host| host.to_str().ok()) {
+        Some(host) if !is_shed => brand::organisation_at_host(app, host).await,
+        _ => None,
+    };
+    let brand = app.brand(organisation).await;
     let read = axum::body::to_bytes(body, PROBLEM_BYTES_MAX).await.unwrap_or_default();
     let problem: Value = serde_json::from_slice(&read).unwrap_or_default();
     let member = |name: &str| problem.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
@@ -63,6 +72,7 @@ async fn problem_as_page(response: Response, language: Language) -> Response {
     let page = language.sync_scope(|| {
         if parts.status == StatusCode::NOT_FOUND {
             return template::error_page(
+                &brand,
                 t!("Page not found"),
                 t!("The link may be old or incomplete."),
             );
@@ -71,7 +81,7 @@ async fn problem_as_page(response: Response, language: Language) -> Response {
             code.map_or_else(|| member("detail"), |code| refusal(*code, &member("detail")));
         let title =
             if language == Language::English { member("title") } else { t!("Sorry").to_owned() };
-        template::error_page(&title, &detail)
+        template::error_page(&brand, &title, &detail)
     });
     let kind = HeaderValue::from_static("text/html; charset=utf-8");
     parts.headers.insert(header::CONTENT_TYPE, kind);

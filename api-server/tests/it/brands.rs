@@ -249,6 +249,9 @@ async fn own_host_name_shows_only_its_organisation() {
         assert!(text.contains(r#"canonical" href="https://tickets.quay.example/""#), "{text}");
     }
     assert!(page(&server, HOST, "/sign-in").await.text.contains("· Quay &lt;b&gt;</title>"));
+    let lost = Request::get("/lost").header(header::HOST, HOST).header(header::ACCEPT, "text/html");
+    let lost = server.raw(lost.body(Body::empty()).unwrap()).await.text;
+    assert!(lost.contains("Page not found · Quay"), "{lost}");
     let stranger = page(&server, HOST, &format!("/events/{other}")).await;
     assert_eq!(stranger.headers[header::LOCATION], format!("https://shop.example/events/{other}"));
     assert!(page(&server, "unknown.example", "/").await.text.contains("Hamlet"));
