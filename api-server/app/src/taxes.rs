@@ -1,6 +1,6 @@
 //! The taxes of an event as buyers and organisers need them before a hold: which of them apply.
 
-use api_base::i18n::{decimal, t};
+use api_base::i18n::decimal;
 use api_base::money;
 use rowlock_client::terms::{EventTerms, PriceRules, Tax};
 

@@ -70,7 +70,7 @@ pub(crate) async fn render(
                     @if caller.order.is_some() {
                         input type="hidden" name="proof" value=(buyer::proof(app, visitor, booking));
                     }
-                    section.stack {
+                    section.stack.buyer {
                         (buyer_fields)
                         @if visitor.account.is_none() && booking.state == BookingState::Held {
                             p.small.soft { (t!("You need no account. If you have one: "))
@@ -214,6 +214,8 @@ fn methods(
     let (offered, refused): (Vec<_>, Vec<_>) =
         app.provider.offered_methods().iter().partition(|(method, _)| can_charge(method));
     let price = money::display(booking.total, &booking.currency);
+    let tried = feedback.entered("method");
+    let chosen = offered.iter().position(|(method, _)| tried == Some(*method)).unwrap_or(0);
     let has_list = cards.is_none() && offered.len() > 1;
     html! {
         @if has_list {
@@ -221,7 +223,7 @@ fn methods(
                 legend.unseen { (t!("Pay with")) }
                 @for (index, (method, name)) in offered.iter().enumerate() {
                     label {
-                        input type="radio" name="method" value=(method) required checked[index == 0];
+                        input type="radio" name="method" value=(method) required checked[index == chosen];
                         (translate(name))
                     }
                 }

@@ -1,10 +1,13 @@
 //! The checkout, the waiting room and the waitlist in a real browser, also where things go wrong.
 
+use std::sync::Arc;
+
 use serde_json::json;
 
 use crate::browser::{Browser, Screen};
 use crate::harness::Server;
-use crate::seat_map_page::{concert, server};
+use crate::psp::Psp;
+use crate::seat_map_page::{concert, put, server};
 use crate::waiting_room::{at, guarded};
 use crate::waitlist::sold_out;
 
@@ -12,6 +15,19 @@ const EMAIL: &str = "document.querySelector('[name=email]').value";
 /// True if the message and the button that pays are both on the screen.
 const BESIDE_THE_BUTTON: &str = "[...document.querySelectorAll('#pay #message, #pay button.main')]
   .map((it) => it.getBoundingClientRect()).filter(({ top, bottom }) => top > 0 && bottom < innerHeight).length === 2";
+
+/// Stands in for Stripe's script, and notes the amount that its form was told.
+const STRIPE: &str = "window.Stripe = () => ({
+  elements: ({ amount }) => ({
+    create: () => ({ on: (_, ready) => ready(), mount: () => { window.told = amount; } }),
+    update: ({ amount }) => { window.told = amount; },
+    submit: async () => ({}),
+  }),
+  createPaymentMethod: async () => ({ paymentMethod: { id: 'pm_card_visa' } }),
+})";
+/// The real script is never fetched.
+const LOOPBACK_ONLY: [&str; 2] =
+    ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
 
 async fn seats_in(server: &Server, event: &str, status: &str) -> Vec<String> {
     let listed = server.get(&format!("/events/{event}/seats?status={status}"), "").await;
@@ -27,7 +43,7 @@ async fn reload(page: &mut Browser) {
 async fn guest_changes_seats_types_address_and_card_on_one_page() {
     let server = server();
     let event = concert(&server).await;
-    let mut phone = Browser::start(Screen::Phone).await;
+    let mut phone = Browser::with(Screen::Phone, &LOOPBACK_ONLY).await;
     phone.open(&format!("{}/events/{event}", server.serve().await)).await;
     phone.click("Best seats").await;
     phone.see("$99.00 · 2 tickets").await;
@@ -77,6 +93,23 @@ async fn guest_changes_seats_types_address_and_card_on_one_page() {
     phone.see("Thank you").await;
     phone.see("ann@example.org").await;
     assert_eq!(seats_in(&server, &event, "SOLD").await.len(), 3);
+
+    // The provider's card form follows a change of the total, without being loaded again.
+    let psp = Psp::start().await.unwrap();
+    let server = Server::with_provider(Arc::new(psp.client(true)));
+    let event = server.event().await;
+    let types = json!({"ticketTypes": [{"name": "Adult"}, {"name": "Child", "percent": 50}]});
+    put(&server, &event, "ticket-types", types).await;
+    phone.call("Page.addScriptToEvaluateOnNewDocument", json!({"source": STRIPE})).await;
+    phone.open(&format!("{}/events/{event}?seats=0", server.serve().await)).await;
+    phone.click("Go to checkout").await;
+    phone.see("Pay $80.00").await;
+    phone.fill("Email", "ann@example.org").await;
+    phone.fill("Ticket type for", "Child").await;
+    phone.see("Pay $40.00").await;
+    assert_eq!(phone.run("window.told").await, 4_000);
+    phone.click("Pay $40.00").await;
+    phone.see("Thank you").await;
 }
 
 #[tokio::test]

@@ -151,7 +151,7 @@ async fn shop_shows_prices_with_the_taxes_on_top() {
     let list = page("/").await;
     assert!(list.contains("from CA$23<"), "{list}");
     let event = page(&format!("/events/{}", office.event)).await;
-    assert!(event.contains("Plus taxes: GST 5 % · QST 9.975 %"), "{event}");
+    assert!(event.contains("Prices include GST 5 %, QST 9.975 %."), "{event}");
 }
 
 #[tokio::test]

@@ -49,11 +49,14 @@ function send(action, fields) {
 const total = el("p.unseen", { role: "status" });
 pay.append(total);
 
-document.addEventListener("change", ({ target }) => {
-  if (target.name !== "type") return;
+function sendTypes() {
   const fields = [...new FormData(pay)].filter(([name]) => name === "type" || name === "form_token");
   send(document.getElementById("order").dataset.types, fields);
-});
+}
+
+document.addEventListener("change", ({ target }) => target.name === "type" && sendTypes());
+// The buyer may have chosen before this script arrived.
+if ([...document.querySelectorAll("#order option:checked")].some((option) => !option.defaultSelected)) sendTypes();
 
 // This captures the event, so that it comes before the card form's handler.
 document.addEventListener("submit", (event) => {
