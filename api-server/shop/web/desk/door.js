@@ -29,7 +29,7 @@ export const doorLink = (event) => el("a.button", { href: `/door/#event=${event.
 
 /** The card on an event's overview, for its managers. */
 export async function doorCard(event, me, signal) {
-  const counts = el("div");
+  const counts = el("div.admissions");
   const count = async () => {
     const { sold, admitted, inside } = await api.get(`/events/${event.id}/admissions`);
     fill(counts, figures([[number(admitted), t("came")], [number(inside), t("inside now")], [number(Math.max(sold - admitted, 0)), t("not here yet")]]));

@@ -24,6 +24,7 @@ export function priceTable(event, ticketTypes, changed) {
   const types = ticketTypes.map((type, at) => ({ ...type, id: type.name, savedName: type.name, percent: type.percent ?? "", prices: { ...type.prices }, isFull: at === 0 && type.percent === 100 }));
   const body = el("tbody");
   const shown = (price) => (price === "" ? "" : Number(price).toFixed(decimals(currency)));
+  const tidy = ({ target }) => target.validity.valid && (target.value = shown(target.value));
 
   /** Fills in the amounts of the types that have a percentage. */
   function follow() {
@@ -48,7 +49,7 @@ export function priceTable(event, ticketTypes, changed) {
       type.percent = percent.querySelector("input").value = "";
     };
     const amounts = categories.map((category) =>
-      amount(labelOf(category), currency, { name: isFull ? `prices.${category}` : named(`prices.${category}`), value: shown((isFull ? full : type.prices)[category]), required: true, "data-amount": true, oninput: setAmount(category) }),
+      amount(labelOf(category), currency, { name: isFull ? `prices.${category}` : named(`prices.${category}`), value: shown((isFull ? full : type.prices)[category]), required: true, "data-amount": true, oninput: setAmount(category), onchange: tidy }),
     );
     const cells = amounts.map((it, column) => cell(categories[column], it));
     const noPercent = types.length > 0 && el("td");

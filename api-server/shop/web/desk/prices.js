@@ -57,7 +57,7 @@ export default async function prices({ event: id, me }) {
       const value = part.value();
       if (JSON.stringify(value) === saved.get(part)) continue;
       await part.save(value).catch((problem) => {
-        throw explain(problem, part, [...done]);
+        throw explain(problem, part, value, [...done]);
       });
       saved.set(part, JSON.stringify(value));
       done.add(part);
@@ -79,10 +79,11 @@ export default async function prices({ event: id, me }) {
 }
 
 /** Words a refusal for the page: with the part that it is about, and with those that were saved before it. */
-function explain(problem, part, done) {
+function explain(problem, part, value, done) {
   // The API begins with its own name of the field.
   const hasName = problem.field && problem.message.toLowerCase().startsWith(`${problem.field.toLowerCase()} `);
-  const reason = hasName ? problem.message.slice(problem.field.length + 1) : problem.message;
+  const line = value[/\[(\d+)\]/.exec(problem.field)?.[1]]?.name;
+  const reason = hasName ? [line, problem.message.slice(problem.field.length + 1)].filter(Boolean).join(": ") : problem.message;
   const before = done.length > 0 ? t("Already saved: {0}.", done.map(({ title }) => title).join(", ")) : "";
   problem.message = `${t("Not saved: {0}.", part.title)} ${reason.replace(/^./, (letter) => letter.toUpperCase())} ${before}`.trim();
   // It names the amounts of a ticket type like the full prices.

@@ -92,7 +92,7 @@ function ofCurrency(tables, isNamed) {
     "section.stack",
     el(isNamed ? "h2" : "h2.unseen", currency),
     el(
-      "div.card.stack.tight.totals",
+      "div.card.stack.totals",
       figures([[of(total.sales), t("Sales")], [of(0 - total.refunds), t("Refunds")], total.chargebacks !== 0 && [of(-total.chargebacks), t("Chargebacks")], [of(total.total), t("Total")], [of(total.tax), t("Tax in the total")], [of(total.totalWithoutTax), t("Without tax")]]),
       el("p.soft", tickets.filter(Boolean).join(" · ")),
     ),
