@@ -83,6 +83,8 @@ async fn first_day(screen: Screen) {
     page.check("refund").await;
     page.click("Refund").await;
     page.see("Paid in all €60.00 Left after refunds €0.00").await;
+    // Cash that was handed back is not on its way.
+    page.see("In cash Paid €60.00").await;
     page.check("refunded").await;
 
     let id =
@@ -224,7 +226,7 @@ async fn a_link_signs_in_and_shows_the_page_once() {
     let url = server.serve().await;
     let mut page = Browser::start(Screen::Desktop).await;
     page.open(&format!("{url}/desk/#token={}", server.token("olga", Role::Organiser))).await;
-    page.see("Three steps").await;
+    page.see("A few steps").await;
     let asked =
         "performance.getEntriesByType('resource').filter((it) => it.name.includes('/events?'))";
     assert_eq!(page.run(&format!("{asked}.length")).await, 1);

@@ -66,7 +66,7 @@ export default async function importEvents({ me }) {
       "section.card.stack",
       el("div.columns", field(t("Table of events"), { as: file, hint: t("CSV with one event a line: date, time, name and prices. Excel saves one as “CSV UTF-8”.") }), encodingField()),
       el("div.columns", field(t("Hall"), { as: halls }), field(t("The hall's name in the table"), { name: "hall", optional: true, hint: t("Lines that name another hall are left out.") })),
-      el("div.columns", field(t("Kind"), { name: "category", required: true, maxlength: 255, list: "kinds", placeholder: t("Concert") }), field(t("Currency"), { as: currencyInput() })),
+      el("div.columns", field(t("Category"), { name: "category", value: t("Theatre"), required: true, maxlength: 255, list: "kinds" }), field(t("Currency"), { as: currencyInput() })),
       el(
         "div.columns",
         field(t("Price where the table has none"), { type: "number", inputmode: "decimal", min: 0, step: "any", name: "price", optional: true, "data-problem": "prices" }),

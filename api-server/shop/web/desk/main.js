@@ -1,7 +1,7 @@
 // The frame of the desk: the signed-in user, one search on every page, and the routing of addresses to pages.
 
 import * as api from "../shared/api.js";
-import { el, fill } from "../shared/dom.js";
+import { el, fill, svg } from "../shared/dom.js";
 import * as session from "../shared/session.js";
 import { t } from "../shared/texts.js";
 import { dialog, languages, mayLeave } from "../shared/ui.js";
@@ -47,11 +47,12 @@ const main = el("main.page", { id: "main", tabindex: "-1" });
 const links = el("nav.places", { "aria-label": t("Desk") });
 const account = el("div.account");
 const search = el("input", { type: "search", name: "q", placeholder: t("Name, email or order"), "aria-label": t("Find an order"), autocomplete: "off" });
+const lens = svg("svg", { viewBox: "0 0 20 20", width: 18, height: 18, fill: "none", stroke: "currentColor", "stroke-width": 2, "stroke-linecap": "round", "aria-hidden": "true" }, svg("circle", { cx: 8.5, cy: 8.5, r: 6 }), svg("path", { d: "M13 13l5 5" }));
 const header = el(
   "header.top",
   el("a.brand", { href: "#/" }, el("img", { src: new URL("../shared/icon.svg", import.meta.url).href, alt: "", width: 26, height: 26 }), el("span", "Rowlock")),
   links,
-  el("form.find", { role: "search", onsubmit: find }, search, el("button", { type: "submit" }, t("Find"))),
+  el("form.find", { role: "search", onsubmit: find }, search, el("button.icon", { type: "submit", "aria-label": t("Find") }, lens)),
   account,
 );
 const foot = el("footer.foot.no-print", languages(), el("button.text.leave", { type: "button", onclick: leave }, t("Sign out")));

@@ -63,7 +63,7 @@ export default async function overview({ event: id, me, signal }) {
     eventHead(event, me, "", isOpen && event.status !== "CANCELLED" && el("div.line", manages && doorLink(event), el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets")))),
     event.status === "DRAFT" && !event.pendingCancellation && manages && publishCard(event),
     event.pauseReason && el("div.notice.warn", el("p", el("strong", t("The sale is paused. ")), t("Buyers read: “{0}”", event.pauseReason))),
-    el("div.sides", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event), manages && embedCard(event))),
+    el("div.sides.overview", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event), manages && embedCard(event))),
   );
 }
 

@@ -70,7 +70,7 @@ export default async function prices({ event: id, me }) {
   const fields = form(
     { action: t("Save"), guard: true, sticky: true, send },
     table.element,
-    el("div.columns.halves", el("div.stack.wide", fee.element, tax.element, days.element), el("div.stack.wide", afterSale, limit.element)),
+    el("div.columns.halves", el("div.stack.wide", fee.element, tax.element), el("div.stack.wide", afterSale, limit.element, days.element)),
   );
   // It says where Save goes, so it stays beside the button.
   if (run.element) fields.querySelector(".save-bar [type=submit]").after(run.element);
