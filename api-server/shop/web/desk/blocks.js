@@ -79,7 +79,7 @@ const SHAPES = {
 };
 
 /** Returns the rows of a block, with the position of each seat in the hall. A mark may change a seat, or remove it. */
-function rowsOf(block) {
+function placeRows(block) {
   const angle = (block.turn * Math.PI) / 180;
   const [sin, cos] = [Math.sin(angle), Math.cos(angle)];
   return SHAPES[block.kind](block).map(({ name, table, seats }, row) => ({
@@ -89,15 +89,23 @@ function rowsOf(block) {
       .map(([label, x, y], seat) => {
         const mark = block.marks[`${row}.${seat}`] ?? {};
         const category = mark.category || block.category.trim() || block.name.trim();
-        return { label, x: Math.round(block.x + x * cos - y * sin), y: Math.round(block.y + x * sin + y * cos), ...mark, category, key: `${row}.${seat}` };
+        return { label, x: Math.round(block.x + x * cos - y * sin), y: Math.round(block.y + x * sin + y * cos), ...mark, category, block, row: name, key: `${row}.${seat}` };
       })
       .filter(({ gone }) => !gone),
   }));
 }
 
+/** Rows of each block as it was last seen. While one block of a stadium is dragged, the others need no work. */
+const placed = new WeakMap();
+
+function rowsOf(block) {
+  const state = JSON.stringify({ ...block, given: null });
+  if (placed.get(block)?.state !== state) placed.set(block, { state, rows: placeRows(block) });
+  return placed.get(block).rows;
+}
+
 /** Returns every seat in the order of the plan, with its block and its key there. */
-export const seatsOf = (blocks) =>
-  blocks.flatMap((block) => rowsOf(block).flatMap((row) => row.seats.map((seat) => ({ ...seat, block, row: row.name }))));
+export const seatsOf = (blocks) => blocks.flatMap((block) => rowsOf(block).flatMap((row) => row.seats));
 
 const categoryOf = (block) => block.category.trim() || block.name.trim();
 
