@@ -43,6 +43,7 @@ const FIND: &str = r#"
     return closest(all, words, (it) => squeeze(it.getAttribute("aria-label") ?? it.innerText));
   };
   return {
+    text: () => (root().body ?? root()).innerText,
     sees: (words) => squeeze((scope().body ?? scope()).innerText).includes(words),
     // The middle of the element, once the page is loaded and nothing else covers it.
     middle(words) {
@@ -216,7 +217,7 @@ impl Browser {
             found = self.run(&wait).await;
         }
         if found.is_null() {
-            let text = self.run("document.body.innerText").await;
+            let text = self.run(&format!("{FIND}.text()")).await;
             panic!("{what}: not found in\n{}\n{:?}", text.as_str().unwrap_or(""), self.complaints);
         }
         found

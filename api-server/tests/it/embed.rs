@@ -123,7 +123,7 @@ async fn guest_buys_from_another_website_at_the_first_price_shown() {
             format!("document.querySelector('rowlock-event').setAttribute('event', '{event}')");
         phone.run(&change).await;
         phone.see(words).await;
-        phone.see("Taken").await;
+        phone.see("Full screen").await;
         phone.check(name).await;
     }
 }

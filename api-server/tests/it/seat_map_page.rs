@@ -269,14 +269,14 @@ async fn map_on_a_desktop_has_offers_section_shapes_and_a_list_for_keyboards() {
     // Another section leaves the list open, and the focus where it is.
     page.click("Choose from a list").await;
     page.fill("Section", "西上B").await;
-    page.see("西上B, row 1").await;
+    page.see("西上B, row 4").await;
     assert_eq!(page.run("document.activeElement.tagName").await, "SELECT");
     for (key, text, code) in
         [("Tab", "", 9), ("ArrowDown", "", 40), ("ArrowRight", "", 39), (" ", " ", 32)]
     {
         page.key(key, text, code).await;
     }
-    page.see("西上B, row 2, seat").await;
+    page.see("西上B, row 5, seat").await;
     page.see("$120.00 · 2 tickets").await;
     page.check("seat-list").await;
 }

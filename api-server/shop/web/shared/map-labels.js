@@ -4,10 +4,12 @@
 export const FONT = "system-ui, sans-serif";
 
 /** Distance from the edge of the map to the names of rows that run out of it. */
-const EDGE_PX = 16;
+const EDGE_PX = 14;
 const LINE_PX = 16;
 const OVERVIEW_PX = 84;
 const GAP_PX = 8;
+/** Distances from a small shape at which its price may stand: towards the middle of the hall, or else away from it. */
+const BESIDE_PX = [-18, -24, -30, -36, -42, 18, 26, 34];
 
 export function write(context, text, x, y, size, colour) {
   context.font = `650 ${size}px ${FONT}`;
@@ -44,6 +46,13 @@ function room() {
 
 const isInside = ({ width, height }, [x, y], inset = 0) => x >= inset && x <= width - inset && y >= inset && y <= height - inset;
 
+/** Returns true if a label of this width covers no seat, stage or button, and is wholly on the map. */
+function isClear(map, [x, y], width) {
+  const [wide, high] = [width + map.pitchPx, LINE_PX * 0.8 + map.pitchPx * 0.6];
+  const isOnMap = x > width / 2 && x < map.size.width - width / 2 && y > LINE_PX / 2 && y < map.size.height - map.toolsPx - LINE_PX / 2;
+  return isOnMap && !map.hasStageAt(x, y) && map.seatsIn([x - wide / 2, y - high / 2, wide, high]).length === 0;
+}
+
 /** Names the sections beside their seats. Without room there, a name is left out unless it `mayCover` seats. */
 export function nameSections(map, context, mayCover) {
   const { places, colours } = map;
@@ -54,31 +63,48 @@ export function nameSections(map, context, mayCover) {
     const [right, bottom] = map.onScreen(box.right, box.bottom);
     const [x, y] = [(left + right) / 2, (top + bottom) / 2];
     if (!isInside(map.size, [x, y])) continue;
-    const width = widthOf(context, name, 12) + 6;
-    const away = map.pitchPx / 2 + LINE_PX * 0.7;
-    const [wide, high] = [width + map.pitchPx, LINE_PX + map.pitchPx * 0.6];
-    const isClear = ([x, y]) => x > width / 2 && x < map.size.width - width / 2 && !map.hasStageAt(x, y) && map.seatsIn([x - wide / 2, y - high / 2, wide, high]).length === 0;
-    const beside = [[x, top - away], [x, bottom + away], [left - away - width / 2, y], [right + away + width / 2, y]];
-    const at = beside.find((point) => isClear(point) && claim(...point, width, LINE_PX));
-    if (at) write(context, name, ...at, 12, colours.soft);
-    else if (mayCover && claim(x, y, width + 6, LINE_PX + 4)) pill(context, name, x, y, 12, colours.card, colours.ink);
+    const width = widthOf(context, name, 11) + 6;
+    const away = map.pitchPx / 2 + LINE_PX * 0.6;
+    const beside = [[x, bottom + away], [x, top - away], [left - away - width / 2, y], [right + away + width / 2, y]];
+    const at = beside.find((point) => isClear(map, point, width) && claim(...point, width, LINE_PX));
+    if (at) write(context, name, ...at, 11, colours.soft);
+    else if (mayCover && claim(x, y, width + 8, LINE_PX + 4)) pill(context, name, x, y, 12, colours.card, colours.ink);
   }
 }
 
-/** Labels sections that are drawn as shapes: with name and price where both fit, else with the price if there is room. */
+/** Labels the shapes of sections: with name and price if both fit. Else the price goes inside, beside or on top. */
 export function labelShapes(map, context, shapes) {
+  const { box, colours } = map;
   const claim = room();
+  const middle = map.onScreen((box.left + box.right) / 2, (box.top + box.bottom) / 2);
   for (const { section, outline, look } of shapes) {
     const [x, y] = map.onScreen(outline.x, outline.y);
     if (!isInside(map.size, [x, y])) continue;
-    const { name, box } = section;
-    const [wide, high] = [box.right - box.left, box.bottom - box.top].map((length) => length * map.view.scale + map.pitchPx);
-    const width = Math.max(widthOf(context, name, 11), widthOf(context, look.price, 11));
-    if (width + 4 <= wide && high >= 30 && claim(x, y, width, 28)) {
-      write(context, name, x, y - 7, 11, look.ink);
+    const fits = (width, height, angle) =>
+      [[-1, -1], [1, -1], [-1, 1], [1, 1]].every(([across, down]) => {
+        const [along, beside] = [(across * width) / 2, (down * height) / 2];
+        return outline.covers(...map.at(x + along * Math.cos(angle) - beside * Math.sin(angle), y + along * Math.sin(angle) + beside * Math.cos(angle)));
+      });
+    const width = widthOf(context, look.price, 10);
+    // Text that is turned never stands on its head.
+    const turns = [0, outline.angle, outline.angle + Math.PI / 2].map((angle) => Math.atan(Math.tan(angle)));
+    const angle = turns.find((angle) => fits(width - 2, 6, angle));
+    if (fits(Math.max(widthOf(context, section.name, 11), width * 1.1), 22, 0)) {
+      write(context, section.name, x, y - 6, 11, look.ink);
       write(context, look.price, x, y + 7, 11, look.ink);
-    } else if (look.isOpen && claim(x, y, widthOf(context, look.price, 10) + 10, 18)) {
-      pill(context, look.price, x, y, 10, map.colours.card, map.colours.ink);
+    } else if (!look.isOpen) continue;
+    else if (angle !== undefined) {
+      context.save();
+      context.translate(x, y);
+      context.rotate(angle);
+      write(context, look.price, 0, 0, 10, look.ink);
+      context.restore();
+    } else {
+      const far = Math.hypot(x - middle[0], y - middle[1]) || 1;
+      const beside = BESIDE_PX.map((away) => [x + ((x - middle[0]) / far) * away, y + ((y - middle[1]) / far) * away]);
+      const at = beside.find((point) => isClear(map, point, width + 2));
+      if (at && claim(...at, width + 10, 20)) write(context, look.price, ...at, 10, colours.ink);
+      else if (!at && claim(x, y, width + 10, 18)) pill(context, look.price, x, y, 10, colours.card, colours.ink);
     }
   }
 }
@@ -114,16 +140,25 @@ export function nameRows(map, context, inView) {
     return seat === next ? [x[seat] - pitch, y[seat]] : [x[seat] - (x[next] - x[seat]) * step, y[seat] - (y[next] - y[seat]) * step];
   };
   const claim = room();
-  for (const row of rows) {
+  const exits = new Map([...rows].map((row) => [row, exitsOf(map, row)[0]]));
+  const isLeft = (exit) => exit?.[0] <= EDGE_PX + 1;
+  // A strip along the left edge keeps the names apart from the seats that run under them.
+  const hasStrip = [...exits.values()].some(isLeft);
+  if (hasStrip) {
+    context.fillStyle = colours.card;
+    context.fillRect(0, 0, 2 * EDGE_PX, size.height);
+    context.fillStyle = colours.line;
+    context.fillRect(2 * EDGE_PX, 0, 1, size.height);
+  }
+  for (const [row, exit] of exits) {
     const { label, from, to } = row;
     const ends = [beyond(from, Math.min(from + 1, to - 1)), beyond(to - 1, Math.max(to - 2, from))];
     const end = ends.find((at) => isInside(size, map.onScreen(...at), GAP_PX) && places.nearest(...at, pitch * 0.6, () => true) < 0);
-    const [exit] = exitsOf(map, row);
     const width = widthOf(context, label, 12) + 6;
-    if (exit && (!end || exit[0] <= EDGE_PX + 1)) {
-      const left = Math.min(Math.max(exit[0], width / 2 + 4), size.width - width / 2 - 4);
-      if (claim(left, exit[1], width, LINE_PX)) pill(context, label, left, exit[1], 12, colours.ink, colours.card);
-    } else if (end && claim(...map.onScreen(...end), width - 4, 10)) write(context, label, ...map.onScreen(...end), Math.min(12, map.pitchPx * 0.75), colours.soft);
+    if (exit && (!end || isLeft(exit))) {
+      const left = Math.min(Math.max(exit[0], width / 2 + 2), size.width - width / 2 - 2);
+      if (claim(left, exit[1], width, LINE_PX)) pill(context, label, left, exit[1], 13, colours.card, colours.ink);
+    } else if (end && claim(...map.onScreen(...end), width - 4, 10)) write(context, label, ...map.onScreen(...end), Math.min(12, map.pitchPx * 0.8), colours.soft);
   }
 }
 

@@ -6,6 +6,9 @@ const ROW_GAP = 3.5;
 /** Number of recent blocks that a row may continue: rows that an aisle divides come in turns. */
 const OPEN_BLOCKS = 6;
 
+/** A context without a transformation, to test points with. */
+const PLAIN = document.createElement("canvas").getContext("2d");
+
 const middleOf = ({ from, to }) => (from + to - 1) >> 1;
 
 /** Returns the seats between two seats of a row that give it its shape: none, if it is straight. */
@@ -51,7 +54,8 @@ function edgeOf(places, rows) {
 
 /**
  * Returns the `path` through the outer seats of a section, and the point for its label. Filled, and stroked as wide as
- * a seat, the path covers the section.
+ * a seat, the path covers the section. `covers(x, y)` tells if a point is inside, and `angle` is the direction
+ * of its middle row.
  */
 export function outlineOf(places, section) {
   const path = new Path2D();
@@ -65,5 +69,7 @@ export function outlineOf(places, section) {
   }
   const inner = [largest[(largest.length - 1) >> 1], largest[largest.length >> 1]].flatMap(({ from, to }) => [(from + to - 1) >> 1, (from + to) >> 1]);
   const mean = (of) => inner.reduce((sum, seat) => sum + of[seat], 0) / inner.length;
-  return { path, x: mean(places.x), y: mean(places.y) };
+  const { from, to } = largest[largest.length >> 1];
+  const angle = Math.atan2(places.y[to - 1] - places.y[from], places.x[to - 1] - places.x[from]);
+  return { path, angle, covers: (x, y) => PLAIN.isPointInPath(path, x, y), x: mean(places.x), y: mean(places.y) };
 }

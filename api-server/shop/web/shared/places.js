@@ -129,11 +129,11 @@ export class Places {
     return t(seats.length > 1 ? "{0}, row {1}, seats {2}" : "{0}, row {1}, seat {2}", section, label, numbers);
   }
 
-  /** Describes any seats, row by row. */
-  allWords(seats) {
+  /** Describes any seats, row by row. `words` describes those of one row. */
+  allWords(seats, words = (row) => this.words(...row)) {
     const rows = new Map();
     for (const seat of [...seats].sort((one, other) => one - other)) rows.set(this.rowOf[seat], [...(rows.get(this.rowOf[seat]) ?? []), seat]);
-    return [...rows.values()].map((row) => this.words(...row)).join("; ");
+    return [...rows.values()].map(words).join("; ");
   }
 
   marksOf(seat) {

@@ -10,14 +10,14 @@ import { COMPANION, RESTRICTED_VIEW, WHEELCHAIR } from "./places.js";
 
 /** Smallest distance between seats, in pixels, at which one can be chosen by finger, and by mouse. */
 const CHOOSE_PX = 20;
-const CLICK_PX = 9;
+const CLICK_PX = 7;
 /** Distance between seats after a tap from further away has zoomed in, and at the largest zoom. */
 const NEAR_PX = 32;
 const NEAREST_PX = 64;
 /** Largest distance between a finger and the seat that it chooses. */
 const REACH_PX = 22;
 /** Smallest distance between seats at which rows are named. */
-const ROWS_PX = 15;
+const ROWS_PX = 12;
 /** Halls with more seats than this show their sections as shapes, while seats are too small for a mouse. */
 const SHAPES_FROM = 2_000;
 /** Largest number of seats in view that are drawn one by one. */
@@ -28,6 +28,8 @@ const PICTURE_PX_MAX = 2_048;
 const MARGIN_PX = 24;
 /** Distance from the lower edge to the buttons. */
 const TOOLS_PX = 8;
+/** Room for the names of sections below their seats. */
+const NAME_PX = 18;
 /** Smallest legible letters. */
 const LETTER_PX = 11;
 /** Smallest seats that are drawn with their shape. */
@@ -142,7 +144,8 @@ export class SeatMap {
     this.seenView = null;
     // The buttons over the map hide no seats while the whole hall is in view. The margin covers a part of their height.
     const tools = this.canvas.parentElement.querySelector(".tools")?.offsetHeight ?? 0;
-    this.foot = Math.max(0, tools + TOOLS_PX - MARGIN_PX);
+    this.toolsPx = tools + TOOLS_PX;
+    this.foot = Math.max(0, this.toolsPx + (this.places.sections.length > 1 ? NAME_PX : 0) - MARGIN_PX);
     const wasWhole = !before || this.isWhole;
     this.size = { width, height, ratio };
     Object.assign(this.canvas, { width: width * ratio, height: height * ratio });
@@ -320,7 +323,8 @@ export class SeatMap {
   hasStageAt(x, y) {
     const { platform } = this;
     const at = this.at(x, y);
-    return Boolean(platform) && Math.abs(at[0] - platform.x) < platform.width && Math.abs(at[1] - platform.y) < platform.height;
+    const margin = MARGIN_PX / this.view.scale;
+    return Boolean(platform) && Math.abs(at[0] - platform.x) < platform.width / 2 + margin && Math.abs(at[1] - platform.y) < platform.height / 2 + margin / 2;
   }
 
   /** Returns the section whose shape is under a point of the canvas, if shapes are shown. */
@@ -578,8 +582,8 @@ export class SeatMap {
   /** Draws the chosen seats so that they are visible at any zoom. */
   #drawChosen(context) {
     const { places, marked, colours } = this;
-    const radius = places.pitch * 0.46;
-    const least = 7 / this.view.scale;
+    const radius = places.pitch * 0.5;
+    const least = 5.5 / this.view.scale;
     for (const seat of this.chosen) this.#drawOwn(context, seat, Math.max(radius, least));
     if (marked < 0) return;
     context.strokeStyle = colours.ink;
@@ -597,6 +601,7 @@ export class SeatMap {
     context.beginPath();
     context.arc(x, y, radius, 0, TURN);
     context.fill();
+    context.stroke();
     context.beginPath();
     context.moveTo(x - radius * 0.45, y + radius * 0.05);
     context.lineTo(x - radius * 0.1, y + radius * 0.4);

@@ -34,6 +34,12 @@ export function cart(form, { hall, prices, amount, addsUp, quote, remove }) {
     if (asked === query) total.textContent = quotes.get(query) ?? t("about {0}", sum);
   }
 
+  /** Names the row and seats first, since a phone cuts the line off. */
+  const brief = (seats) => {
+    const { label, section } = hall.rows[hall.rowOf[seats[0]]];
+    return t("Row {0}: {1} · {2}", label, seats.map((seat) => hall.numbers[seat]).join(", "), section);
+  };
+
   function line(seat) {
     const marks = hall.marksOf(seat);
     const onclick = () => {
@@ -66,7 +72,7 @@ export function cart(form, { hall, prices, amount, addsUp, quote, remove }) {
         return;
       }
       const marks = new Set(seats.flatMap((seat) => hall.marksOf(seat)));
-      const where = [...marks, hall.allWords(seats), ...standing.map(({ area, quantity }) => `${hall.areas[area][0]} × ${quantity}`)];
+      const where = [...marks, hall.allWords(seats, brief), ...standing.map(({ area, quantity }) => `${hall.areas[area][0]} × ${quantity}`)];
       fill(output, el("span.nowrap", total, ` · ${count(categories.length, "ticket")}`), " ", el("span.where", where.filter(Boolean).join("; ")));
       showTotal(categories);
     },

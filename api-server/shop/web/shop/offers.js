@@ -39,7 +39,7 @@ export function offers(picker, { hall, chosen, colourOf, take, wanted, find }) {
     const offer = { row, category: Number(row.dataset.category), seats: null, foundFor: 0, note: el("span.soft") };
     offer.button = el("button.pick", { type: "button", onclick: () => take(offer.seats) });
     if (take) row.querySelector(".left")?.remove();
-    if (take) row.querySelector(".name").after(offer.button, offer.note);
+    if (take) row.querySelector(".number").after(offer.button, offer.note);
     return offer;
   });
   const recolour = () => all.forEach(({ row, category }) => (row.querySelector(".swatch").style.color = colourOf(category)));
