@@ -72,40 +72,53 @@ export function nameSections(map, context, mayCover) {
   }
 }
 
-/** Labels the shapes of sections: with name and price if both fit. Else the price goes inside, beside or on top. */
+/** Writes a section's name and price into its shape, or only the price, turned to fit. Returns false if nothing fits. */
+function labelInside(map, context, { section, outline, look }, [x, y]) {
+  const fits = (width, height, angle) =>
+    [[-1, -1], [1, -1], [-1, 1], [1, 1]].every(([across, down]) => {
+      const [along, beside] = [(across * width) / 2, (down * height) / 2];
+      return outline.covers(...map.at(x + along * Math.cos(angle) - beside * Math.sin(angle), y + along * Math.sin(angle) + beside * Math.cos(angle)));
+    });
+  if (fits(Math.max(widthOf(context, section.name, 11), widthOf(context, look.price, 11)), 22, 0)) {
+    write(context, section.name, x, y - 6, 11, look.ink);
+    write(context, look.price, x, y + 7, 11, look.ink);
+    return true;
+  }
+  if (!look.isOpen) return true;
+  // A long sign, such as NT$, is left to the legend.
+  const digits = look.price.replace(/^\D+|\D+$/g, "");
+  const text = look.price.length - digits.length > 2 ? digits : look.price;
+  // Text that is turned never stands on its head.
+  const turns = [0, outline.angle, outline.angle + Math.PI / 2].map((angle) => Math.atan(Math.tan(angle)));
+  const width = widthOf(context, text, 10);
+  const angle = turns.find((angle) => fits(width - 1, 6, angle));
+  if (angle === undefined) return false;
+  context.save();
+  context.translate(x, y);
+  context.rotate(angle);
+  write(context, text, 0, 0, 10, look.ink);
+  context.restore();
+  return true;
+}
+
+/** Labels the shapes of sections. If most are too small, some of their prices stand beside them, or else on top. */
 export function labelShapes(map, context, shapes) {
   const { box, colours } = map;
+  const inView = shapes.map((shape) => [shape, map.onScreen(shape.outline.x, shape.outline.y)]).filter(([, at]) => isInside(map.size, at));
+  const small = inView.filter(([shape, at]) => !labelInside(map, context, shape, at));
+  if (small.length * 2 <= inView.length) return;
   const claim = room();
   const middle = map.onScreen((box.left + box.right) / 2, (box.top + box.bottom) / 2);
-  for (const { section, outline, look } of shapes) {
-    const [x, y] = map.onScreen(outline.x, outline.y);
-    if (!isInside(map.size, [x, y])) continue;
-    const fits = (width, height, angle) =>
-      [[-1, -1], [1, -1], [-1, 1], [1, 1]].every(([across, down]) => {
-        const [along, beside] = [(across * width) / 2, (down * height) / 2];
-        return outline.covers(...map.at(x + along * Math.cos(angle) - beside * Math.sin(angle), y + along * Math.sin(angle) + beside * Math.cos(angle)));
-      });
+  const labels = small.map(([{ look }, [x, y]]) => {
     const width = widthOf(context, look.price, 10);
-    // Text that is turned never stands on its head.
-    const turns = [0, outline.angle, outline.angle + Math.PI / 2].map((angle) => Math.atan(Math.tan(angle)));
-    const angle = turns.find((angle) => fits(width - 2, 6, angle));
-    if (fits(Math.max(widthOf(context, section.name, 11), width * 1.1), 22, 0)) {
-      write(context, section.name, x, y - 6, 11, look.ink);
-      write(context, look.price, x, y + 7, 11, look.ink);
-    } else if (!look.isOpen) continue;
-    else if (angle !== undefined) {
-      context.save();
-      context.translate(x, y);
-      context.rotate(angle);
-      write(context, look.price, 0, 0, 10, look.ink);
-      context.restore();
-    } else {
-      const far = Math.hypot(x - middle[0], y - middle[1]) || 1;
-      const beside = BESIDE_PX.map((away) => [x + ((x - middle[0]) / far) * away, y + ((y - middle[1]) / far) * away]);
-      const at = beside.find((point) => isClear(map, point, width + 2));
-      if (at && claim(...at, width + 10, 20)) write(context, look.price, ...at, 10, colours.ink);
-      else if (!at && claim(x, y, width + 10, 18)) pill(context, look.price, x, y, 10, colours.card, colours.ink);
-    }
+    const far = Math.hypot(x - middle[0], y - middle[1]) || 1;
+    const points = BESIDE_PX.map((away) => [x + ((x - middle[0]) / far) * away, y + ((y - middle[1]) / far) * away]);
+    return { text: look.price, width, over: [x, y], beside: points.find((point) => isClear(map, point, width + 2)) };
+  });
+  const hasRoom = labels.filter(({ beside }) => beside).length * 2 > labels.length;
+  for (const { text, width, over, beside } of labels) {
+    const at = hasRoom ? beside : over;
+    if (at && claim(...at, width + 12, 22)) pill(context, text, ...at, 10, hasRoom ? "transparent" : colours.card, colours.ink);
   }
 }
 
@@ -136,26 +149,28 @@ export function nameRows(map, context, inView) {
   const rows = new Set();
   for (const seat of places.within(inView)) rows.add(places.rows[places.rowOf[seat]]);
   const beyond = (seat, next) => {
-    const step = pitch / (places.apart(seat, next) || 1);
+    const step = Math.max(pitch, 15 / map.view.scale) / (places.apart(seat, next) || 1);
     return seat === next ? [x[seat] - pitch, y[seat]] : [x[seat] - (x[next] - x[seat]) * step, y[seat] - (y[next] - y[seat]) * step];
   };
   const claim = room();
-  const exits = new Map([...rows].map((row) => [row, exitsOf(map, row)[0]]));
+  const named = [...rows].map((row) => {
+    const { label, from, to } = row;
+    const ends = [beyond(from, Math.min(from + 1, to - 1)), beyond(to - 1, Math.max(to - 2, from))];
+    const end = ends.find((at) => isInside(size, map.onScreen(...at), GAP_PX) && places.nearest(...at, pitch * 0.6, () => true) < 0);
+    return { label, end, exit: exitsOf(map, row)[0] };
+  });
   const isLeft = (exit) => exit?.[0] <= EDGE_PX + 1;
   // A strip along the left edge keeps the names apart from the seats that run under them.
-  const hasStrip = [...exits.values()].some(isLeft);
+  const hasStrip = named.some(({ end, exit }) => !end && isLeft(exit));
   if (hasStrip) {
     context.fillStyle = colours.card;
     context.fillRect(0, 0, 2 * EDGE_PX, size.height);
     context.fillStyle = colours.line;
     context.fillRect(2 * EDGE_PX, 0, 1, size.height);
   }
-  for (const [row, exit] of exits) {
-    const { label, from, to } = row;
-    const ends = [beyond(from, Math.min(from + 1, to - 1)), beyond(to - 1, Math.max(to - 2, from))];
-    const end = ends.find((at) => isInside(size, map.onScreen(...at), GAP_PX) && places.nearest(...at, pitch * 0.6, () => true) < 0);
+  for (const { label, end, exit } of named) {
     const width = widthOf(context, label, 12) + 6;
-    if (exit && (!end || isLeft(exit))) {
+    if (exit && (!end || (hasStrip && isLeft(exit)))) {
       const left = Math.min(Math.max(exit[0], width / 2 + 2), size.width - width / 2 - 2);
       if (claim(left, exit[1], width, LINE_PX)) pill(context, label, left, exit[1], 13, colours.card, colours.ink);
     } else if (end && claim(...map.onScreen(...end), width - 4, 10)) write(context, label, ...map.onScreen(...end), Math.min(12, map.pitchPx * 0.8), colours.soft);
@@ -190,8 +205,9 @@ export function drawOverview(map, context, inView) {
     if (map.outlines.length < 20) context.stroke(outline.path);
   }
   for (const [, , , ...area] of places.areas) context.fillRect(...area);
-  context.fillStyle = colours.ink;
+  context.fillStyle = colours.line;
   if (platform) context.fillRect(platform.x - platform.width / 2, platform.y - platform.height / 2, platform.width, platform.height);
+  context.fillStyle = colours.ink;
   for (const seat of map.chosen) context.fillRect(places.x[seat] - 1.5 / scale, places.y[seat] - 1.5 / scale, 3 / scale, 3 / scale);
   Object.assign(context, { strokeStyle: colours.accent, lineWidth: 2 / scale });
   context.strokeRect(inView.left, inView.top, inView.right - inView.left, inView.bottom - inView.top);
