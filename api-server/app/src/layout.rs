@@ -148,11 +148,6 @@ impl SeatLabel {
         }
     }
 
-    /// Like `display_text`, with the seat's notes, such as a restricted view.
-    pub(crate) fn display_text_with_notes(&self) -> String {
-        t!("row {0}, seat {1}", self.row, self.number_with_notes)
-    }
-
     pub fn of(layout: &Layout, seat: u32) -> Self {
         match layout.place(seat) {
             Some(place) => Self {

@@ -127,7 +127,8 @@ impl Page<'_> {
     }
 
     fn draw_phone(mut self, grid: &Grid) {
-        const CODE: f32 = 172.0;
+        /// Room for the code's quiet zone and the longest texts below it.
+        const BELOW: f32 = 170.0;
         let (ticket, (width, height)) = (self.ticket, PageSize::Phone.size());
         self.fill(self.letterhead.colour, [0.0, height - 6.0, width, 6.0]);
         self.column(20.0, height - 6.0, width - 40.0);
@@ -139,8 +140,9 @@ impl Page<'_> {
         self.write(&ticket.when, (11.0, true), INK, 2);
         self.write(&ticket.doors, (10.0, false), INK, 1);
         self.write(&ticket.location(), (10.0, false), INK, 2);
-        self.draw_code(grid, ((width - CODE) / 2.0, self.y - 16.0), CODE);
-        self.y -= CODE + 30.0;
+        let side = (self.y - BELOW).min(self.measure);
+        self.draw_code(grid, ((width - side) / 2.0, self.y - 16.0), side);
+        self.y -= side + 30.0;
         self.write_place(14.0);
         self.y -= 4.0;
         self.write_numbers();
@@ -196,7 +198,7 @@ impl Page<'_> {
             let apart = |name: &str| format!("\u{2068}{name}\u{2069}");
             let place = t!("Row {0} · Seat {1}", apart(&ticket.row), apart(&ticket.seat));
             // Notes such as "restricted view" make it long, and must not be cut.
-            let size = if place.chars().count() > 36 { size * 0.66 } else { size };
+            let size = if place.chars().count() > 36 { f32::max(size * 0.66, 11.0) } else { size };
             self.write(&place, (size, true), INK, 3);
         }
         self.write(&ticket.ticket_type, (size * 0.7, false), INK, 1);
