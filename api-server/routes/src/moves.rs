@@ -16,7 +16,7 @@ use api_app::app::App;
 use api_app::http::idempotency::Request;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
 use api_app::payment::after_restore;
-use api_app::payment::refunds::pay_owed;
+use api_app::payment::refunds::{SET_AGAINST, pay_owed};
 use api_app::{find, language, receipts};
 use api_base::i18n::t;
 use api_base::money::Amount;
@@ -301,7 +301,7 @@ impl Move<'_> {
         let date = time::display_at_venue(spec.date_ms, &spec.time_zone);
         order.reason = format!("{}, {reference}", t!("Moved to {0}", date));
         let credit = tender.filter(|_| !self.is_separate);
-        order.paid = credit.map(|tender| (tender, format!("set against {reference}")));
+        order.paid = credit.map(|tender| (tender, format!("{SET_AGAINST}{reference}")));
         let old = match Box::pin(self.refund(&self.old, order)).await {
             Ok(old) => old,
             // A request in another language has made the return meanwhile.

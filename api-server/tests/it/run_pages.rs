@@ -1,13 +1,17 @@
 //! A run of dates in a real browser: put on sale at the desk, and found in the shop.
 
 use api_app::tokens::Role;
+use axum::http::Method;
 use image::ImageFormat;
 use serde_json::json;
 
 use crate::brands::{choose_picture, halves};
 use crate::browser::{Browser, Screen};
+use crate::guests::settle;
 use crate::harness::Server;
-use crate::runs::until_email;
+use crate::mime::Part;
+
+const PDF: &str = "application/pdf";
 
 /// Counts what the organiser enters: fields filled, choices and buttons.
 struct Entries<'a> {
@@ -145,7 +149,18 @@ async fn paste_dates_and_change_all(server: &Server, page: &mut Browser, dates: 
     page.see("Stop").await;
 }
 
+/// Sends the emails that are due, and returns those whose subject begins with these words.
+async fn emails(server: &Server, subject: &str) -> Vec<Part> {
+    settle(server).await;
+    let all = server.emails().into_iter().map(|it| Part::parse(&it));
+    all.filter(|it| it.header("Subject").starts_with(subject)).collect()
+}
+
 async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
+    let event = server.get(&format!("/events/{}", dates[0]), "").await;
+    let organisation = format!("/organisations/{}", event.text_at("/organisationId"));
+    let english = Some(json!({"language": "en"}));
+    assert_eq!(server.call(Method::PATCH, &organisation, "admin", "", english).await.status, 200);
     server.add_user("alice").await;
     server.pay(&server.book(&dates[0], "alice").await, "alice").await;
     page.click("Sell").await;
@@ -158,7 +173,6 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.click("Reserve the same seats").await;
     page.see("New tickets €51.00 Returned tickets -€51.00 To pay €0.00").await;
     page.check("move-amounts").await;
-    let before = server.emails().len();
     page.click("Move the tickets").await;
     page.see("moved from BKG-").await;
     page.see("Apr 3, 2099").await;
@@ -168,15 +182,13 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
         available(0).await.at("/availableSeats") == 96
             && available(10).await.at("/availableSeats") == 94
     );
-    for count in before.. {
-        let emails = server.until_emails(count).await;
-        let mut emails = emails.iter().map(|it| crate::mime::Part::parse(it));
-        if emails.any(|it| {
-            !it.all("application/pdf").is_empty() && it.text("text/plain").contains("3 April 2099")
-        }) {
-            break;
-        }
-    }
+    let sent = emails(server, "Your tickets").await;
+    assert!(
+        sent.iter()
+            .any(|it| it.text("text/plain").contains("3 April 2099") && it.all(PDF).len() == 1)
+    );
+    let returned = emails(server, "Your change of date").await;
+    assert!(returned[0].text("text/plain").contains("€51.00"));
 
     page.click("Change seats").await;
     page.click("Choose from a list").await;
@@ -186,8 +198,7 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.see("Current seats").await;
     page.click("Change seats").await;
     page.see("the new ones go to alice@example.com").await;
-    let email = until_email(server, "Your seats have changed").await;
-    assert_eq!(email.all("application/pdf").len(), 1);
+    assert_eq!(emails(server, "Your seats have changed").await[0].all(PDF).len(), 1);
 }
 
 /// The seat is sold on one of the other dates.

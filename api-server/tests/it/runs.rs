@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, venue_with_floor};
-use crate::mime::Part;
 use crate::pages;
 
 /// A Friday. The clocks in Vienna go forward on the Sunday after it.
@@ -588,16 +587,4 @@ async fn p4_move_that_fails_at_any_step_is_completed_or_undone_by_a_repeat() {
         }
     }
     assert!(undone > 0, "no failure came between the sale and the return");
-}
-
-/// Waits for an email whose subject begins with these words.
-pub(crate) async fn until_email(server: &Server, subject: &str) -> Part {
-    for count in 1.. {
-        let emails = server.until_emails(count).await;
-        let mut emails = emails.iter().map(|it| Part::parse(it));
-        if let Some(email) = emails.find(|it| it.header("Subject").starts_with(subject)) {
-            return email;
-        }
-    }
-    unreachable!("waiting for an email has a time limit")
 }

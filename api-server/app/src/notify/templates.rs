@@ -17,6 +17,7 @@ use crate::app::App;
 use crate::auth::{orders, ticket_links};
 use crate::brand::{Brand, Notice};
 use crate::email_body::{self, Block};
+use crate::payment::refunds::SET_AGAINST;
 use crate::receipts::{self, Subject};
 use crate::tickets::{Printer, has_code, is_void};
 use crate::{bill, refund_rule};
@@ -401,7 +402,15 @@ impl<'a> Notification<'a> {
             }
             Trigger::PaidBack { refund } => {
                 let amount = money(refunded_amount(booking, refund));
-                return if is_paid_at_desk(booking, refund) {
+                return if let Some(new) = order_paid_by(booking, refund) {
+                    let intro = t!(
+                        "Your tickets have been moved to another date, and {0} was set against your new order {1}. Its tickets come in a separate email.",
+                        amount,
+                        new
+                    );
+                    let words = self.refund_words(t!("Your change of date for {0}", name), intro);
+                    Words { heading: t!("Your change of date"), ..words }
+                } else if is_paid_at_desk(booking, refund) {
                     let intro = t!("The organiser has refunded {0} to you.", amount);
                     self.refund_words(t!("Your refund for {0} has been paid", name), intro)
                 } else {
@@ -513,6 +522,11 @@ fn codes_note(count: usize, has_pdf: bool) -> String {
         }
     };
     format!("{show} {rest}")
+}
+
+/// Returns the number of the order that a refund was set against, in a move to another date.
+fn order_paid_by(booking: &Booking, refund: u32) -> Option<&str> {
+    booking.extras.refunds.get(usize::try_from(refund).ok()?)?.reference.strip_prefix(SET_AGAINST)
 }
 
 /// Returns true if the organiser pays the refund, perhaps in another way than the booking was paid.

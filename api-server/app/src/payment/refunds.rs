@@ -28,6 +28,9 @@ use crate::app::App;
 /// between its recording and its settlement.
 pub(super) const LOST_REASON: &str = "paid before a restore";
 
+/// Beginning of the reference of a refund that paid for an order on another date. That order's number follows it.
+pub const SET_AGAINST: &str = "set against ";
+
 /// Returns the booking's refunds that go through a payment provider, with their numbers. Refunds at the desk are left
 /// out.
 pub(super) fn provider_refunds(booking: &Booking) -> impl Iterator<Item = (u32, &Refund)> {
