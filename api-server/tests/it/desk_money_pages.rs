@@ -22,12 +22,16 @@ async fn a_theatre_sets_prices_with_one_save_sells_without_fees_and_reads_its_re
     let pounds =
         json!({"name": "The Tempest", "currency": "GBP", "prices": {"Balcony": 24, "Floor": 8}});
     let event = server.event_with(&server.venue().await, pounds).await;
+    let later = json!({"dates": ["2099-12-16T19:00:00Z"]});
+    let added = server.post(&format!("/events/{event}/dates"), "organiser", later).await;
     let mut page = Browser::start(Screen::Desktop).await;
     let token = server.token("organiser", Role::Organiser);
     page.open(&format!("{}/desk/#token={token}", server.serve().await)).await;
     page.see("Shifts").await;
     page.run(&format!("location.hash = '#/events/{event}/prices'")).await;
     set_prices(&mut page, &server, &event).await;
+    let other = format!("/events/{}/terms", added.text_at("/dates/0/eventId"));
+    assert_eq!(server.get(&other, "organiser").await.at("/ticketTypes/1/prices/Balcony"), 16.0);
     sell(&mut page).await;
 
     let seats = server.seats(&event).await;
@@ -74,6 +78,8 @@ async fn set_prices(page: &mut Browser, server: &Server, event: &str) {
     page.check("prices-refused").await;
     page.fill("How much", "1.50").await;
     page.click("Save").await;
+    page.see("Done for 1 date.").await;
+    page.click("Close").await;
     page.see("Saved. It applies to new orders.").await;
     let terms = server.get(&format!("/events/{event}/terms"), "organiser").await;
     assert_eq!(terms.at("/ticketTypes/1/prices"), &json!({"Balcony": 16.0, "Floor": 8.0}));
@@ -137,4 +143,8 @@ async fn read_reports(page: &mut Browser) {
     check_both(page, "report").await;
     page.click("Last year").await;
     page.see("Nothing was sold or refunded in these days.").await;
+    page.fill("Events", "The Tempest (all dates)").await;
+    page.see("The Tempest (all dates) · ").await;
+    page.click("All time").await;
+    page.see("3 tickets sold").await;
 }
