@@ -105,10 +105,8 @@ pub(super) fn convert(file: &[u8], kind: Kind) -> Result<Converted, Problem> {
     let mut decoder = open(file)?;
     let orientation = decoder.orientation().ok();
     let image = DynamicImage::from_decoder(decoder).map_err(damaged)?;
-    // A fast reduction comes first: turning, and the better filter, take memory in proportion to their input.
-    let side = 2 * if kind == Kind::Poster { PAGE.0 } else { LOGO.0 };
-    let is_large = image.width().max(image.height()) > side + side / 2;
-    let mut image = if is_large { image.thumbnail(side, side) } else { image };
+    // Turning makes a copy, so the picture is made smaller first.
+    let mut image = shrink(image, PAGE);
     if let Some(orientation) = orientation {
         image.apply_orientation(orientation);
     }
@@ -120,7 +118,7 @@ pub(super) fn convert(file: &[u8], kind: Kind) -> Result<Converted, Problem> {
 }
 
 fn poster(image: DynamicImage) -> Result<Converted, ImageError> {
-    let image = flatten(shrink(image, PAGE), WHITE);
+    let image = flatten(image, WHITE);
     let (full, width, height) = (jpeg(&image, 85)?, image.width(), image.height());
     let fits_card = width <= CARD.0 && height <= CARD.1;
     let small = if fits_card { full.clone() } else { jpeg(&shrink(image, CARD), 85)? };
@@ -149,7 +147,11 @@ fn shrink(image: DynamicImage, (width, height): (u32, u32)) -> DynamicImage {
     if image.width() <= width && image.height() <= height {
         return image;
     }
-    image.resize(width, height, FilterType::CatmullRom)
+    // Averaging is fast and needs no buffer, but leaves jagged edges unless it at least halves the picture.
+    if image.width() >= 2 * width || image.height() >= 2 * height {
+        return image.thumbnail(width, height);
+    }
+    image.resize(width, height, FilterType::Triangle)
 }
 
 /// Returns the picture in 8-bit RGB, on `ground` where it was transparent.
