@@ -53,6 +53,17 @@ const THEATRE_ZONE: &str = "Europe/London";
 const THEATRE_SEATS: u32 = 320;
 /// The play runs from Thursday to Saturday for so many weeks.
 const RUN_WEEKS: i64 = 4;
+/// Name, category and description.
+const PLAY: [&str; 3] = [
+    "The Tempest",
+    "theatre",
+    "A shipwreck, an island and a magician's last spell: Shakespeare's late play, in an invented production.",
+];
+/// The theatre's other events, by their days after the play's first.
+const ONE_NIGHT: [(i64, [&str; 3]); 2] = [
+    (10, ["Harbour Lights", "concert", "An invented evening of jazz standards."]),
+    (24, ["Songs of the Sea", "concert", "An invented concert of shanties and ballads."]),
+];
 
 #[derive(Debug)]
 pub struct Sample {
@@ -124,7 +135,7 @@ fn drafts(now: Timestamp) -> anyhow::Result<Sample> {
     let mut events = hall_events(&hall, now, now_ms)?;
     events.extend(games(&stadium, now, now_ms)?);
     let theatre = theatre()?;
-    events.extend(play(&theatre, now, now_ms)?);
+    events.extend(season(&theatre, now, now_ms)?);
     Ok(Sample { venues: vec![hall, stadium, theatre], events })
 }
 
@@ -143,32 +154,29 @@ fn theatre() -> anyhow::Result<VenueDraft> {
     Ok(theatre)
 }
 
-/// The dates of an invented production, from the first Thursday that is more than ten days away.
-fn play(theatre: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
+/// The theatre's season, from the first Thursday that is more than ten days away.
+fn season(theatre: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
     let zone = TimeZone::get(THEATRE_ZONE).context("find the theatre's time zone")?;
     let start = now.checked_add(SignedDuration::from_hours(10 * 24)).context("move the play")?;
     let first = zone.to_datetime(start).date().nth_weekday(1, Weekday::Thursday)?;
     let prices = rule("base=32,step=-7")?.prices(&theatre.map.categories, "GBP");
     let prices = prices.map_err(|error| anyhow!(error))?;
-    let days = (0..RUN_WEEKS).flat_map(|week| 7 * week..7 * week + 3);
-    let date = |(number, days): (usize, i64)| {
+    let run = (0..RUN_WEEKS).flat_map(|week| 7 * week..7 * week + 3).map(|days| (days, PLAY));
+    let date = |(number, (days, [name, category, description])): (usize, (i64, [&str; 3]))| {
         let day = first.checked_add(jiff::Span::new().try_days(days)?)?;
         let begins = zone.to_timestamp(day.to_datetime(Time::constant(19, 30, 0, 0)))?;
         let spec = EventSpec {
-            name: "The Tempest".to_owned(),
-            description:
-                "A shipwreck, an island and a magician's last spell: Shakespeare's late play, \
-                          in an invented production. Two and a half hours, with an interval."
-                    .to_owned(),
-            category: "theatre".to_owned(),
+            name: name.to_owned(),
+            description: description.to_owned(),
+            category: category.to_owned(),
             currency: "GBP".to_owned(),
             prices: prices.clone(),
             ..spec_at(theatre, begins, now_ms)?
         };
-        let id = event_id("sample plays", "tempest", number, theatre.id);
+        let id = event_id("sample theatre", "season", number, theatre.id);
         anyhow::Ok(EventDraft { id, spec, map_bytes: theatre.map_bytes.clone() })
     };
-    days.enumerate().map(date).collect()
+    run.chain(ONE_NIGHT).enumerate().map(date).collect()
 }
 
 /// Returns an event that is on sale at the venue, without name and prices.
@@ -330,7 +338,7 @@ mod tests {
             let now_ms = now.parse::<Timestamp>().expect("a time").as_millisecond().cast_unsigned();
             assert_eq!(sample.venues[0].doc.capacity, 1_324);
             assert_eq!(sample.venues[1].doc.capacity, 12_851);
-            assert_eq!(sample.events.len(), 49);
+            assert_eq!(sample.events.len(), 51);
             let ahead = sample.events.iter().map(|event| event.spec.date_ms);
             assert!(ahead.min().expect("events") > now_ms + 10 * DAY_MS, "{now}");
             let on_sale = |venue: usize| {
@@ -341,7 +349,7 @@ mod tests {
             assert!(on_sale(0) >= 20, "concerts on sale");
             assert!(on_sale(0) < 34, "concerts to come");
             assert_eq!(on_sale(1), 3, "games on sale");
-            assert_eq!(on_sale(2), 12, "dates of the play");
+            assert_eq!(on_sale(2), 14, "the theatre's events");
         }
     }
 
@@ -351,7 +359,7 @@ mod tests {
             sample(now).events.iter().map(|event| event.id).collect()
         };
         let first = ids("2026-01-01T00:00:00Z");
-        assert_eq!(first.len(), 49);
+        assert_eq!(first.len(), 51);
         assert_eq!(first, ids("2029-06-01T00:00:00Z"));
     }
 

@@ -84,7 +84,7 @@ fn stripe(at: f32, period: f32) -> (f32, f32) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Artwork {
     Concert(usize),
-    Game,
+    Game(usize),
     Play,
     Logo,
 }
@@ -93,7 +93,7 @@ impl Artwork {
     pub(super) fn png(self) -> Result<Vec<u8>, png::EncodingError> {
         match self {
             Self::Concert(number) => concert(number),
-            Self::Game => game(),
+            Self::Game(number) => game(number),
             Self::Play => play(),
             Self::Logo => logo(),
         }
@@ -109,7 +109,7 @@ fn concert(number: usize) -> Canvas {
         0 => {
             canvas.paint(first, |x, y| stripe((x - 0.42).hypot(y - 0.62), 0.15).0 - 0.032);
             canvas.disc(second, (1.05, 0.36), 0.25);
-            canvas.disc(third, (0.42, 0.62), 0.115);
+            canvas.disc(third, (0.42, 0.62), 0.08);
         }
         // Organ pipes.
         1 => {
@@ -144,10 +144,12 @@ fn concert(number: usize) -> Canvas {
     canvas
 }
 
-fn game() -> Canvas {
-    let mut canvas = Canvas::new(POSTER, 0x1c_6b_43);
+fn game(number: usize) -> Canvas {
+    let lawns = [(0x1c_6b_43, 0x24_7d_4f), (0x16_2b_52, 0x1e_39_69), (0x7d_20_1c, 0x93_2b_25)];
+    let (lawn, mown) = lawns[number % lawns.len()];
+    let mut canvas = Canvas::new(POSTER, lawn);
     let diamond = |x: f32, y: f32| ((x - 0.75).abs() + (y - 0.55).abs() - 0.33) * 0.707;
-    canvas.paint(0x24_7d_4f, |x, y| stripe(x + y, 0.36).0 - 0.09);
+    canvas.paint(mown, |x, y| stripe(x + y, 0.36).0 - 0.09);
     canvas.paint(0xd0_8c_4f, |x, y| diamond(x, y).abs() - 0.05);
     canvas.paint(0xff_ff_ff, |x, y| diamond(x, y).abs() - 0.005);
     canvas.disc(0xd0_8c_4f, (0.75, 0.55), 0.06);

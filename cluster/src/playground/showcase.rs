@@ -71,7 +71,7 @@ async fn add_posters(api: &Api, sample: &mut Sample) -> anyhow::Result<()> {
     let mut by_name = BTreeMap::new();
     for event in &sample.events {
         let artwork = match event.spec.category.as_str() {
-            "sports" => Artwork::Game,
+            "sports" => Artwork::Game(by_name.len()),
             "theatre" => Artwork::Play,
             _ => Artwork::Concert(by_name.len() % CONCERT_POSTERS),
         };
