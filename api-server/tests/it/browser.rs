@@ -281,12 +281,6 @@ impl Browser {
         self.session = session;
     }
 
-    /// Moves the mouse to a place on the screen.
-    pub(crate) async fn point(&mut self, x: f64, y: f64) {
-        let event = json!({"type": "mouseMoved", "x": x, "y": y});
-        self.call("Input.dispatchMouseEvent", event).await;
-    }
-
     /// Goes from one control to the next until the focus is on the one with these words.
     pub(crate) async fn tab_to(&mut self, words: &str) {
         const STOPS_MAX: usize = 100;

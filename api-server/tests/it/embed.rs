@@ -94,14 +94,14 @@ async fn guest_buys_from_another_website_at_the_first_price_shown() {
     put(&server, &small, "fees", json!({"fees": [{"name": "Order", "perBooking": 2}]})).await;
     phone.open(&format!("{site}/{small}")).await;
     phone.click("Best seats").await;
-    phone.see("$162.00 · 2 tickets").await;
-    phone.click("Go to checkout").await;
-    phone.see("Pay $162.00").await;
-    phone.run("history.back()").await;
-    phone.see("$162.00 · 2 tickets").await;
-    phone.click("FLOOR, row B, seats 1, 2").await;
+    phone.see("$502.00 · 2 tickets").await;
     phone.click("Go to checkout").await;
     phone.see("Pay $502.00").await;
+    phone.run("history.back()").await;
+    phone.see("$502.00 · 2 tickets").await;
+    phone.click("BALCONY, row A, seats 1, 2").await;
+    phone.click("Go to checkout").await;
+    phone.see("Pay $162.00").await;
     assert_eq!(taken_seats(&server, &small).await, 2);
 
     let venue = server.venue().await;
