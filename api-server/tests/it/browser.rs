@@ -22,6 +22,8 @@ const LEFT: &str = "left";
 const START_TIME_MAX: Duration = Duration::from_secs(600);
 /// Variable that names a folder for pictures of the pages, if somebody wants to look at them.
 const PICTURES: &str = "ROWLOCK_PICTURES";
+/// Variable that asks for each picture on the other screen, too.
+const BOTH_SCREENS: &str = "ROWLOCK_BOTH_SCREENS";
 const AXE: &str = include_str!("../fixtures/axe-core/axe.min.js");
 
 /// Finds elements as people do: by words that can be seen or heard, in the embed and in the open dialog if there is one.
@@ -354,13 +356,30 @@ impl Browser {
 
     async fn picture(&mut self, name: &str) {
         let Some(folder) = std::env::var_os(PICTURES).map(std::path::PathBuf::from) else { return };
+        std::fs::create_dir_all(&folder).unwrap();
+        self.pictures += 1;
+        let file = format!("{:?}-{:02}-{name}", self.screen, self.pictures).to_lowercase();
+        self.save_screen(&folder.join(format!("{file}.png"))).await;
+        if std::env::var_os(BOTH_SCREENS).is_some() {
+            let other = if self.screen == Screen::Phone { Screen::Desktop } else { Screen::Phone };
+            self.resize_to(other).await;
+            self.save_screen(&folder.join(format!("{file}-on-{other:?}.png").to_lowercase())).await;
+            self.resize_to(self.screen).await;
+        }
+    }
+
+    async fn resize_to(&mut self, screen: Screen) {
+        let ((width, height), phone) = (screen.size(), self.screen == Screen::Phone);
+        let size =
+            json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": phone});
+        self.call("Emulation.setDeviceMetricsOverride", size).await;
+        self.draw().await;
+    }
+
+    async fn save_screen(&mut self, file: &std::path::Path) {
         let taken =
             self.call("Page.captureScreenshot", json!({"captureBeyondViewport": false})).await;
-        let png = STANDARD.decode(taken["data"].as_str().unwrap()).unwrap();
-        self.pictures += 1;
-        let file = format!("{:?}-{:02}-{name}.png", self.screen, self.pictures);
-        std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(folder.join(file.to_lowercase()), png).unwrap();
+        std::fs::write(file, STANDARD.decode(taken["data"].as_str().unwrap()).unwrap()).unwrap();
     }
 }
 

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::browser::{Browser, Screen};
 use crate::harness::Server;
 use crate::psp::Psp;
-use crate::seat_map_page::{concert, put, server};
+use crate::seat_map_page::{concert, put, server, until};
 use crate::waiting_room::{at, guarded};
 use crate::waitlist::sold_out;
 
@@ -80,8 +80,8 @@ async fn guest_changes_seats_types_address_and_card_on_one_page() {
     phone.click("Test card: declined").await;
     phone.click("Pay $").await;
     phone.see("Your card was declined and you haven't been charged.").await;
+    until(&mut phone, BESIDE_THE_BUTTON).await;
     phone.check("declined").await;
-    assert_eq!(phone.run(BESIDE_THE_BUTTON).await, true);
     phone.fill("Email", "ann@example.org").await;
     phone.click("Test card: needs 3-D Secure").await;
     phone.click("Pay $").await;

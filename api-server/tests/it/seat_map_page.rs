@@ -25,7 +25,7 @@ pub(crate) async fn register(page: &mut Browser, url: &str, path: &str) {
 
 /// Waits until the page is loaded and `script` returns true: before its style sheets have come, things are in other
 /// places. Where scripts are switched off, a page can't wait by itself.
-async fn until(page: &mut Browser, script: &str) {
+pub(crate) async fn until(page: &mut Browser, script: &str) {
     let is_so = format!("document.readyState === 'complete' && ({script})");
     let looking = async {
         while page.run(&is_so).await != true {
