@@ -91,7 +91,6 @@ fn days_of(period: &str, weekday: u64) -> Option<(u64, u64)> {
     const SUNDAY: u64 = 6;
     match period {
         "today" => Some((0, 0)),
-        "tomorrow" => Some((1, 1)),
         "weekend" => Some((FRIDAY.saturating_sub(weekday), SUNDAY - weekday)),
         "week" => Some((0, 6)),
         _ => None,
@@ -110,7 +109,7 @@ async fn with_period(app: &App, visitor: &Visitor, query: &Query) -> Result<Quer
     let today = now_ms.saturating_add_signed(ahead_ms) / DAY_MS;
     // The first of January 1970 was a Thursday.
     let Some((first, last)) = days_of(period, (today + 3) % 7) else {
-        return Err(Problem::field("when", "must be today, tomorrow, weekend or week"));
+        return Err(Problem::field("when", "must be today, weekend or week"));
     };
     let day = |ahead: u64| time::day((today + ahead) * DAY_MS, "");
     let query = Query::parse(&query.with("date_to", &day(last)))?;
@@ -174,7 +173,6 @@ fn period_links(home: &str, query: &Query) -> Markup {
     let periods = [
         ("", t!("Any date")),
         ("today", t!("Today")),
-        ("tomorrow", t!("Tomorrow")),
         ("weekend", t!("This weekend")),
         ("week", t!("Next 7 days")),
     ];

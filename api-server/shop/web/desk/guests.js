@@ -42,6 +42,8 @@ function cartOf(where, quantity) {
   return kind === "area" ? { areas: [{ areaId: rest[0], quantity }] } : { bestAvailable: { quantity, categories: [rest.join(" ")] } };
 }
 
+const reasonOf = ({ code, body, message }) => (code === "not-enough-seats" ? t("Only {0} available.", body.available) : message);
+
 /** Adds many guests. Each line leaves the field once it is done, so the rest can be sent again. */
 function pastedList(event, where, done) {
   const fields = form(
@@ -59,7 +61,7 @@ function pastedList(event, where, done) {
         }
         say(t("{0} added.", count(all - failed.length, "guest")));
         await done();
-        if (failed.length > 0) complain(elements.list, t("These were not added. {0}: {1}", failed[0].line, failed[0].problem.message));
+        if (failed.length > 0) complain(elements.list, t("These were not added. {0}: {1}", failed[0].line, reasonOf(failed[0].problem)));
       },
     },
     field(t("Guests, one on each line"), { type: "textarea", name: "list", required: true, rows: 6, placeholder: "Anna Ek, anna@example.org, 2", hint: t("Name, and if you like an email address and the number of tickets.") }),
@@ -109,7 +111,7 @@ export default async function guests({ event: id, me }) {
     "div.stack.wide",
     eventHead(event, me, "guests"),
     el(
-      "div.sides",
+      "div.sides.even",
       list,
       el("section.card.stack", el("h2", t("New guest")), add, pastedList(id, where, async () => show(await guestsOf(id))), el("p.small.soft", t("For particular seats, choose them under "), el("a", { href: `#/events/${id}/sell` }, t("Sell")), t(" and take “Guest” instead of a payment."))),
     ),
