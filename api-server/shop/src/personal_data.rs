@@ -83,7 +83,7 @@ async fn account_page(
                 form.line method="post" action="/sign-out" {
                     (template::form_token_field(visitor))
                     a href="/bookings" { (t!("My tickets")) }
-                    a href="/forgotten-password?next=%2Faccount" { (t!("Set a new password")) }
+                    a href="/forgotten-password?next=/account" { (t!("Set a new password")) }
                     button.text type="submit" { (t!("Sign out")) }
                 }
             }
@@ -100,7 +100,7 @@ async fn account_page(
                 @if can_delete {
                     div { button.danger type="submit" { (t!("Delete my account")) } }
                 } @else {
-                    div { a.button href="/sign-in?next=%2Faccount" { (t!("Sign in again to delete it")) } }
+                    div { a.button href="/sign-in?next=/account" { (t!("Sign in again to delete it")) } }
                 }
             }
         }
