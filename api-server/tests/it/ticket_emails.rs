@@ -251,10 +251,13 @@ async fn ticket_email_shows_in_a_browser_and_its_attached_codes_are_admitted() {
     // The first email's link needs no password, and has lost the ticket that was exchanged.
     let url = server.serve().await;
     let window = json!({"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": true});
-    phone.call("Emulation.setDeviceMetricsOverride", window).await;
+    let wide = json!({"width": 1280, "height": 860, "deviceScaleFactor": 1, "mobile": false});
+    phone.call("Emulation.setDeviceMetricsOverride", wide).await;
     phone.open(&format!("{url}/t/{}", token(&email))).await;
     phone.see("1 ticket from your email is no longer valid").await;
     phone.see("Row A · Seat 1 (wheelchair space)").await;
+    phone.check("ticket-link-wide").await;
+    phone.call("Emulation.setDeviceMetricsOverride", window).await;
     phone.check("ticket-link").await;
     for (file, path) in [
         ("ticket.pdf", "download"),
