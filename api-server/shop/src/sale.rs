@@ -215,9 +215,6 @@ impl Sale {
                             summary { (t!("Do you have an access code?")) }
                             (access_code_field(&selection.code))
                         }
-                        @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() {
-                            noscript { button.text type="submit" name="account" value="1" { (t!("Sign in first")) } }
-                        }
                     }
                     // Without scripts, the list of sections has nothing to submit.
                     div.bar hidden[!has_choice] {
@@ -225,6 +222,9 @@ impl Sale {
                         button.main type="submit" {
                             @if needs_account { (t!("Sign in to reserve")) } @else { (t!("Go to checkout")) }
                         }
+                    }
+                    @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() {
+                        noscript { button.text type="submit" name="account" value="1" { (t!("Sign in first")) } }
                     }
                 }
             }
