@@ -190,7 +190,7 @@ fn pages_contain_no_untranslated_text() {
         let code = lines.join("\n");
         let mut rest = code.as_str();
         while let Some(at) = rest.find('"') {
-            let before = rest[..at].trim_end();
+            let before = code[..code.len() - rest.len() + at].trim_end();
             let Some((text, after)) = parse_literal(&rest[at + 1..]) else { break };
             let is_translated =
                 before.ends_with("t!(") || is_plural(before) || before.ends_with("reason =");
