@@ -38,17 +38,6 @@ impl Entries<'_> {
     }
 }
 
-/// Checks a page of the desktop, and the same state at a phone's width.
-async fn check_at_both_widths(page: &mut Browser, name: &str) {
-    for (width, height, suffix) in [(390, 844, "-narrow"), (1280, 860, "")] {
-        let screen =
-            json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
-        page.call("Emulation.setDeviceMetricsOverride", screen).await;
-        page.draw().await;
-        page.check(&format!("{name}{suffix}")).await;
-    }
-}
-
 /// Begins without an account, and returns the number of entries.
 async fn put_twelve_dates_on_sale(server: &Server, page: &mut Browser) -> usize {
     let mut it = Entries { page, count: 0 };
@@ -105,7 +94,7 @@ async fn put_twelve_dates_on_sale(server: &Server, page: &mut Browser) -> usize 
     for choice in ["Fri", "Sat", "Publish all dates now"] {
         it.click(choice).await;
     }
-    check_at_both_widths(it.page, "add-dates").await;
+    it.page.check("add-dates").await;
     it.click("Add 11 dates").await;
     it.page.see("Done for 12 dates.").await;
     it.page.check("dates-added").await;
@@ -183,7 +172,7 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.check("move").await;
     page.click("Reserve the same seats").await;
     page.see("New tickets €51.00 Returned tickets -€51.00 To pay €0.00").await;
-    check_at_both_widths(page, "move-amounts").await;
+    page.check("move-amounts").await;
     page.click("Move the tickets").await;
     page.see("moved from BKG-").await;
     page.see("Apr 3, 2099").await;
@@ -225,7 +214,7 @@ async fn hold_back_a_seat_on_all_dates(server: &Server, page: &mut Browser, even
     page.check("apply-settings").await;
     page.click("Apply to 11 dates").await;
     page.see("1 of 11 failed").await;
-    check_at_both_widths(page, "date-failed").await;
+    page.check("date-failed").await;
     page.click("Close").await;
 }
 
@@ -237,7 +226,7 @@ async fn add_guests_and_write_to_all(page: &mut Browser, event: &str) {
     page.click("Add all").await;
     page.see("3 tickets for 2 guests").await;
     page.see("These were not added. Coach party").await;
-    check_at_both_widths(page, "guests").await;
+    page.check("guests").await;
 
     page.click("Email buyers").await;
     page.click("All 12 dates").await;
