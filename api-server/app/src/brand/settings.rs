@@ -149,6 +149,7 @@ pub async fn change(
         app.set_attributes(owner.0, patch, owner.1).await.map_err(Problem::from)
     };
     let done: Result<(), Problem> = attempt.await;
+    let done = done.map_err(|it| if claimed.is_empty() { it } else { it.after_side_effect() });
     let unused = match &done {
         Ok(()) => replaced,
         // Another request of this organisation may have noted the name in the meantime.
