@@ -110,6 +110,12 @@ impl Target {
         is_running(self.pid, &marks)
     }
 
+    /// Returns true if the process has ended. A wrapper script has no arguments while it executes the real program, so
+    /// a single look would take it for ended.
+    pub fn has_ended(&self) -> bool {
+        !self.is_running() && !is_between(self.pid) && !self.is_running()
+    }
+
     /// Waits until the resources of the process are free. The wait has a limit, because the id of a process that ended
     /// long ago may now belong to a kernel thread.
     pub async fn gone(&self) {
@@ -183,5 +189,21 @@ mod tests {
         let log = dir.path().join("log");
         std::fs::write(&log, "1\n2\n3\n4\n5\n6\n7\n").expect("write");
         assert!(last_lines(&log).ends_with("log:\n3\n4\n5\n6\n7"));
+    }
+
+    #[tokio::test]
+    async fn wrapper_that_executes_its_program_has_not_ended() {
+        let dir = tempfile::tempdir().unwrap();
+        let args = ["-c".to_owned(), "exec sleep 86.25".to_owned()];
+        for _ in 0..20 {
+            let pid = spawn(Path::new("sh"), &args, &dir.path().join("log")).await.unwrap();
+            let target = Target { pid, marks: vec!["86.25".to_owned()] };
+            let mut seemed_ended = false;
+            while !seemed_ended && !arguments(pid).unwrap().starts_with(b"sleep") {
+                seemed_ended = target.has_ended();
+            }
+            target.signal(Signal::SIGKILL).unwrap();
+            assert!(!seemed_ended);
+        }
     }
 }

@@ -155,7 +155,7 @@ async fn start_all(
     for node in &running.nodes {
         let (addr, log) = (node.grpc.clone(), directory.node_log(node.id));
         let target = stop::node_target(directory, node);
-        listening(&addr, || target.is_running(), &log, LISTEN_WAIT).await?;
+        listening(&addr, &target, &log, LISTEN_WAIT).await?;
     }
     if let Some(dir) = &request.restore {
         let restored = restore::begin(&plan.endpoints(), dir, Output::Table).await?;
@@ -175,7 +175,7 @@ async fn start_all(
     for (number, api) in (1..).zip(&running.apis) {
         let target = stop::api_target(api);
         let log = directory.api_log(number);
-        listening(&api.http, || target.is_running(), &log, LISTEN_WAIT).await?;
+        listening(&api.http, &target, &log, LISTEN_WAIT).await?;
         ready(&api.http).await?;
     }
     Ok(())
@@ -241,7 +241,7 @@ async fn spawn_api(
 /// Waits until `addr` takes connections.
 async fn listening(
     addr: &str,
-    is_running: impl Fn() -> bool,
+    target: &process::Target,
     log: &Path,
     wait: Duration,
 ) -> anyhow::Result<()> {
@@ -249,10 +249,14 @@ async fn listening(
     loop {
         let answers = TcpStream::connect(addr).await.is_ok();
         // The answer alone is not enough: it may come from another process at the same port.
-        if answers && is_running() {
+        if answers && target.is_running() {
             return Ok(());
         }
-        anyhow::ensure!(is_running(), "a process ended at once; {}", process::last_lines(log));
+        anyhow::ensure!(
+            !target.has_ended(),
+            "a process ended at once; {}",
+            process::last_lines(log)
+        );
         let late = Instant::now() >= deadline;
         anyhow::ensure!(!late, "{addr} is not served; {}", process::last_lines(log));
         tokio::time::sleep(POLL).await;
@@ -314,6 +318,6 @@ pub async fn restart_node(directory: &Directory, id: u64) -> anyhow::Result<Node
     let node = node.clone();
     state::write(directory, &running)?;
     let target = stop::node_target(directory, &node);
-    listening(&node.grpc, || target.is_running(), &directory.node_log(id), LISTEN_WAIT).await?;
+    listening(&node.grpc, &target, &directory.node_log(id), LISTEN_WAIT).await?;
     Ok(node)
 }
