@@ -296,8 +296,8 @@ impl Group {
         self.evict()
     }
 
-    /// Writes the changes since the last flush, if there are any. Calls `pause` often, and never while it holds a lock
-    /// that apply or the log needs.
+    /// Writes the changes since the last flush, if there are any. Calls `pause` often, and holds only the disk state
+    /// then. Apply needs that lock at a cut and for a snapshot, and the log never does.
     pub(crate) fn write_dirty(&self, pause: &mut dyn FnMut()) -> Result<(), Fault> {
         let mut disk_state = self.disk_state();
         if disk_state.installing {
