@@ -79,6 +79,10 @@ class RowlockEvent extends HTMLElement {
 
   async #load(choice, refusal, signal) {
     const event = (this.getAttribute("event") ?? "").trim();
+    const hadFocus = this.#root.activeElement !== null;
+    // A choice in the old content would be lost. An open dialog is not inert with its parent.
+    this.#root.querySelector("dialog")?.close();
+    this.#root.querySelector(".embed")?.toggleAttribute("inert", true);
     const scripts = import("../shop/choosing.js");
     const [{ language, t }, { el }] = await Promise.all([import("../shared/texts.js"), import("../shared/dom.js")]);
     const token = reservation(event);
@@ -99,7 +103,6 @@ class RowlockEvent extends HTMLElement {
     signal.throwIfAborted();
     content.lang = language;
     this.#root.adoptedStyleSheets = [sheet];
-    const hadFocus = this.#root.activeElement !== null;
     this.#root.replaceChildren(content);
     content.tabIndex = -1;
     if (hadFocus) content.focus({ preventScroll: true });
