@@ -86,7 +86,7 @@ function labelInside(map, context, { section, outline, look }, [x, y]) {
   }
   if (!look.isOpen) return true;
   // A long sign, such as NT$, is left to the legend.
-  const digits = look.price.replace(/^\D+|\D+$/g, "");
+  const digits = look.price.replace(/[^\d.,+]/g, "");
   const text = look.price.length - digits.length > 2 ? digits : look.price;
   // Text that is turned never stands on its head.
   const turns = [0, outline.angle, outline.angle + Math.PI / 2].map((angle) => Math.atan(Math.tan(angle)));

@@ -56,7 +56,7 @@ export function lit(colour) {
 }
 
 /** Returns the text colour that is legible on a colour. */
-export const inkOn = (colour) => (luminance(colour) > 0.3 ? "#000" : "#fff");
+export const inkOn = (colour) => (luminance(colour) > 0.18 ? "#000" : "#fff");
 
 export class SeatMap {
   #outlines = null;
@@ -105,7 +105,7 @@ export class SeatMap {
     if (room < pitch) return;
     const width = isAmong ? room * 1.2 : Math.max((box.right - box.left) * 0.35, pitch * 5);
     const height = isAmong ? room * 0.7 : Math.min(pitch * 1.6, room * 1.6);
-    this.platform = { x, y, width, height };
+    this.platform = { x, y, width, height, isAmong };
     this.#include({ left: x - width / 2, right: x + width / 2, top: y - height, bottom: y + height });
   }
 
@@ -468,7 +468,8 @@ export class SeatMap {
   }
 
   #drawStage(context) {
-    if (!this.platform) return;
+    // Among the seats, a stage can't grow to fit its name.
+    if (!this.platform || (this.platform.isAmong && this.platform.width * this.view.scale < LETTER_PX * 3)) return;
     const { x, y } = this.platform;
     const size = Math.max(Math.min(this.platform.height * 0.55, this.platform.width / 6, 22 / this.view.scale), LETTER_PX / this.view.scale);
     const width = Math.max(this.platform.width, size * (this.stage.length * 0.65 + 1));

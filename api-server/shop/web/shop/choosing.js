@@ -70,15 +70,16 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
   const readsDark = () => luminance(getComputedStyle(picker).getPropertyValue("--card").trim()) < 0.2;
   let isDark = readsDark();
 
-  /** Returns the number of a section's available seats, and the cheapest category among them. */
+  /** Returns the number of a section's available seats, the cheapest category among them, and their highest price. */
   const summary = ({ from, to }) => {
-    let [left, cheapest] = [0, -1];
+    let [left, cheapest, highest] = [0, -1, 0];
     for (let seat = from; seat < to; seat += 1) {
       if (!isShown(seat)) continue;
       left += 1;
+      highest = Math.max(highest, prices[hall.category[seat]]);
       if (cheapest < 0 || prices[hall.category[seat]] < prices[cheapest]) cheapest = hall.category[seat];
     }
-    return { left, cheapest };
+    return { left, cheapest, highest };
   };
   const sectionWords = (section) => {
     const { left, cheapest } = summary(section);
@@ -97,9 +98,9 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
     paint: (look, { gone }) => (look === GONE ? { fill: gone, size: 0.4 } : { fill: colourOf(look), ink: inkOn(colourOf(look)) }),
     areaWords: (area) => [hall.areas[area][0], labels[hall.areas[area][1]]],
     sectionLook(section, { line, soft }) {
-      const { left, cheapest } = summary(section);
+      const { left, cheapest, highest } = summary(section);
       if (left === 0) return { fill: line, ink: soft, price: filter === null ? t("Sold out") : "", isOpen: false };
-      return { fill: colourOf(cheapest), ink: inkOn(colourOf(cheapest)), price: labels[cheapest], isOpen: true };
+      return { fill: colourOf(cheapest), ink: inkOn(colourOf(cheapest)), price: labels[cheapest] + (highest > prices[cheapest] ? "+" : ""), isOpen: true };
     },
   });
 
