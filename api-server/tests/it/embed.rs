@@ -161,6 +161,11 @@ async fn embed_holds_once_and_its_token_never_opens_tickets() {
     let again = submit(&server, &event, &form).await;
     let link = again.at("/next").as_str().unwrap_or(held.text_at("/next"));
     assert_eq!(crate::pages::Browser::new(&server).open(link).await.status, 404);
+
+    let data = buyer.open(&format!("{order}/data")).await;
+    assert_eq!(buyer.submit(&data, &format!("{order}/forget"), "").await.status, 200);
+    let after_deletion = crate::pages::Browser::new(&server).open(held.text_at("/next")).await;
+    assert_eq!(after_deletion.status, 404, "the token works again without a buyer");
 }
 
 #[tokio::test]

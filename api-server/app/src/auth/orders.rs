@@ -13,7 +13,9 @@
 //!   draw.
 //! - Replay its request. That needs the Idempotency-Key, which must be long for guests.
 //!
-//! Correcting an address invalidates the old link, since the link's secret is derived from the address.
+//! Correcting an address invalidates the old link, since the link's secret is derived from the address. The token of a
+//! hold without an address, which a website with the embed knows, ends with the guest's purchase: otherwise deleting
+//! the buyer would make it valid again.
 
 use api_base::places::place_count;
 use api_base::problem::Problem;
@@ -101,6 +103,10 @@ pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, 
         return Ok(None);
     }
     let is_read_only = is_changed_at_desk(&booking);
+    // Only the desk sells to a guest without an address.
+    if email.is_empty() && booking.state.was_paid() && !is_read_only {
+        return Ok(None);
+    }
     Ok(Some(GuestAccess { caller: Caller::of_order(booking.id, booking.user), is_read_only }))
 }
 
