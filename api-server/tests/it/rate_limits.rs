@@ -161,6 +161,20 @@ async fn exhaust_account(server: &Server, path: &str) -> u32 {
 }
 
 #[tokio::test]
+async fn holds_of_the_embed_count_as_a_guests_also_with_a_session() {
+    let server = Server::rate_limited();
+    let event = server.event().await;
+    let session = format!("__Host-rowlock_session={}", server.token_of("alice"));
+    for (cookie, expected) in [("", 59), (session.as_str(), 58)] {
+        let request = Request::post(format!("/events/{event}/embed"))
+            .header(header::COOKIE, cookie)
+            .extension(ConnectInfo("198.51.100.1:80".parse::<SocketAddr>().unwrap()));
+        let reply = server.raw(request.body(Body::empty()).unwrap()).await;
+        assert!((expected..60).contains(&left(&reply, "guest")), "{:?}", reply.headers);
+    }
+}
+
+#[tokio::test]
 async fn client_address_is_used_behind_trusted_proxies() {
     let server = Server::rate_limited();
     let ask = |client: &str| {

@@ -32,6 +32,8 @@ const BUCKETS_MAX: usize = 100_000;
 const SIGNED_WEBHOOK_ROUTE: &str = "/webhooks/stripe";
 /// Route of unsigned webhooks. It is rate-limited, because anybody can use it to trigger a call to the provider.
 const UNSIGNED_WEBHOOK_ROUTE: &str = "/webhooks/paypal";
+/// The embed holds as a guest, also if the request has a session.
+const EMBED_ROUTE: &str = "/events/{eventId}/embed";
 
 /// A named rate limit. Each policy has its own quota and its own buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -155,9 +157,10 @@ impl Policy {
             "/organisations/{organisationId}/invitations" => Some(Self::Mail),
             "/auth/booking-links" | "/find-booking" => Some(Self::Mail),
             // A guest gets a new user id with each hold, so guests are also limited by address.
-            "/bookings" | "/events/{eventId}/hold" | "/bookings/{bookingId}/promotion" => {
-                Some(Self::Guest)
-            }
+            "/bookings"
+            | "/events/{eventId}/hold"
+            | EMBED_ROUTE
+            | "/bookings/{bookingId}/promotion" => Some(Self::Guest),
             _ => None,
         }
     }
@@ -237,7 +240,7 @@ impl Limiter {
         let mut has_account = false;
         let (user, address) = match request.extensions().get::<Credentials>() {
             Some(Credentials::Valid(caller)) => {
-                has_account = caller.order.is_none();
+                has_account = caller.order.is_none() && route != EMBED_ROUTE;
                 (
                     Some((Policy::for_user_on_route(route), Client::User(caller.user))),
                     Policy::Address,
