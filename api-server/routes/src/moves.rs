@@ -23,6 +23,7 @@ use api_base::money::Amount;
 use api_base::places::{are_tickets_withheld, place_count, places};
 use api_base::problem::Problem;
 use api_base::time;
+use api_payments::test_mode::is_test_payment;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -198,6 +199,9 @@ impl Move<'_> {
         let old: &Booking = &self.old;
         if old.state != BookingState::Confirmed || are_tickets_withheld(old) {
             return conflict(ErrorCode::BookingStateConflict, "the booking has no valid tickets");
+        }
+        if is_test_payment(&old.intent) && !self.app.provider.is_test() {
+            return conflict(ErrorCode::TicketVoid, "the tickets were paid in test mode");
         }
         let mut chargebacks = old.extras.money.iter().flat_map(|it| &it.chargebacks);
         if chargebacks.any(|it| it.reversed_ms.is_none()) {

@@ -543,6 +543,17 @@ async fn move_changes_nothing_if_a_ticket_was_used_or_the_hold_has_expired() {
 }
 
 #[tokio::test]
+async fn order_paid_in_test_mode_is_not_moved_to_real_tickets() {
+    let theatre = Theatre::new().await;
+    let (date, order) = (theatre.add("2099-04-03T19:30").await, theatre.order().await);
+    let body = json!({"toBookingId": theatre.hold(&date, &[0, 1]).await});
+    let provider = std::sync::Arc::new(crate::three_d_secure::Live);
+    let live =
+        Theatre { server: Server::over(theatre.server.cluster.clone(), provider), ..theatre };
+    live.move_as("sam", &order, body).await.problem(409, "ticket-void");
+}
+
+#[tokio::test]
 async fn p4_move_that_fails_at_any_step_is_completed_or_undone_by_a_repeat() {
     let mut undone = 0;
     for (calls, is_disturbed) in (0..60).flat_map(|calls| [(calls, false), (calls, true)]) {

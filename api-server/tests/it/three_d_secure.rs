@@ -120,7 +120,7 @@ async fn p6_unauthenticated_payment_is_cancelled_before_seats_are_released() {
 
 /// A provider of real money, which knows every payment.
 #[derive(Debug)]
-struct Live;
+pub(crate) struct Live;
 
 fn never<T: Send + 'static>() -> Answer<'static, T> {
     Box::pin(async { Err(Error::Refused("not here".to_owned())) })
