@@ -357,6 +357,23 @@ async fn friend_hears_of_a_new_date_and_is_forgotten_with_the_buyers() {
 }
 
 #[tokio::test]
+async fn friend_whose_ticket_only_the_organiser_can_refund_is_forgotten_too() {
+    let server = Server::new();
+    let order = Order::of(&server, returnable_event(&server).await).await;
+    assert_eq!(order.send(0, BEN).await.status, 200);
+    let (friend, path) = (order.holder(0).await, order.path() + "/refund");
+    let refund = json!({"places": [0], "reason": "A pillar"});
+    for body in [json!({"reason": "Ill"}), refund.clone()] {
+        order.ask(Method::POST, &path, Some(body)).await.problem(409, "ticket-passed-on");
+    }
+    let refunded = server.post(&path, "organiser", refund).await;
+    assert!(refunded.status.is_success(), "{}", refunded.text);
+    settle(&server).await;
+    personal_data::expire(&server.app, u64::MAX, &mut HashSet::new()).await.unwrap();
+    server.app.inventory.user(friend).await.unwrap_err();
+}
+
+#[tokio::test]
 async fn quote_is_what_the_return_refunds_also_after_the_fees_have_changed() {
     let server = Server::new();
     let order = Order::of(&server, returnable_event(&server).await).await;
