@@ -10,6 +10,7 @@ use crate::browser::{Browser, Screen};
 use crate::guests::settle;
 use crate::harness::Server;
 use crate::mime::Part;
+use crate::seat_map_page::until;
 
 const PDF: &str = "application/pdf";
 
@@ -266,11 +267,12 @@ async fn find_the_run_in_the_shop(server: &Server, url: &str) {
     assert_eq!(page.run(found).await, json!([true, "?q=temp", 1]));
     page.click("The Tempest").await;
     page.click("Fri 3 Apr").await;
-    page.see("3 Apr 2099").await;
+    page.see("Fri 3 Apr 2099").await;
+    page.see("Best seats").await;
+    let shows_current = "((it) => it.left >= 0 && it.right <= innerWidth)\
+                         (document.querySelector('.dates [aria-current]').getBoundingClientRect())";
+    until(&mut page, shows_current).await;
     page.check("choice-of-dates").await;
-    let seen = "{ const it = document.querySelector('.dates [aria-current]').getBoundingClientRect(); \
-                it.left >= 0 && it.right <= innerWidth }";
-    assert_eq!(page.run(seen).await, true, "the row of dates shows the current one");
 }
 
 #[tokio::test(flavor = "multi_thread")]
