@@ -18,6 +18,7 @@ use rowlock_client::plan::{csv, pretix};
 use rowlock_client::types::{EventSpec, OrganisationId};
 use rowlock_client::{Client, Error, key, subject};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::seat_map::flag;
 
 use super::concerts::{self, Terms};
 use super::currency::Currency;
@@ -51,6 +52,8 @@ pub const THEATRE: OrganisationId = OrganisationId(0x5a3c_71d2_9e08_4b6f_a1c4_d7
 const THEATRE_NAME: &str = "Quay Theatre";
 const THEATRE_ZONE: &str = "Europe/London";
 const THEATRE_SEATS: u32 = 320;
+/// Distance of the stage from the upper edge of the theatre's map.
+const THEATRE_STAGE_MM: i32 = 7_700;
 /// The play runs from Thursday to Saturday for so many weeks.
 const RUN_WEEKS: i64 = 4;
 /// Name, category and description.
@@ -148,7 +151,13 @@ fn theatre() -> anyhow::Result<VenueDraft> {
         time_zone: THEATRE_ZONE.to_owned(),
         ..VenueDetails::default()
     };
-    let map = super::hall::draw(THEATRE_SEATS).context("draw the sample theatre")?;
+    let mut map = super::hall::draw(THEATRE_SEATS).context("draw the sample theatre")?;
+    map.focus_mm = Some((i32::try_from(map.width_mm / 2)?, THEATRE_STAGE_MM));
+    let last_row = map.sections.first_mut().and_then(|stalls| stalls.rows.last_mut());
+    if let Some([left, beside_left, .., beside_right, right]) = last_row.map(|it| &mut *it.seats) {
+        (left.flags, right.flags) = (flag::WHEELCHAIR, flag::WHEELCHAIR);
+        (beside_left.flags, beside_right.flags) = (flag::COMPANION, flag::COMPANION);
+    }
     let mut theatre = VenueDraft::new(details, map).context("draw the sample theatre")?;
     theatre.doc.organisation = Some(THEATRE);
     Ok(theatre)

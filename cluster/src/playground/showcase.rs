@@ -1,16 +1,19 @@
-//! The part of the sample that needs an API server: posters, and the brand of the sample's theatre.
+//! The part of the sample that needs an API server: posters, and the brand and terms of the sample's theatre.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, ensure};
+use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
+use jiff::{SignedDuration, Timestamp};
 use reqwest::{Method, RequestBuilder};
 use rowlock_client::Client;
 use serde_json::{Value, json};
 
 use super::Directory;
 use super::artwork::{Artwork, CONCERT_POSTERS};
+use crate::import::draft::EventDraft;
 use crate::import::load::Loaded;
 use crate::import::sample::{self, Sample};
 use crate::token::{self, Role};
@@ -56,15 +59,37 @@ pub async fn load(
     let mut sample = Sample::now()?;
     let is_new = !sample.is_there(client).await;
     sample::found_theatre(client).await?;
-    if let Some(address) = api.filter(|_| is_new) {
-        let token =
-            token::read_key(&directory.token_key())?.sign(Role::Organiser, sample::OWNER)?;
-        let http = crate::socket::http().no_proxy().build()?;
-        let api = Api { http, address: address.to_owned(), token };
-        add_posters(&api, &mut sample).await.context("upload the sample's posters")?;
-        add_brand(&api).await.context("set the sample's brand")?;
+    let Some(address) = api.filter(|_| is_new) else { return sample.load(client, progress).await };
+    let token = token::read_key(&directory.token_key())?.sign(Role::Organiser, sample::OWNER)?;
+    let http = crate::socket::http().no_proxy().build()?;
+    let api = Api { http, address: address.to_owned(), token };
+    add_posters(&api, &mut sample).await.context("upload the sample's posters")?;
+    add_brand(&api).await.context("set the sample's brand")?;
+    let loaded = sample.load(client, progress).await?;
+    let season = sample.events.iter().filter(|it| it.spec.organisation == Some(sample::THEATRE));
+    let terms = try_join_all(season.map(|event| add_terms(&api, event)));
+    terms.await.context("set the sample's terms")?;
+    Ok(loaded)
+}
+
+/// Gives one of the theatre's events what its buyers would expect, so that the shop has all of it to show.
+async fn add_terms(api: &Api, event: &EventDraft) -> anyhow::Result<()> {
+    let begins = Timestamp::from_millisecond(event.spec.date_ms.try_into()?)?;
+    let after = |minutes| begins.checked_add(SignedDuration::from_mins(minutes));
+    let times = json!({"doorsDate": after(-30)?.to_string(), "endDate": after(150)?.to_string()});
+    let concession =
+        json!({"name": "Concession", "condition": "Students and over-65s", "percent": 50});
+    for (part, terms) in [
+        ("times", times),
+        ("ticket-types", json!({"ticketTypes": [{"name": "Adult"}, concession]})),
+        ("fees", json!({"fees": [{"name": "Booking fee", "perPlace": 1.5, "waivedIfFree": true}]})),
+        ("taxes", json!({"taxes": [{"name": "VAT", "percent": 20}]})),
+        ("refund-policy", json!({"hoursBefore": 24})),
+    ] {
+        let path = format!("/events/{}/{part}", event.id);
+        send(api.request(Method::PUT, &path).json(&terms)).await?;
     }
-    sample.load(client, progress).await
+    Ok(())
 }
 
 async fn add_posters(api: &Api, sample: &mut Sample) -> anyhow::Result<()> {
