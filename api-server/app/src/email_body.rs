@@ -154,7 +154,7 @@ fn ticket_card(index: usize, ticket: &PrintedTicket) -> Markup {
     }
 }
 
-/// Renders the page around an email's content. `name` heads it unless there is a logo.
+/// Renders the page around an email's content. `name` heads it unless there is a wide logo.
 fn page(subject: &str, name: &str, brand: &Brand, logo: Option<&Logo>, content: &Markup) -> String {
     let stripe = brand.header_colour.as_ref().unwrap_or(&brand.colour);
     let page = html! {
@@ -174,7 +174,13 @@ fn page(subject: &str, name: &str, brand: &Brand, logo: Option<&Logo>, content: 
                         tr { td style={ "padding:24px;" (FONT) } {
                             @if let Some(logo) = logo {
                                 @let (width, height) = logo.fit(220, 64);
-                                img src={ "cid:" (LOGO_ID) } alt=(name) width=(width) height=(height) style="display:block;margin:0 0 24px;border:0";
+                                // A wide logo has the name in it.
+                                @let is_wide = width > 2 * height;
+                                p style={ "margin:0 0 24px;font-size:18px;font-weight:700;color:" (brand.colour) } {
+                                    img src={ "cid:" (LOGO_ID) } alt=(if is_wide { name } else { "" }) width=(width) height=(height)
+                                        style="margin-right:12px;border:0;vertical-align:middle";
+                                    @if !is_wide { (name) }
+                                }
                             } @else {
                                 p style={ "margin:0 0 20px;font-size:18px;font-weight:700;color:" (brand.colour) } { (name) }
                             }

@@ -69,7 +69,9 @@ impl Seller {
                     @if !self.terms_url.is_empty() {
                         a href=(self.terms_url) target="_blank" rel="noopener noreferrer" { (t!("Terms of sale")) }
                     }
-                    @if !self.email.is_empty() { a href={ "mailto:" (self.email) } { (self.email) } }
+                    @if !self.email.is_empty() {
+                        span { (t!("Questions?")) " " a href={ "mailto:" (self.email) } { (self.email) } }
+                    }
                 }
             }
         }

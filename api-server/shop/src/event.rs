@@ -89,7 +89,7 @@ pub(crate) async fn render(
 }
 
 /// Returns the hall's street and city; only the city if it has no street, or can't be read now.
-async fn address_of(app: &App, event: &Event) -> String {
+pub(crate) async fn address_of(app: &App, event: &Event) -> String {
     let client = app.inventory.from_replicas(STREET_AGE_MAX).with_call_timeout(STREET_TIME_MAX);
     let venue = client.venue(event.spec.venue).await;
     let street = venue.map(|found| found.value.venue.address).unwrap_or_default();
@@ -118,7 +118,7 @@ fn render_hero(visitor: &Visitor, sale: &Sale, address: &str) -> Markup {
                 h1 { (spec.name) }
                 p.when { (time::display_at_venue(spec.date_ms, &spec.time_zone))
                     @if life.doors_before_ms != 0 {
-                        span.soft { " · " span.nowrap { (t!("Doors")) " " (time::display_time(spec.date_ms.saturating_sub(life.doors_before_ms), &spec.time_zone)) } }
+                        " " span.soft.nowrap { (t!("Doors")) " " (time::clock(spec.date_ms.saturating_sub(life.doors_before_ms), &spec.time_zone)) }
                     }
                 }
                 p { (spec.venue_name) span.soft { ", " (address) } }

@@ -255,7 +255,12 @@ async fn result_card(app: &App, hit: &Hit) -> Markup {
     html! {
         a.show href={ "/events/" (id) } {
             @if let Some(poster) = card.image_url.as_deref().and_then(Poster::of) {
-                img.art src=(poster.card()) alt="" loading="lazy" width="720" height="480";
+                // Cutting an upright poster to the card's shape would remove its title.
+                @if poster.size().is_some_and(|(width, height)| 4 * width < 5 * height) {
+                    span.art.upright { @for _ in 0..2 { img src=(poster.card()) alt="" loading="lazy"; } }
+                } @else {
+                    img.art src=(poster.card()) alt="" loading="lazy" width="720" height="480";
+                }
             } @else {
                 span.art data-hue=(hue) { (date_icon(run.map_or(begins_ms, |run| run.first_ms), zone)) }
             }

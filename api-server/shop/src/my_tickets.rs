@@ -101,7 +101,7 @@ fn guest_help(visitor: &Visitor, has_orders: bool) -> Markup {
                 label { (t!("Email")) input type="email" name="email" required autocomplete="email"; }
                 div { button.main[!has_orders] type="submit" { (t!("Send me the links")) } }
             }
-            p { (t!("Have an account? ")) a href="/sign-in?next=/bookings" { (t!("Sign in")) } }
+            p { (t!("Have an account? ")) a href={ "/sign-in?next=" (visitor.in_shop("/bookings")) } { (t!("Sign in")) } }
         }
         @if has_orders {
             form.small.soft method="post" action="/sign-out" {

@@ -64,6 +64,11 @@ async fn confirmed(
     let is_desk = caller.order.is_some() && orders::is_changed_at_desk(order);
     let can_return = are_returns_open(booking, event) && views.iter().any(is_returnable);
     let path = format!("/bookings/{}", booking.id);
+    let address = crate::event::address_of(app, event).await;
+    let (begins_ms, before_ms) = (event.spec.date_ms, event.life.doors_before_ms);
+    // The doors' time is that of the first day, for which a festival's ticket may not be valid.
+    let is_first_day = days.attendances(event).iter().any(|it| it.starts_ms == begins_ms);
+    let doors_ms = (is_first_day && before_ms != 0).then(|| begins_ms.saturating_sub(before_ms));
     Ok(html! {
         div.paid {
             div.stack {
@@ -83,6 +88,11 @@ async fn confirmed(
                 @if has_codes { (ticket_cards::downloads(&path)) }
             }
             div.stack {
+                section.card.stack.tight {
+                    h2 { (t!("Getting there")) }
+                    p { (event.spec.venue_name) ", " (address) }
+                    @if let Some(ms) = doors_ms { p { (t!("Doors")) " " (time::clock(ms, &event.spec.time_zone)) } }
+                }
                 section.card.stack {
                     h2 { (t!("Order {0}", booking.id.reference())) }
                     (order_summary::render_bill(booking, layout, &fees))

@@ -82,7 +82,7 @@ async fn account_page(
                 }
                 form.line method="post" action="/sign-out" {
                     (template::form_token_field(visitor))
-                    a href="/bookings" { (t!("My tickets")) }
+                    a href=(visitor.in_shop("/bookings")) { (t!("My tickets")) }
                     a href="/forgotten-password?next=/account" { (t!("Set a new password")) }
                     button.text type="submit" { (t!("Sign out")) }
                 }

@@ -128,7 +128,7 @@ async fn question_page(
     let card = html! {
         div.about-ticket {
             p.strong { (event.spec.name) }
-            p { (time::display(event.spec.date_ms, &event.spec.time_zone)) }
+            p { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
             @for place in places(booking).filter(|place| numbers.contains(&place.number)) {
                 p { (place_label(&layout, place.kind)) }
             }

@@ -22,6 +22,14 @@ fn segments(path: &str) -> Option<(&str, &str)> {
     segments.next().zip(segments.next())
 }
 
+/// Returns the organisation that a link to one of the buyer's own pages names (`Visitor::in_shop`).
+pub(crate) async fn in_query(app: &App, path: &str) -> Option<OrganisationId> {
+    let ("/bookings" | "/account" | "/find-booking", shop) = path.split_once("?shop=")? else {
+        return None;
+    };
+    timeout(READ_TIME_MAX, Box::pin(brand::organisation_with_slug(app, shop))).await.ok()?
+}
+
 /// Returns the organisation of the page at `path`; `Some(None)` for an event or order that belongs to none.
 pub(crate) async fn at_path(app: &App, path: &str) -> Option<Option<OrganisationId>> {
     let read = async {

@@ -140,9 +140,9 @@ impl<'a> Page<'a> {
                 }
             }
             nav aria-label=(t!("Account")) {
-                a href="/bookings" { (t!("My tickets")) }
+                a href=(visitor.in_shop("/bookings")) { (t!("My tickets")) }
                 @if visitor.account.is_some() {
-                    a href="/account" { (t!("Account")) }
+                    a href=(visitor.in_shop("/account")) { (t!("Account")) }
                     form method="post" action="/sign-out" {
                         (form_token_field(visitor))
                         button.text type="submit" { (t!("Sign out")) }
@@ -258,7 +258,7 @@ fn footer(visitor: Option<&Visitor>, brand: &Brand) -> Markup {
                         lang=(language.tag()) hreflang=(language.tag()) rel="nofollow" { (language.name()) }
                 }
             }
-            a href="/find-booking" { (t!("Find your order")) }
+            a href=(visitor.map_or_else(|| "/find-booking".to_owned(), |it| it.in_shop("/find-booking"))) { (t!("Find your order")) }
             @for notice in [Privacy, Withdrawal, Accessibility] {
                 a href=(brand.notice_path(notice)) { (notice.title()) }
             }

@@ -9,6 +9,7 @@ const LIGHT_GROUND: Colour = Colour::new([0xe2, 0xed, 0xe6]);
 /// `--card` and `--paper` of a dark page.
 const DARK_CARD: Colour = Colour::new([0x1e, 0x1d, 0x24]);
 const DARK_PAPER: Colour = Colour::new([0x14, 0x13, 0x18]);
+const BRIGHT: u16 = 210;
 
 /// The values of `--accent`, `--accent-ink`, `--accent-soft` and `--accent-strong`.
 struct Accent([Colour; 4]);
@@ -24,7 +25,7 @@ impl Accent {
 
     fn dark(colour: Colour) -> Self {
         let soft = colour.mix(DARK_CARD, 80);
-        let accent = colour.readable_on(soft, 6.0).readable_on(DARK_CARD, 6.0);
+        let accent = brightened(colour).readable_on(soft, 6.0).readable_on(DARK_CARD, 6.0);
         Self([accent, DARK_PAPER, soft, accent.mix(Colour::WHITE, 25)])
     }
 
@@ -35,6 +36,13 @@ impl Accent {
              --accent-strong: {strong}; }}"
         )
     }
+}
+
+/// Returns the colour with its strongest channel at [`BRIGHT`] or more. Only mixing in white would make it grey.
+fn brightened(colour: Colour) -> Colour {
+    let strongest = colour.rgb().into_iter().map(u16::from).max().unwrap_or(0).clamp(1, BRIGHT);
+    let scaled = |channel| u8::try_from(u16::from(channel) * BRIGHT / strongest).unwrap_or(u8::MAX);
+    Colour::new(colour.rgb().map(scaled))
 }
 
 /// Returns the rules that give `rowlock.css` the brand's colours. They contain no text of users.

@@ -196,7 +196,11 @@ impl FromRequestParts<App> for Visitor {
         let is_storefront = parts.uri.path().starts_with("/o/");
         let about = if is_storefront { parts.uri.path() } else { &here };
         let at_path = storefront::at_path(app, about).await;
-        let brand = app.brand(at_path.unwrap_or(at_host)).await;
+        let otherwise = match at_host {
+            None => storefront::in_query(app, about).await,
+            own => own,
+        };
+        let brand = app.brand(at_path.unwrap_or(otherwise)).await;
         if is_storefront && (at_path.is_none() || brand.organisation.is_none()) {
             return Err(Problem::page_not_found());
         }
@@ -249,6 +253,14 @@ impl Visitor {
             "/".to_owned()
         } else {
             self.brand.home_path()
+        }
+    }
+
+    /// Returns a link to one of the buyer's own pages that keeps this page's brand.
+    pub(crate) fn in_shop(&self, path: &str) -> String {
+        match self.brand.organisation.filter(|_| self.at_host.is_none()) {
+            Some(organisation) => format!("{path}?shop={organisation}"),
+            None => path.to_owned(),
         }
     }
 

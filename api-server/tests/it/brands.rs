@@ -256,6 +256,17 @@ async fn own_host_name_shows_only_its_organisation() {
     assert_eq!(stranger.headers[header::LOCATION], format!("https://shop.example/events/{other}"));
     assert!(page(&server, "unknown.example", "/").await.text.contains("Hamlet"));
 
+    // A link keeps the brand on the buyer's own pages, and can't change it anywhere else.
+    let my_tickets = format!("/bookings?shop={apex}");
+    assert!(page(&server, "shop.example", &format!("/o/{apex}")).await.text.contains(&my_tickets));
+    for (host, path, title) in [
+        ("shop.example", my_tickets.clone(), "· Apex</title>"),
+        ("shop.example", format!("/?shop={apex}"), "· Rowlock</title>"),
+        (HOST, my_tickets, "· Quay &lt;b&gt;</title>"),
+    ] {
+        assert!(page(&server, host, &path).await.text.contains(title), "{host}{path}");
+    }
+
     // A payment provider returns the buyer to the installation, which has none of their cookies.
     let booking = server.book(&own, "alice").await;
     let path = format!("/paid?booking={}", booking.text_at("/bookingId"));
