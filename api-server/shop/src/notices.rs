@@ -78,7 +78,7 @@ pub(crate) async fn accessibility(
         h2 { (t!("Ways to buy")) }
         ul {
             li { (t!("Every step works with a keyboard alone, and pages follow your text size and your light or dark setting.")) }
-            li { (t!("You can choose seats from a list instead of the map, or let us find the best. Wheelchair places are marked in both.")) }
+            li { (t!("You can choose seats from a list instead of the map, or let us find the best. Wheelchair spaces are marked in both.")) }
             li { (t!("We warn you before a reservation expires, and you can ask for more time.")) }
         }
         h2 { (t!("Known limits")) }

@@ -91,7 +91,7 @@ fn condition_text(it: &TicketType) -> String {
         0 => String::new(),
         max => t!("{0} at most", max),
     };
-    let companion = if it.companion { t!("one for each wheelchair place") } else { "" };
+    let companion = if it.companion { t!("one for each wheelchair space") } else { "" };
     let parts = [it.condition.as_str(), &max, companion];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ")
 }

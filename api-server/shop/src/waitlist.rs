@@ -141,7 +141,7 @@ fn request_text(wish: &Wish, layout: &Layout) -> String {
         parts.push(t!("side by side").to_owned());
     }
     if wish.accessible {
-        parts.push(t!("with a wheelchair place").to_owned());
+        parts.push(t!("with a wheelchair space").to_owned());
     }
     parts.join(" · ")
 }
@@ -233,7 +233,7 @@ fn join_form(
                 }
                 label.check {
                     input type="checkbox" name="accessible" value="yes" checked[text("accessible").is_some()];
-                    (t!("With a wheelchair place"))
+                    (t!("With a wheelchair space"))
                 }
             }
             button.main type="submit" { (t!("Join the waitlist")) }

@@ -46,9 +46,9 @@ let readCodes = null;
 
 /** Returns the reason why there is no picture, in words for the user. */
 export function explain(error) {
-  if (!navigator.mediaDevices) return t("The camera works only over https. A scanner that types works here too.");
+  if (!navigator.mediaDevices) return t("The camera works only over https. A USB or Bluetooth scanner works here too.");
   if (error.name === "NotAllowedError") return t("The camera is blocked. Allow it for this page in the browser's settings.");
-  if (error.name === "NotFoundError") return t("This device has no camera. Use a scanner that types, or search by name.");
+  if (error.name === "NotFoundError") return t("This device has no camera. Use a USB or Bluetooth scanner, or search by name.");
   return t("The camera can't be opened. Another app may be using it.");
 }
 

@@ -360,7 +360,7 @@ function welcome(ticketId, seat, ticketType = list.get(ticketId)?.ticketType) {
 
 const goodbye = (ticketId, seat) => ({ ...welcome(ticketId, seat), kind: "out", condition: undefined });
 const refused = (why) => ({ kind: "refused", why });
-const replaced = () => t("This is an old code. The ticket was passed on, exchanged or given a new code.");
+const replaced = () => t("This is an old code. The ticket was sent to a friend, exchanged or given a new code.");
 const notToday = (from) => refused(from ? t("This ticket is valid from {0}.", day(from, at.event.timeZone)) : t("This ticket was for another day."));
 const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name, ticketType: listed?.ticketType });
 

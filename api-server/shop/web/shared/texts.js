@@ -1,6 +1,6 @@
 // Translations of all texts into the reader's language.
 //
-// The code has the English text, which is the key of its translation in `german.json`: `t("{0} of {1} free", 3, 10)`. A
+// The code has the English text, which is the key of its translation in `german.json`: `t("{0} of {1} sold", 3, 10)`. A
 // test reads all pages, and fails if a text has no translation.
 
 const COOKIE = "rowlock_language";
