@@ -50,6 +50,16 @@ async fn a_theatre_sets_prices_with_one_save_sells_without_fees_and_reads_its_re
     page.click("Choose from a list").await;
     page.click("Seat 2,").await;
     page.see("Change seats").await;
+
+    // The clerk goes from one date's counter to another's.
+    page.run(&format!("location.hash = '#/events/{event}/sell'")).await;
+    page.see("Balcony £24.00").await;
+    page.click("Other dates").await;
+    page.see("Wed, Dec 16").await;
+    page.check("other-dates").await;
+    page.click("Wed, Dec 16").await;
+    page.see("Wed, Dec 16, 2099").await;
+    page.see("New sale").await;
 }
 
 async fn set_prices(page: &mut Browser, server: &Server, event: &str) {

@@ -77,9 +77,10 @@ async fn first_day(screen: Screen) {
     page.see("Download as table").await;
     page.check("orders").await;
     page.click("No name").await;
+    page.see("Print tickets New codes").await;
     page.click("Refund").await;
     page.see("2 tickets: €60.00 back").await;
-    page.fill("Reason", "Ill").await;
+    page.fill("Reason", "Can't attend").await;
     page.check("refund").await;
     page.click("Refund").await;
     page.see("Paid in all €60.00 Left after refunds €0.00").await;

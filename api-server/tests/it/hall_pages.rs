@@ -166,4 +166,12 @@ async fn hall_is_traced_in_the_whole_window_copied_and_uploaded() {
     page.see("North: 60").await;
     page.click("Save hall").await;
     assert_eq!(saved_map(&mut page).await["categories"][1]["name"], "South");
+
+    // Longer words leave the editor's title on one line.
+    page.click("Deutsch").await;
+    page.click("Kopieren und").await;
+    page.see("Saaleditor").await;
+    resize(&mut page, 390, 844).await;
+    let [_, top, _, bottom] = edges(&mut page, ".editor h1").await;
+    assert!(bottom - top < 40.0, "{top} {bottom}");
 }

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { count, when } from "../shared/format.js";
+import { clock, count, day, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge, dialog, doing } from "../shared/ui.js";
 
@@ -26,6 +26,16 @@ function reasonOf(problem) {
 export const datesOf = async (event) => (await api.get(`/events/${event.id}/dates`)).dates;
 
 export const isToCome = ({ date, status }) => status !== "CANCELLED" && Date.parse(date) > Date.now();
+
+/** One date in a choice of dates. */
+export const dateLink = (date, timeZone, href, isCurrent) =>
+  el(
+    ["SOLD_OUT", "CANCELLED", "ENDED"].includes(date.status) ? "a.gone" : "a",
+    { href, "aria-current": isCurrent && "page" },
+    el("b", day(date.date, timeZone)),
+    el("span", clock(date.date, timeZone)),
+    date.status === "CANCELLED" ? el("span", t("Cancelled")) : date.places && el("span", t("{0} available", date.places.available)),
+  );
 
 /**
  * Calls `send` with batches of `dates`, and shows its results in a dialog. `send` returns a `{ result, problem }` for
@@ -84,7 +94,7 @@ export const applyParts = (title, event, others, parts) =>
  */
 export async function allDates(event) {
   const others = event.runId ? (await datesOf(event)).filter((date) => date.id !== event.id && isToCome(date)) : [];
-  const box = (words = t("Apply to all {0} dates", others.length + 1)) => {
+  const box = (words = others.length === 1 ? t("Apply to both dates") : t("Apply to all {0} dates", others.length + 1)) => {
     const input = el("input", { type: "checkbox", checked: others.length > 0 });
     return { element: others.length > 0 ? el("label.check", input, words) : null, isOn: () => input.checked };
   };

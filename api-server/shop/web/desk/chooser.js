@@ -3,7 +3,7 @@
 
 import { el, fill } from "../shared/dom.js";
 import { money } from "../shared/format.js";
-import { STATES, follow, seatKind, seatName } from "../shared/hall.js";
+import { STATES, categories, follow, seatKind, seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, say, select, stepper } from "../shared/ui.js";
 import { hallMap } from "./hall-map.js";
@@ -11,6 +11,16 @@ import { key } from "./parts.js";
 
 /** Limit of places in one booking, set by the cluster. */
 export const PLACES_MAX = 100;
+
+/** Names the colours of the map, with the price of the first ticket type. */
+function categoryKey(hall, event, type) {
+  const item = ({ name, colour }) => {
+    const dot = el("span.dot");
+    dot.style.backgroundColor = colour;
+    return el("li", dot, `${name} `, el("b", money(type?.prices[name] ?? event.prices[name], event.currency)));
+  };
+  return el("ul.key", categories(hall).map(item));
+}
 
 /**
  * `changed()` is called whenever the choice changes. `may` has the states of seats that can be chosen: A is available. With
@@ -93,6 +103,7 @@ export function chooser({ event, hall, signal, changed, types = [], nextType = (
       "div.stack",
       notice,
       standing && hall.areas.length > 0 && areas,
+      categoryKey(hall, event, kinds[0]),
       map.element,
       el("div.line.apart", key(), many && el("label.check.small", framing, t("Draw a frame around seats"))),
       hall.seats.length > 0 && el("details", el("summary", t("Choose from a list")), list.element),

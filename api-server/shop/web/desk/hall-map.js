@@ -4,7 +4,7 @@ import { el } from "../shared/dom.js";
 import { follow, sight } from "../shared/gestures.js";
 import { STATES, seatKind, seatName } from "../shared/hall.js";
 import { COMPANION, Places, RESTRICTED_VIEW, WHEELCHAIR } from "../shared/places.js";
-import { SeatMap, inkOn } from "../shared/seat-map.js";
+import { SeatMap, inkOn, lit, luminance } from "../shared/seat-map.js";
 import { t } from "../shared/texts.js";
 
 const marksOf = (seat) => (seat.wheelchair ? WHEELCHAIR : 0) | (seat.companion ? COMPANION : 0) | (seat.restrictedView ? RESTRICTED_VIEW : 0);
@@ -30,7 +30,8 @@ export function placesOf({ sections, categories, areas, focus }) {
 
 /** Returns the style of a look, which is a state and the number of a category. */
 function paint(look, places, { card, ink, edge }) {
-  const [state, colour] = [look[0], places.categories[look.slice(1)][1]];
+  const [state, own] = [look[0], places.categories[look.slice(1)][1]];
+  const colour = luminance(ink) > 0.5 ? lit(own) : own;
   if (state === "A") return { fill: card, line: colour, ink };
   if (state === "R") return { fill: colour, alpha: 0.4, line: colour, ink };
   if (state === "B") return { cross: true, line: edge };

@@ -3,11 +3,11 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { clock, count, day, money, when } from "../shared/format.js";
+import { count, money, when } from "../shared/format.js";
 import { hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say } from "../shared/ui.js";
-import { datesOf, isToCome } from "./all-dates.js";
+import { dateLink, datesOf, isToCome } from "./all-dates.js";
 import { chooser } from "./chooser.js";
 import { placesOf } from "./parts.js";
 
@@ -40,14 +40,7 @@ export default async function move({ order: id, query, me, signal }) {
   const to = others.find((date) => date.id === query.get("to"));
   const back = `#/orders/${booking.bookingReference}`;
   const zone = event.timeZone;
-  const link = (date) =>
-    el(
-      date.status === "SOLD_OUT" ? "a.gone" : "a",
-      { href: `${back}/move?to=${date.id}`, "aria-current": date === to && "page" },
-      el("b", day(date.date, zone)),
-      el("span", clock(date.date, zone)),
-      date.places && el("span", t("{0} available", date.places.available)),
-    );
+  const link = (date) => dateLink(date, zone, `${back}/move?to=${date.id}`, date === to);
   const choice = to ? await choose(booking, await api.get(`/events/${to.id}`), me, signal) : el("p.soft", others.length > 0 ? t("Choose the new date.") : t("This event has no other date to come."));
   return el(
     "div.stack.wide",
@@ -161,7 +154,7 @@ async function settle(booking, body, { mayRefund, cancel }) {
     { action: t("Move the tickets"), cancel, send: () => send(booking, request()) },
     sums,
     payment,
-    mayRefund && el("label.check.small", el("input", { type: "checkbox", name: "separately" }), t("Take the full price, and refund the online payment")),
+    mayRefund && el("label.check.small", el("input", { type: "checkbox", name: "separately" }), t("Take the whole amount, and refund the online payment")),
     el("p.small.soft", booking.buyer?.email ? t("The new tickets go to {0}.", booking.buyer.email) : t("Print the new tickets afterwards.")),
   );
   it.addEventListener("change", ({ target }) => target.name !== "reference" && quote().catch((problem) => say(problem.message)));

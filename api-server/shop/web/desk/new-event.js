@@ -51,7 +51,7 @@ export default async function newEvent({ me, query }) {
     // Keeps prices that were typed while the map was loading.
     const typed = new Map([...prices.querySelectorAll("input")].map((input) => [input.name, input.value]));
     const price = ({ name, places }) =>
-      amount(name, currency.value, { name: `prices.${name}`, value: typed.get(`prices.${name}`) ?? "", required: true, hint: t("{0} places", places) });
+      amount(name, currency.value, { name: `prices.${name}`, value: typed.get(`prices.${name}`) ?? "", required: true, hint: t("{0} available", places) });
     fill(prices, categories(read(map)).map(price));
   }
   halls.addEventListener("change", showPrices);

@@ -45,7 +45,7 @@ export default async function order({ order: id, me }) {
             el("tbody", placesOf(booking).map(row), extrasOf(booking).map(([words, value]) => extra(words, value))),
             el("tfoot", booking.refunds && booking.paidAmount ? [end(t("Paid in all"), booking.paidAmount), end(t("Left after refunds"), booking.remainingAmount)] : end(t("Total"), booking.totalAmount)),
           ),
-          (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
+          (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference !== `desk ${booking.bookingReference}` && receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
           booking.paymentId && el("p.small.soft", t("Paid online · {0}", booking.paymentId)),
           me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Refund an amount"), () => refundAmount(booking))),
@@ -75,13 +75,14 @@ function receipts(papers) {
 
 function actions(booking, event, me, buyer) {
   const isOwn = booking.atDesk || booking.userId === me.id;
+  const hasAddress = !booking.atDesk || Boolean(buyer?.email);
   return el(
     "section.card.stack",
     el("h2", t("Tickets")),
     el(
       "div.stack.tight",
       isOwn && doing(t("Print tickets"), () => printTickets(booking), "main"),
-      doing(t("Send the tickets again"), async () => {
+      hasAddress && doing(t("Send the tickets again"), async () => {
         await api.post(`/bookings/${booking.bookingId}/resend`);
         say(buyer?.email ? t("The tickets are on their way to {0}.", buyer.email) : t("The tickets are on their way."));
       }),

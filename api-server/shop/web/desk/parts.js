@@ -3,7 +3,8 @@
 import { el, svg } from "../shared/dom.js";
 import { count, number, when } from "../shared/format.js";
 import { locale, t } from "../shared/texts.js";
-import { badge } from "../shared/ui.js";
+import { badge, dialog, doing } from "../shared/ui.js";
+import { dateLink, datesOf } from "./all-dates.js";
 import { graceNotice } from "./cancellation.js";
 
 const STATUS = {
@@ -66,7 +67,7 @@ export function eventHead(event, me, tab, aside) {
     el("a.small", { href: "#/events" }, t("← All events")),
     el(
       "div.line.apart",
-      el("div.stack.tight.grow", el("h1", event.name, tab && el("span.unseen", `: ${current}`)), el("p.line.soft", status, `${when(event.date, event.timeZone)} · ${event.venue.name}, ${event.city}`)),
+      el("div.stack.tight.grow", el("h1", event.name, tab && el("span.unseen", `: ${current}`)), el("p.line.soft", status, `${when(event.date, event.timeZone)} · ${event.venue.name}, ${event.city}`, event.runId && doing(t("Other dates"), () => chooseDate(event, tab), "text"))),
       aside,
     ),
     event.pendingCancellation && graceNotice(event, reload),
@@ -76,6 +77,17 @@ export function eventHead(event, me, tab, aside) {
       tabs.map(([it, words]) => el("a", { href: `#/events/${event.id}${it && `/${it}`}`, "aria-current": it === tab && "page" }, words)),
     ),
   );
+}
+
+/** Offers the same page for each date of the event's run. */
+async function chooseDate(event, tab) {
+  const dates = await datesOf(event);
+  const link = (date) => dateLink(date, event.timeZone, `#/events/${date.id}${tab && `/${tab}`}`, date.id === event.id);
+  dialog(event.name, (close) => [
+    el("nav.dates", { "aria-label": t("Dates"), onclick: ({ target }) => target.closest("a") && close() }, dates.map(link)),
+    el("div.line.end", el("button", { type: "button", onclick: () => close() }, t("Close"))),
+  ]);
+  document.querySelector("dialog .dates [aria-current]")?.focus();
 }
 
 /** Legend of the signs in a hall. */

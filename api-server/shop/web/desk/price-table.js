@@ -1,7 +1,7 @@
 // The table of prices: a row for each ticket type, a column for each category.
 //
-// The full prices are the event's own. Another type has either a percentage of them, and follows them, or amounts of
-// its own. A first type at 100 % shares the row of the full prices.
+// The regular prices are the event's own. Another type has either a percentage of them, and follows them, or amounts of
+// its own. A first type at 100 % shares the row of the regular prices.
 
 import * as api from "../shared/api.js";
 import { el, fill, fresh } from "../shared/dom.js";
@@ -53,16 +53,16 @@ export function priceTable(event, ticketTypes, changed) {
     );
     const cells = amounts.map((it, column) => cell(categories[column], it));
     const noPercent = types.length > 0 && el("td");
-    if (!type) return el("tr", el("th", { scope: "row" }, t("Full price")), noPercent, cells, el("td"));
+    if (!type) return el("tr", el("th", { scope: "row" }, t("Regular price")), noPercent, cells, el("td"));
 
     const setPercent = ({ target }) => {
       type.percent = target.value;
       follow();
     };
-    const percent = field(labelOf(t("% of the full price")), { type: "number", name: named("percent"), value: type.percent, min: 0, max: 100, step: 0.01, inputmode: "decimal", placeholder: "–", oninput: setPercent });
+    const percent = field(labelOf(t("% of the regular price")), { type: "number", name: named("percent"), value: type.percent, min: 0, max: 100, step: 0.01, inputmode: "decimal", placeholder: "–", oninput: setPercent });
     const rename = ({ target }) => {
       type.name = target.value.trim();
-      [[percent, t("% of the full price")], ...amounts.map((it, column) => [it, categories[column]])].forEach(([it, what]) => (it.querySelector("label").textContent = labelOf(what)));
+      [[percent, t("% of the regular price")], ...amounts.map((it, column) => [it, categories[column]])].forEach(([it, what]) => (it.querySelector("label").textContent = labelOf(what)));
       removeButton.lastChild.textContent = ` ${type.name}`;
       changed();
     };
@@ -85,14 +85,14 @@ export function priceTable(event, ticketTypes, changed) {
       ),
     );
     return [
-      el("tr.type", { "data-type": at }, el("td", name), isFull ? el("td.soft.full-price", t("Full price")) : cell(t("% of the full price"), percent), cells, el("td", removeButton)),
+      el("tr.type", { "data-type": at }, el("td", name), isFull ? el("td.soft.full-price", t("Regular price")) : cell(t("% of the regular price"), percent), cells, el("td", removeButton)),
       el("tr.conditions", el("td", { colspan: categories.length + 3 }, conditions)),
     ];
   }
 
   const head = el("tr");
   function draw() {
-    fill(head, el("th", t("Ticket type")), types.length > 0 && el("th", t("% of the full price")), categories.map((category) => el("th.number", category)), el("td"));
+    fill(head, el("th", t("Ticket type")), types.length > 0 && el("th", t("% of the regular price")), categories.map((category) => el("th.number", category)), el("td"));
     fill(body, !types[0]?.isFull && rows(null), types.map(rows));
     add.hidden = types.length >= TYPES_MAX;
     changed();
@@ -100,7 +100,7 @@ export function priceTable(event, ticketTypes, changed) {
   const add = el("button", { type: "button" }, t("Add a ticket type"));
   add.addEventListener("click", () => {
     const blank = (name) => ({ id: fresh("type"), name, percent: 100, prices: { ...full }, companion: false });
-    // Buyers get the first type unless they choose, so the full price comes first.
+    // Buyers get the first type unless they choose, so the regular price comes first.
     if (types.length === 0) types.push({ ...blank(t("Standard")), isFull: true });
     types.push(blank(""));
     draw();

@@ -86,7 +86,7 @@ function explain(problem, part, value, done) {
   const reason = hasName ? [line, problem.message.slice(problem.field.length + 1)].filter(Boolean).join(": ") : problem.message;
   const before = done.length > 0 ? t("Already saved: {0}.", done.map(({ title }) => title).join(", ")) : "";
   problem.message = `${t("Not saved: {0}.", part.title)} ${reason.replace(/^./, (letter) => letter.toUpperCase())} ${before}`.trim();
-  // It names the amounts of a ticket type like the full prices.
+  // It names the amounts of a ticket type like the regular prices.
   if (part.name === "ticketTypes" && problem.field?.startsWith("prices")) problem.field = "";
   return problem;
 }

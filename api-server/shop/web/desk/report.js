@@ -45,7 +45,7 @@ export default async function report({ me, query }) {
   const ofEvent = (it, isRun) => [`${isRun ? "run" : "event"}=${isRun ? it.runId : it.id}`, `${it.name} (${isRun ? t("all dates") : dayName(local(it.date, it.timeZone).slice(0, 10))})`];
   const chosen = named ? ofEvent({ ...named, runId: named.runId ?? named.id }, kind === "run") : [`organisationId=${scope[kind]}`];
   const choices = new Map([
-    ...owners.map(({ id, name }) => [`organisationId=${id}`, owners.length > 1 ? name : t("All events")]),
+    ...owners.map(({ id, name }) => [`organisationId=${id}`, owners.length === 1 ? t("All events") : me.organisations.some((it) => it.id === id) ? t("All events of {0}", name) : name]),
     ...events.filter((it) => me.manages(it) && it.status !== "DRAFT").map((it) => ofEvent(it, Boolean(it.runId))),
     ...(named ? [chosen] : []),
   ]);

@@ -93,8 +93,12 @@ async function one(organisation, me) {
     el("div.line.apart", el("h2", organisation.name), el("div.line", shop, el("a.button", { href: `#${path}/brand` }, t("Logo and colours")))),
     el(
       "div.sides",
-      el("div.card.stack", el("h3", t("Team")), el("table.cards", head, el("tbody", members.map(member))), invitations.length > 0 && [el("h3", t("Invited")), el("ul.plain.stack.tight", invitations.map(open))]),
-      el("div.stack", el("div.card.stack", el("h3", t("Invite somebody")), invite), keys, el("div.card.stack", el("h3", t("Details")), rename)),
+      el(
+        "div.stack",
+        el("div.card.stack", el("h3", t("Team")), el("table.cards", head, el("tbody", members.map(member))), invitations.length > 0 && [el("h3", t("Invited")), el("ul.plain.stack.tight", invitations.map(open))]),
+        el("div.card.stack", el("h3", t("Details")), rename),
+      ),
+      el("div.stack", el("div.card.stack", el("h3", t("Invite somebody")), invite), keys),
     ),
   );
 }
