@@ -68,7 +68,7 @@ export default async function sell({ event: id, me, signal }) {
       el("h2", t("New sale")),
       many === 0
         ? [el("p.soft", t("Pick seats on the map, or let us find the best.")), best(event, hall, types, hold, feeChoice)]
-        : [el("table.bill", el("tbody", lines.map(line))), el("div.total", el("span", t("Prices")), el("span.number", total)), feeChoice, next()],
+        : [el("table.bill", el("tbody", lines.map(line))), el("div.total", el("span", t("Subtotal")), el("span.number", total)), feeChoice, next()],
     );
   }
 
