@@ -8,6 +8,8 @@ const EDGE_PX = 14;
 const LINE_PX = 16;
 const OVERVIEW_PX = 84;
 const GAP_PX = 8;
+/** Sizes of a price in a shape: the first that fits is used. */
+const PRICE_PX = [10, 8.5];
 /** Distances from a small shape at which its price may stand: towards the middle of the hall, or else away from it. */
 const BESIDE_PX = [-18, -24, -30, -36, -42, 18, 26, 34];
 
@@ -53,8 +55,11 @@ function isClear(map, [x, y], width) {
   return isOnMap && !map.hasStageAt(x, y) && map.seatsIn([x - wide / 2, y - high / 2, wide, high]).length === 0;
 }
 
-/** Names the sections beside their seats. Without room there, a name is left out unless it `mayCover` seats. */
-export function nameSections(map, context, mayCover) {
+/**
+ * Names the sections beside their seats. Without room there, a name is left out unless it `mayCover` seats. If the map
+ * `hasRows` named, those names have the sections' sides.
+ */
+export function nameSections(map, context, { mayCover, hasRows }) {
   const { places, colours } = map;
   const claim = room();
   for (const { name, box, from, to } of places.sections) {
@@ -66,7 +71,7 @@ export function nameSections(map, context, mayCover) {
     const width = widthOf(context, name, 11) + 6;
     const away = map.pitchPx / 2 + LINE_PX * 0.6;
     const beside = [[x, bottom + away], [x, top - away], [left - away - width / 2, y], [right + away + width / 2, y]];
-    const at = beside.find((point) => isClear(map, point, width) && claim(...point, width, LINE_PX));
+    const at = beside.slice(0, hasRows ? 2 : 4).find((point) => isClear(map, point, width) && claim(...point, width, LINE_PX));
     if (at) write(context, name, ...at, 11, colours.soft);
     else if (mayCover && claim(x, y, width + 8, LINE_PX + 4)) pill(context, name, x, y, 12, colours.card, colours.ink);
   }
@@ -90,13 +95,13 @@ function labelInside(map, context, { section, outline, look }, [x, y]) {
   const text = look.price.length - digits.length > 2 ? digits : look.price;
   // Text that is turned never stands on its head.
   const turns = [0, outline.angle, outline.angle + Math.PI / 2].map((angle) => Math.atan(Math.tan(angle)));
-  const width = widthOf(context, text, 10);
-  const angle = turns.find((angle) => fits(width - 1, 6, angle));
-  if (angle === undefined) return false;
+  const ways = PRICE_PX.flatMap((size) => turns.map((angle) => ({ size, angle })));
+  const { size, angle } = ways.find(({ size, angle }) => fits(widthOf(context, text, size) - 1, size * 0.6, angle)) ?? {};
+  if (!size) return false;
   context.save();
   context.translate(x, y);
   context.rotate(angle);
-  write(context, text, 0, 0, 10, look.ink);
+  write(context, text, 0, 0, size, look.ink);
   context.restore();
   return true;
 }
@@ -215,6 +220,11 @@ export function drawOverview(map, context, inView) {
 
   const seat = places.nearest(...map.at(size.width / 2, size.height / 2), places.pitch * 6, () => true);
   if (seat < 0 || places.sections.length < 2) return;
-  const name = places.rows[places.rowOf[seat]].section;
-  pill(context, name, Math.min(size.width / 2, left - GAP_PX * 2 - widthOf(context, name, 14) / 2), GAP_PX + 12, 14, colours.ink, colours.card);
+  const section = places.sectionOf(seat);
+  const wide = widthOf(context, section.name, 14);
+  const x = Math.min(size.width / 2, left - GAP_PX * 2 - wide / 2);
+  // At the upper edge the name may lie over the seats of another section.
+  const above = map.onScreen(0, section.box.top)[1] - map.pitchPx / 2 - LINE_PX;
+  const y = above > GAP_PX + 12 && isClear(map, [x, above], wide) ? above : GAP_PX + 12;
+  pill(context, section.name, x, y, 14, colours.ink, colours.card);
 }

@@ -382,9 +382,11 @@ export class SeatMap {
     const { ratio } = this.size;
     const shapes = this.#drawHall();
     context.setTransform(ratio, 0, 0, ratio, 0, 0);
+    const hasRows = this.pitchPx >= ROWS_PX;
     if (shapes) labelShapes(this, context, shapes);
-    else if (this.pitchPx >= ROWS_PX) nameRows(this, context, this.#inView());
-    else if (!this.resting && this.places.sections.length > 1) nameSections(this, context, !this.sectionLook);
+    else if (hasRows) nameRows(this, context, this.#inView());
+    const namesSections = !shapes && !this.resting && this.places.sections.length > 1 && (!hasRows || this.isWhole);
+    if (namesSections) nameSections(this, context, { mayCover: !hasRows && !this.sectionLook, hasRows });
     if (this.#showsOverview) drawOverview(this, context, this.#inView());
     if (!this.frame) return;
     context.strokeStyle = this.colours.accent;

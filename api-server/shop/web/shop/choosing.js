@@ -181,11 +181,19 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
 
   const counter = el("output", { "aria-live": "polite" });
   const best = el("button", { type: "button", onclick: takeBest });
+  // The full screen covers the counter, so its empty cart has the same button.
+  const bestInCart = el("button.find", { type: "button", onclick: takeBestInCart });
+
+  function takeBestInCart() {
+    takeBest();
+    // The button is gone, and the focus would be lost with it.
+    picker.querySelector(".bar > [type=submit]").focus();
+  }
 
   function want(seats) {
     wanted = Math.min(Math.max(seats, 1), most);
     counter.textContent = count(wanted, "seat");
-    best.textContent = wanted === 1 ? t("Best seat") : t("Best seats");
+    best.textContent = bestInCart.textContent = wanted === 1 ? t("Best seat") : t("Best seats");
     offered.clear();
   }
 
@@ -262,6 +270,7 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
     place.hidden = false;
     place.after(list.element);
     if (canChoose) picker.prepend(many);
+    picker.querySelector(".bar")?.append(bestInCart);
     map.resize();
     follow(canvas, map, { tapped, pointed, wheelZooms: () => !isEmbedded || screen.isOpen() });
     // A map that was pinched on a small screen needs all of it, or it would stand in the way of scrolling.
