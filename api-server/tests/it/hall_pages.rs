@@ -172,6 +172,6 @@ async fn hall_is_traced_in_the_whole_window_copied_and_uploaded() {
     page.click("Kopieren und").await;
     page.see("Saaleditor").await;
     resize(&mut page, 390, 844).await;
-    let [_, top, _, bottom] = edges(&mut page, ".editor h1").await;
+    let [_, top, _, bottom] = edges(&mut page, ".editor .head h2").await;
     assert!(bottom - top < 40.0, "{top} {bottom}");
 }
