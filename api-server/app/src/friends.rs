@@ -100,7 +100,7 @@ pub async fn send(
             if matches!(error, Error::Refused(_)) {
                 forget_or_log(app, friend).await;
             }
-            Err(error.into())
+            Err(Problem::from(error).after_side_effect())
         }
     }
 }

@@ -8,7 +8,7 @@
 //! - Somebody gets a new account for an unverified address, and its owner takes it over by a password reset: such a
 //!   link ends when a password is set.
 //! - The server dies halfway, or two first sign-ins race: the link is written first, and the next try finishes the rest.
-//! - The account was deleted: the link is replaced, and the user gets a new account.
+//! - The account was deleted: its id is never given out again, so the link opens nothing. The next sign-in replaces it.
 
 use api_base::problem::Problem;
 use rowlock_client::accounts::LinkPurpose;
@@ -43,8 +43,10 @@ pub async fn sign_in(
     code: &str,
 ) -> Result<Session, Problem> {
     let external = Box::pin(code_flow(app)?.finish(attempt, state, code)).await?;
-    let (user, passwords) = Box::pin(account_of(app, &external)).await?;
-    sessions::open(app, user, passwords, rand::random()).await
+    // The code is spent now, and the link or the account may be written before a later step fails.
+    let account = Box::pin(account_of(app, &external)).await;
+    let (user, passwords) = account.map_err(Problem::after_side_effect)?;
+    sessions::open(app, user, passwords, rand::random()).await.map_err(Problem::after_side_effect)
 }
 
 fn found<T>(read: Result<Answered<T>, Error>) -> Result<Option<T>, Problem> {

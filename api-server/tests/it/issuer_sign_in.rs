@@ -214,6 +214,21 @@ async fn visitor_signs_in_at_the_issuer_and_deletes_the_account_without_a_passwo
 }
 
 #[tokio::test]
+async fn link_of_a_deleted_account_opens_neither_it_nor_the_next_account_of_its_address() {
+    let (issuer, server) = Issuer::start("client_secret_basic").await;
+    let first = issuer.sign_in(&server, json!({})).await;
+    let (token, body) = (first.text_at("/accessToken"), json!({"password": ""}));
+    let deleted = server.call_with(Method::DELETE, "/users/me", token, "", Some(body)).await;
+    assert_eq!(deleted.status, 204, "{}", deleted.text);
+    server.cluster.advance(400 * 24 * 60 * 60 * 1_000);
+    let account = json!({"email": ANN, "password": "correct horse"});
+    let next = server.post("/auth/register", "", account).await;
+    issuer.sign_in(&server, json!({})).await.problem(409, "email-taken");
+    let fresh = issuer.sign_in(&server, json!({"email": "ann@elsewhere.example"})).await;
+    assert!(![user_of(&first), user_of(&next)].contains(&user_of(&fresh)));
+}
+
+#[tokio::test]
 async fn wrong_id_token_or_code_starts_no_session() {
     let (issuer, server) = Issuer::start("client_secret_post").await;
     for changes in [
