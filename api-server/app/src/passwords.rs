@@ -50,6 +50,8 @@ impl Passwords {
         password: String,
         hash: Option<String>,
     ) -> Result<bool, Problem> {
+        // An account without a password has an empty hash, which would be refused sooner than any other.
+        let hash = hash.filter(|hash| !hash.is_empty());
         let known = hash.is_some();
         let hash = match hash {
             Some(hash) => hash,
@@ -105,6 +107,13 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
+
+    #[tokio::test]
+    async fn account_without_a_password_is_checked_against_the_decoy_and_refused() {
+        let passwords = Passwords::default();
+        assert!(!passwords.verify("decoy".to_owned(), Some(String::new())).await.unwrap());
+        assert!(passwords.decoy.initialized());
+    }
 
     /// Without this, a client that keeps asking and disconnecting could run as many hashes at once as there are
     /// threads.
