@@ -106,9 +106,3 @@ pub(crate) fn store_token(
         visitor.store_order_token(response, &orders::token(app, booking.id, email));
     }
 }
-
-/// Returns the proof that this browser was shown the checkout of a guest's booking.
-pub(crate) fn proof(app: &App, visitor: &Visitor, booking: &Booking) -> String {
-    // The letter keeps it from being taken for a card number.
-    format!("p{}", visitor.sign(app, &format!("checkout:{}", booking.id)))
-}

@@ -67,9 +67,6 @@ pub(crate) async fn render(
                 (order)
                 form.card.pay #pay method="post" action={ (path) "/pay" } {
                     (template::form_token_field(visitor))
-                    @if caller.order.is_some() {
-                        input type="hidden" name="proof" value=(buyer::proof(app, visitor, booking));
-                    }
                     section.stack.buyer {
                         (buyer_fields)
                         @if visitor.account.is_none() && booking.state == BookingState::Held {

@@ -67,6 +67,7 @@ async fn hold(
         booking = now.map_err(|error| Problem::from(error).after_side_effect())?.value;
         let email = orders::buyer_email(&booking).unwrap_or_default();
         visitor.store_order_token(&mut response, &orders::token(app, booking.id, email));
+        visitor.note_made(app, &mut response, booking.id);
     }
     visitor.update_hold_cookie(&mut response, &booking);
     Ok(response)

@@ -5,8 +5,9 @@
 //!   the total that it showed, and no other is charged.
 //! - A step before the payment is refused: nothing is charged, and the page keeps what was entered.
 //! - The form is sent twice: its nonce makes it the same payment.
-//! - The answer is lost, and with it the guest's new token, which depends on the email address: the form proves that
-//!   this browser had the checkout, and is accepted again with the same address.
+//! - The answer is lost, and with it the guest's new token, which depends on the email address: the form is accepted
+//!   again with the same address, but only from the browser that made the hold. Having seen the checkout is not enough,
+//!   since a website with the embed can open it too.
 
 use api_app::app::App;
 use api_app::auth::orders;
@@ -36,11 +37,11 @@ const REPEAT_MS: u64 = 10 * 60 * 1_000;
 
 /// Returns the guest who sent this form before, and did not get the token for the address in it.
 async fn repeating_guest(app: &App, id: &str, form_data: &SubmittedForm) -> Option<Caller> {
-    let (proof, email) = (form_data.find("proof")?, form_data.find("email")?);
+    let email = form_data.find("email")?;
     let booking = find::order(app, id).await.ok()?.value.booking;
     let is_recent = !booking.state.was_paid()
         || time::now_ms() < booking.confirmed_ms.saturating_add(REPEAT_MS);
-    if !is_recent || proof != buyer::proof(app, &form_data.visitor, &booking) {
+    if !is_recent || !form_data.visitor.has_made(app, booking.id) {
         return None;
     }
     let entered = api_routes::buyers::with_details(&booking, Some(email), None, None).ok()?.email;

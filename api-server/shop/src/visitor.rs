@@ -31,6 +31,8 @@ const SESSION_COOKIE: &str = "rowlock_session";
 const CSRF_COOKIE: &str = "rowlock_forms";
 /// Cookie with the current hold as `booking.event.end`, so that every page can link to it and show its clock.
 const HOLD_COOKIE: &str = "rowlock_held";
+/// Cookie with the proof that this browser made its newest guest hold, and did not come to it by a link.
+const MADE_COOKIE: &str = "rowlock_made";
 /// Cookie with the tokens of the bookings that this browser made or opened without an account, newest first.
 const ORDERS_COOKIE: &str = "rowlock_order";
 /// Separates the tokens in [`ORDERS_COOKIE`]. No token contains this character.
@@ -130,6 +132,8 @@ pub(crate) struct Visitor {
     pub(crate) account: Option<Caller>,
     /// Tokens of the guest bookings that this browser has opened.
     tokens: Vec<String>,
+    /// The value of [`MADE_COOKIE`].
+    made: Option<String>,
     /// A guest caller for each of `tokens` that applies to this page.
     orders: Vec<Caller>,
     /// True if the visitor is signed in or has a booking. Such visitors get fresh reads, so that
@@ -209,6 +213,7 @@ impl FromRequestParts<App> for Visitor {
             caller,
             account,
             tokens,
+            made: cookies.get(&parts.headers, MADE_COOKIE),
             orders,
             needs_fresh_reads,
             cookies,
@@ -339,6 +344,21 @@ impl Visitor {
             tokens.push_str(other);
         }
         self.cookies.set(response, ORDERS_COOKIE, &tokens, Some(ORDERS_SECONDS));
+    }
+
+    fn proof_of_making(&self, app: &App, booking: BookingId) -> String {
+        // It has a purpose of its own, since a form can choose the text that `sign` gets.
+        let parts: [&[u8]; 2] = [self.csrf_secret.as_bytes(), &booking.to_bytes()];
+        hex::encode(&app.tokens.derive_secret("hold made", &parts)[..16])
+    }
+
+    /// Notes for the browser's session that it has made this hold.
+    pub(crate) fn note_made(&self, app: &App, response: &mut Response, booking: BookingId) {
+        self.cookies.set(response, MADE_COOKIE, &self.proof_of_making(app, booking), None);
+    }
+
+    pub(crate) fn has_made(&self, app: &App, booking: BookingId) -> bool {
+        self.made.as_ref().is_some_and(|made| *made == self.proof_of_making(app, booking))
     }
 
     pub(crate) fn order_tokens(&self) -> &[String] {

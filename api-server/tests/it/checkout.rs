@@ -36,8 +36,7 @@ impl<'a> Guest<'a> {
 
     /// Submits the checkout with the hidden fields that it has, and `fields`.
     async fn pay(&mut self, (path, page): &(String, Reply), fields: &str) -> Reply {
-        let hidden =
-            ["total", "proof", "checked"].map(|it| format!("{it}={}", field(&page.text, it)));
+        let hidden = ["total", "checked"].map(|it| format!("{it}={}", field(&page.text, it)));
         let fields = format!("{fields}&method=pm_card_visa&{}", hidden.join("&"));
         self.browser.submit(page, &format!("{path}/pay"), &fields).await
     }
@@ -223,7 +222,7 @@ async fn payment_whose_answer_was_lost_can_be_repeated_only_from_its_browser() {
 
     let mut stranger = Browser::new(&server);
     let page = stranger.open("/sign-in").await;
-    let copied = format!("{email}&method=pm_card_visa&proof={}", field(&checkout.1.text, "proof"));
+    let copied = format!("{email}&method=pm_card_visa");
     let refused = stranger.submit(&page, &format!("{}/pay", checkout.0), &copied).await;
     assert!(location(&refused).starts_with("/sign-in"));
 

@@ -169,6 +169,41 @@ async fn embed_holds_once_and_its_token_never_opens_tickets() {
 }
 
 #[tokio::test]
+async fn website_that_saw_the_checkout_and_knows_the_address_cannot_repeat_the_payment() {
+    let server = server();
+    let event = server.event().await;
+    let held = submit(&server, &event, &format!("nonce={NONCE}&seats=0.1")).await;
+    let [mut site, mut buyer] = [(); 2].map(|()| crate::pages::Browser::new(&server));
+    let order = crate::pages::location(&site.open(held.text_at("/next")).await);
+    let seen = site.open(&order).await;
+    // Choosing other seats in the shop does not make the hold its own.
+    let choice = site.open(&format!("/events/{event}")).await;
+    let changed = site.submit(&choice, &format!("/events/{event}/hold"), "seats=1.2").await;
+    assert_eq!(crate::pages::location(&changed), order);
+
+    buyer.open(held.text_at("/next")).await;
+    let checkout = buyer.open(&order).await;
+    let (pay, fields) = (format!("{order}/pay"), "email=ann%40example.org&method=pm_card_visa");
+    assert_eq!(crate::pages::location(&buyer.submit(&checkout, &pay, fields).await), order);
+    let repeated = site.submit(&seen, &pay, fields).await;
+    assert!(crate::pages::location(&repeated).starts_with("/sign-in"));
+    assert_eq!(site.open(&order).await.status, 303);
+    assert_eq!(buyer.open(&order).await.status, 200);
+}
+
+#[tokio::test]
+async fn embed_token_ends_when_the_desk_sells_its_hold() {
+    let server = server();
+    let held = submit(&server, &server.event().await, &format!("nonce={NONCE}&seats=0.1")).await;
+    let mut site = crate::pages::Browser::new(&server);
+    let order = crate::pages::location(&site.open(held.text_at("/next")).await);
+    let sale = json!({"tender": "cash"});
+    let sold = server.post(&format!("{order}/confirm-direct"), "organiser", sale).await;
+    assert_eq!(sold.status, 200, "{}", sold.text);
+    assert_eq!(site.open(held.text_at("/next")).await.status, 404);
+}
+
+#[tokio::test]
 async fn embed_ignores_the_session_of_the_shop() {
     let server = server();
     let draft = server.post("/events", "organiser", event_body(&server.venue().await)).await;

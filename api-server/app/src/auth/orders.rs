@@ -14,8 +14,8 @@
 //! - Replay its request. That needs the Idempotency-Key, which must be long for guests.
 //!
 //! Correcting an address invalidates the old link, since the link's secret is derived from the address. The token of a
-//! hold without an address, which a website with the embed knows, ends with the guest's purchase: otherwise deleting
-//! the buyer would make it valid again.
+//! hold without an address, which a website with the embed knows, ends with the sale: otherwise it would open
+//! tickets that the desk sold, and deleting the buyer would make it valid again.
 
 use api_base::places::place_count;
 use api_base::problem::Problem;
@@ -102,11 +102,10 @@ pub async fn authenticate(app: &App, text: &str) -> Result<Option<GuestAccess>, 
     if !app.tokens.is_derived_secret(&token.secret, PURPOSE, &parts) {
         return Ok(None);
     }
-    let is_read_only = is_changed_at_desk(&booking);
-    // Only the desk sells to a guest without an address.
-    if email.is_empty() && booking.state.was_paid() && !is_read_only {
+    if email.is_empty() && booking.state.was_paid() {
         return Ok(None);
     }
+    let is_read_only = is_changed_at_desk(&booking);
     Ok(Some(GuestAccess { caller: Caller::of_order(booking.id, booking.user), is_read_only }))
 }
 
