@@ -2,6 +2,7 @@
 
 use api_app::app::App;
 use api_app::brand::{self, Brand, Change};
+use api_app::http::rate_limit::{self, Policy};
 use api_app::http::{Caller, Json, Path, body, reply};
 use api_app::pictures::Kind;
 use api_app::tokens::Role;
@@ -81,6 +82,12 @@ async fn as_owner(
     Ok((found.value.id, principal))
 }
 
+/// Counts an upload against the daily budget of an organisation, or of a user who names none. No file is ever deleted,
+/// so nothing else bounds the store.
+fn count_upload(app: &App, uploader: &str) -> Result<(), Problem> {
+    rate_limit::check_account(&app.limiter, Policy::Upload, uploader)
+}
+
 /// Get an organisation's brand.
 ///
 /// It is public, like the pages that show it.
@@ -97,12 +104,12 @@ pub(crate) async fn get(
 
 /// Change an organisation's brand.
 ///
-/// Pages, emails, PDFs and link previews use it. A short name or host name belongs to the first organisation that sets
-/// it. Host names of the installation are refused, and only administrators can set one above or below them.
+/// Pages, emails, PDFs and link previews use it. A short name or host name belongs to the first organisation that gets
+/// it. Only administrators can set a host name, and never one of the installation. Owners can remove theirs.
 #[utoipa::path(patch, path = "/organisations/{organisationId}/brand", tag = "organisations",
     security(("bearer" = [])), request_body = Change, params(("organisationId" = String, Path)),
     responses((status = 200, description = "The brand", body = BrandView),
-        (status = 403, description = "not-allowed: for owners"),
+        (status = 403, description = "not-allowed: for owners; a new host is for administrators"),
         (status = 404, description = "organisation-not-found"),
         (status = 409, description = "already-exists: the slug or host is taken; upgrade-not-finalized"),
         (status = 422, description = "invalid")))]
@@ -129,7 +136,8 @@ pub(crate) async fn update(
         (status = 409, description = "upgrade-not-finalized"),
         (status = 413, description = "too-large: more than 16 MiB or 40 megapixels"),
         (status = 415, description = "unsupported-media-type: not JPEG, PNG or WebP"),
-        (status = 422, description = "invalid: the picture is damaged")))]
+        (status = 422, description = "invalid: the picture is damaged"),
+        (status = 429, description = "rate-limited: 200 uploads a day for an organisation")))]
 pub(crate) async fn put_logo(
     State(app): State<App>,
     caller: Caller,
@@ -137,6 +145,7 @@ pub(crate) async fn put_logo(
     request: Request,
 ) -> Result<Response, Problem> {
     let owner = as_owner(&app, &caller, &id).await;
+    let owner = owner.and_then(|owner| count_upload(&app, &owner.0.to_string()).map(|()| owner));
     let (request, owner) = body::admit(request, owner)?;
     let logo = app.pictures.upload(Kind::Logo, request).await?;
     brand::set_logo(&app, owner, Some(&logo)).await?;
@@ -186,7 +195,8 @@ pub(crate) struct PictureView {
         (status = 404, description = "organisation-not-found"),
         (status = 413, description = "too-large: more than 16 MiB or 40 megapixels"),
         (status = 415, description = "unsupported-media-type: not JPEG, PNG or WebP"),
-        (status = 422, description = "invalid: the picture is damaged")))]
+        (status = 422, description = "invalid: the picture is damaged"),
+        (status = 429, description = "rate-limited: 200 uploads a day for an organisation")))]
 pub(crate) async fn upload(
     State(app): State<App>,
     caller: Caller,
@@ -194,7 +204,13 @@ pub(crate) async fn upload(
     request: Request,
 ) -> Result<Response, Problem> {
     let allowed = access::authorise_owner(&app, &caller, query.get("organisationId")).await;
-    let (request, _) = body::admit(request, allowed)?;
+    let allowed = allowed.and_then(|organisation| {
+        count_upload(
+            &app,
+            &organisation.map_or_else(|| caller.user.to_string(), |id| id.to_string()),
+        )
+    });
+    let (request, ()) = body::admit(request, allowed)?;
     let picture = app.pictures.upload(Kind::Poster, request).await?;
     let url = |path: String| format!("{}{path}", app.public_url);
     let (width, height) = (picture.width, picture.height);

@@ -171,7 +171,7 @@ async fn bad_setting_is_refused_and_changes_nothing() {
         ("website", "javascript:alert(1)"),
         ("about", "a\0b"),
     ] {
-        let refused = set(&server, &organisation, json!({field: value})).await;
+        let refused = set_as(&server, "admin", &organisation, json!({field: value})).await;
         refused.problem(422, "invalid");
         assert_eq!(refused.text_at("/field"), field);
     }
@@ -185,28 +185,75 @@ async fn name_belongs_to_one_organisation_until_it_gives_it_up() {
     let server = Server::with(|it| it.other_hosts = vec!["Old.Example".to_owned()]);
     let (quay, apex) = (found(&server, "Quay").await, found(&server, "Apex").await);
     let wanted = json!({"host": "tickets.quay.example"});
-    let both = tokio::join!(set(&server, &quay, wanted.clone()), set(&server, &apex, wanted));
+    let both = tokio::join!(
+        set_as(&server, "admin", &quay, wanted.clone()),
+        set_as(&server, "admin", &apex, wanted.clone())
+    );
     let mut statuses = [both.0.status, both.1.status];
     statuses.sort();
     assert_eq!(statuses, [200, 409]);
     let (winner, loser) = if both.0.status == 200 { (quay, apex) } else { (apex, quay) };
-    for host in ["TICKETS.quay.example.", "shop.example", "www.shop.example", "old.example"] {
-        let refused = set(&server, &loser, json!({"slug": "stage", "host": host})).await;
+    for host in ["TICKETS.quay.example.", "shop.example", "old.example"] {
+        let refused =
+            set_as(&server, "admin", &loser, json!({"slug": "stage", "host": host})).await;
         refused.problem(409, "already-exists");
         assert_eq!(refused.text_at("/field"), "host");
     }
     // The refused changes have not kept their short name.
     assert_eq!(set(&server, &winner, json!({"slug": "Stage", "host": ""})).await.status, 200);
     set(&server, &loser, json!({"slug": "stage"})).await.problem(409, "already-exists");
-    assert_eq!(set(&server, &loser, json!({"host": "tickets.quay.example"})).await.status, 200);
+    assert_eq!(set_as(&server, "admin", &loser, wanted).await.status, 200);
+}
 
-    let below = json!({"host": "quay.shop.example"});
-    assert_eq!(set_as(&server, "admin", &winner, below.clone()).await.status, 200);
-    assert_eq!(set(&server, &winner, below).await.status, 200);
-    assert_eq!(
-        set_as(&server, "admin", &winner, json!({"host": "shop.example"})).await.status,
-        409
-    );
+#[tokio::test]
+async fn only_an_administrator_sets_a_host_name_and_an_owner_may_keep_or_remove_it() {
+    let server = Server::new();
+    let quay = found(&server, "Quay").await;
+    let wanted = json!({"host": "quay.shop.example"});
+    let refused = set(&server, &quay, json!({"slug": "quay", "host": "quay.example"})).await;
+    refused.problem(403, "not-allowed");
+    assert!(refused.text.contains("ask the operator"), "{}", refused.text);
+    assert_eq!(page(&server, "shop.example", "/o/quay").await.status, 404);
+    assert_eq!(set_as(&server, "admin", &quay, wanted.clone()).await.status, 200);
+    set(&server, &quay, json!({"host": "quay.example"})).await.problem(403, "not-allowed");
+    assert_eq!(set(&server, &quay, wanted.clone()).await.text_at("/host"), "quay.shop.example");
+    let removed = set(&server, &quay, json!({"host": ""})).await;
+    assert_eq!((removed.status.as_u16(), removed.at("/host")), (200, &Value::Null));
+    set(&server, &quay, wanted).await.problem(403, "not-allowed");
+}
+
+#[tokio::test]
+async fn posters_and_logos_share_the_daily_budget_of_their_organisation() {
+    let server = Server::new();
+    let (quay, apex) = (found(&server, "Quay").await, found(&server, "Apex").await);
+    let send = async |organisation: &str| {
+        let path = format!("/pictures?organisationId={organisation}");
+        upload(&server, Method::POST, &path, SVG.into()).await
+    };
+    for _ in 0..200 {
+        assert_eq!(send(&quay).await.status, 415);
+    }
+    send(&quay).await.problem(429, "rate-limited");
+    let logo = format!("/organisations/{quay}/logo");
+    upload(&server, Method::PUT, &logo, SVG.into()).await.problem(429, "rate-limited");
+    assert_eq!(send(&apex).await.status, 415);
+}
+
+#[tokio::test]
+async fn only_requests_for_pictures_that_miss_the_cache_are_limited() {
+    let server = Server::rate_limited();
+    let made = poster(&server, halves(30, 20, ImageFormat::Png)).await;
+    let known = made.text_at("/url").strip_prefix("https://shop.example").unwrap();
+    assert_eq!(page(&server, "shop.example", known).await.status, 200);
+    let (unknown, mut misses) = (format!("/pictures/{}-1x1.jpg", "0".repeat(32)), 1);
+    while page(&server, "shop.example", &unknown).await.status != 429 {
+        misses += 1;
+        assert!(misses < 20_000, "nothing is limited");
+    }
+    assert!(misses >= 300, "{misses}");
+    for path in [known, "/sign-in"] {
+        assert_eq!(page(&server, "shop.example", path).await.status, 200);
+    }
 }
 
 #[tokio::test]
@@ -237,7 +284,8 @@ async fn own_host_name_shows_only_its_organisation() {
     const HOST: &str = "tickets.quay.example";
     let server = Server::new();
     let (quay, apex) = (found(&server, "Quay <b>").await, found(&server, "Apex").await);
-    set(&server, &quay, json!({"host": HOST, "slug": "quay", "about": "\"Plays\""})).await;
+    set_as(&server, "admin", &quay, json!({"host": HOST, "slug": "quay", "about": "\"Plays\""}))
+        .await;
     let own = event_of(&server, &quay, json!({"name": "The Tempest"})).await;
     let other = event_of(&server, &apex, json!({"name": "Hamlet"})).await;
     server.until("/events/search", |it| it.text.contains(&own) && it.text.contains(&other)).await;
@@ -313,6 +361,7 @@ async fn assert_shows(page: &mut Browser, selector: &str) {
 async fn theatre_gives_the_shop_its_logo_colours_and_poster() {
     let server = Server::with(|it| it.public_url = "http://shop.example".to_owned());
     let quay = found(&server, "Quay Theatre").await;
+    set_as(&server, "admin", &quay, json!({"host": "tickets.quay.example"})).await;
     server.event().await;
     let mut venue = venue_body();
     venue["organisationId"] = json!(quay);
@@ -322,6 +371,10 @@ async fn theatre_gives_the_shop_its_logo_colours_and_poster() {
     page.open(&format!("{url}/desk/#token={token}")).await;
     page.click("Organisation").await;
     page.click("Logo and colours").await;
+    page.see("tickets.quay.example").await;
+    page.see("Only whoever runs this server can set a host name").await;
+    page.check("brand-host").await;
+    page.click("Remove this host name").await;
     page.fill("Colour of buttons", "#ffd400").await;
     page.see("too light to read").await;
     page.click("Use a darker shade").await;

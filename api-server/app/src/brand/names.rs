@@ -171,17 +171,11 @@ fn own_hosts(app: &App) -> impl Iterator<Item = String> {
     public.into_iter().chain(app.other_hosts.clone()).filter_map(|host| normal_host(&host))
 }
 
-/// Returns the host name as it is stored. Nobody gets a name of the installation, and only administrators give out
-/// names above or below one.
-pub(super) fn check_host(app: &App, text: &str, is_admin: bool) -> Result<String, Problem> {
+/// Returns the host name as it is stored. Nobody gets a name of the installation.
+pub(super) fn check_host(app: &App, text: &str) -> Result<String, Problem> {
     let what = "must be a host name such as tickets.example.org, without https://, port or path";
     let host = normal_host(text).ok_or_else(|| Problem::field("host", what))?;
-    let is_below =
-        |low: &str, high: &str| low.strip_suffix(high).is_some_and(|it| it.ends_with('.'));
-    let is_near = |own: &str| {
-        is_below(&host, own.strip_prefix("www.").unwrap_or(own)) || is_below(own, &host)
-    };
-    if own_hosts(app).any(|own| own == host || (!is_admin && is_near(&own))) {
+    if own_hosts(app).any(|own| own == host) {
         return Err(Name::Host.taken("this installation"));
     }
     Ok(host)

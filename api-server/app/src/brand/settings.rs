@@ -35,7 +35,7 @@ pub struct Change {
     #[schema(max_length = 63)]
     slug: Option<String>,
     /// Host name that shows only this organisation's events, such as `tickets.example.org`. Links in emails use it at
-    /// once, so it must already lead to this installation.
+    /// once, so it must already lead to this installation. Only administrators can set it; owners can remove it.
     #[schema(max_length = 253)]
     host: Option<String>,
     /// Introduction on the organisation's page, as plain text.
@@ -124,9 +124,14 @@ pub async fn change(
 ) -> Result<(), Problem> {
     let mut patch = change.patch()?;
     let now = app.fresh_attributes(owner.0).await?;
-    // A form sends back a name that an administrator gave.
-    let may_be_near = |text: &str| is_admin || now.get(Name::Host.key()) == Some(text);
-    let host = |text: &str| names::check_host(app, text, may_be_near(text));
+    // Emails' links and sign-ins lead to the name, and nothing proves where it points. An owner may send it back as it is.
+    let host = |text: &str| {
+        if is_admin || now.get(Name::Host.key()) == Some(text) {
+            return names::check_host(app, text);
+        }
+        let detail = "host: only an administrator can set it; ask the operator of this server";
+        Err(Problem::new(ErrorCode::NotAllowed, detail).with("field", json!("host")))
+    };
     let wanted = [
         (Name::Slug, checked(change.slug.as_ref(), names::check_slug)?),
         (Name::Host, checked(change.host.as_ref(), host)?),
@@ -154,7 +159,8 @@ pub async fn change(
         Ok(()) => replaced,
         // Another request of this organisation may have noted the name in the meantime.
         Err(problem) if problem.code() == ErrorCode::AlreadyExists => {
-            let now = app.fresh_attributes(owner.0).await?;
+            let now = app.fresh_attributes(owner.0).await;
+            let now = now.map_err(|error| Problem::from(error).after_side_effect())?;
             claimed.retain(|(name, text, _)| now.get(name.key()) != Some(*text));
             claimed
         }

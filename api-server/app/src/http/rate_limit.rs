@@ -70,6 +70,10 @@ pub enum Policy {
     ChangeAccount,
     /// Lookups of API keys and booking tokens from one address.
     Key,
+    /// Requests from one address for pictures that are not in the cache.
+    Picture,
+    /// Pictures that one organisation uploads.
+    Upload,
     /// Unsigned webhooks from one address.
     ProviderWebhook,
 }
@@ -94,6 +98,8 @@ impl Policy {
             Self::MailAccount => "mail-account",
             Self::ChangeAccount => "change-account",
             Self::Key => "key",
+            Self::Picture => "picture",
+            Self::Upload => "upload",
             // Clients see this name in the rate limit headers.
             Self::ProviderWebhook => "notice",
         }
@@ -107,6 +113,9 @@ impl Policy {
             // key.
             Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
             Self::ProviderWebhook => Quota::new(600, 60),
+            // A list of events shows dozens of posters at once.
+            Self::Picture => Quota::new(300, 60),
+            Self::Upload => Quota::new(200, 24 * 60 * 60),
             Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
             Self::WrongCodeEvent => Quota::new(40, 10 * 60),
             // Higher than the limit per address, so that guesses from one address can't lock the user out.
@@ -308,9 +317,14 @@ pub(crate) async fn limit_code_guesses<T>(
 /// Limits API key lookups per address. Each key, even an invented one, costs a call to the cluster before the caller is
 /// known.
 pub(crate) fn check_api_key(limiter: &Limiter, request: &Request) -> Result<(), Problem> {
+    check_address(limiter, Policy::Key, request)
+}
+
+/// Applies a limit per address, if limits by address are on.
+pub fn check_address(limiter: &Limiter, policy: Policy, request: &Request) -> Result<(), Problem> {
     let Some(from) = limiter.client_by_address(request) else { return Ok(()) };
-    match limiter.take(Policy::Key, from).wait_s {
-        Some(wait_s) => Err(rate_limited_problem(Policy::Key, wait_s)),
+    match limiter.take(policy, from).wait_s {
+        Some(wait_s) => Err(rate_limited_problem(policy, wait_s)),
         None => Ok(()),
     }
 }

@@ -182,6 +182,11 @@ impl Pictures {
         Ok(picture)
     }
 
+    /// True if [`file`](Self::file) has this file without asking the store.
+    pub fn is_cached(&self, name: &str) -> bool {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner).files.contains_key(name)
+    }
+
     /// Returns a file; `None` if there is none of this name.
     pub async fn file(&self, name: &str) -> Result<Option<Bytes>, Problem> {
         let cache = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);

@@ -6,10 +6,11 @@ import { t } from "../shared/texts.js";
 import { complain, field, form, say } from "../shared/ui.js";
 import { reload } from "./parts.js";
 import { PICTURE_TYPES, sendPicture, shownAs } from "./poster.js";
+import { who } from "./who.js";
 
 const WHITE = "#ffffff";
 const CONTRAST_MIN = 4.5;
-const TEXTS = ["about", "website", "slug", "host", "privacy", "accessibility"];
+const TEXTS = ["about", "website", "slug", "privacy", "accessibility"];
 
 const channels = (colour) => [1, 3, 5].map((at) => parseInt(colour.slice(at, at + 2), 16));
 
@@ -31,7 +32,8 @@ const slugOf = (name) => name.normalize("NFKD").toLowerCase().replaceAll("ß", "
 
 export default async function brandPage({ organisation: id, query }) {
   const path = `/organisations/${id}`;
-  const [{ role }, brand] = await Promise.all([api.get(path), api.get(`${path}/brand`)]);
+  const [{ role }, brand, me] = await Promise.all([api.get(path), api.get(`${path}/brand`), who()]);
+  const setsHost = me.role === "admin";
   if (role && role !== "owner") throw new api.Problem(403, { detail: t("Only owners can change the logo and colours.") });
 
   const logo = el("img", { alt: t("The logo"), hidden: !brand.logoUrl, src: brand.logoUrl && shownAs(brand.logoUrl) });
@@ -75,12 +77,14 @@ export default async function brandPage({ organisation: id, query }) {
     colour.focus();
   });
 
+  const removesHost = el("input", { type: "checkbox", name: "removesHost" });
   const refuse = (name, detail) => new api.Problem(422, { field: name, detail });
   async function send(values) {
     if (!darken.hidden) throw refuse("colour", tooLight());
     const change = { ...Object.fromEntries(TEXTS.map((name) => [name, values[name]])), colour: values.colour, headerColour: values.headerColour === WHITE ? "" : values.headerColour };
     // People paste the address of a page.
-    change.host = change.host.trim().replace(/^https?:\/\/|\/$/g, "");
+    if (setsHost) change.host = values.host.trim().replace(/^https?:\/\/|\/$/g, "");
+    else if (removesHost.checked) change.host = "";
     await api.patch(`${path}/brand`, change).catch((problem) => {
       if (problem.status === 409 && problem.field) throw refuse(problem.field, t("This name is taken. Choose another."));
       if (problem.field === "slug") throw refuse("slug", t("Use letters from a to z, digits and hyphens."));
@@ -116,7 +120,14 @@ export default async function brandPage({ organisation: id, query }) {
         "details",
         { open: Boolean(brand.host) },
         el("summary", t("Your own host name")),
-        text(t("Host name"), "host", { placeholder: "tickets.example.org", autocapitalize: "none", hint: t("First ask whoever runs this server to point the name here. Links in your emails use it as soon as you save.") }),
+        setsHost
+          ? text(t("Host name"), "host", { placeholder: "tickets.example.org", autocapitalize: "none", hint: t("The name must already lead to this server. Links in emails use it as soon as you save.") })
+          : el(
+              "div.stack.tight",
+              el("p.strong", { hidden: !brand.host }, brand.host ?? ""),
+              el("p.soft", t("Only whoever runs this server can set a host name, such as tickets.example.org. Ask them.")),
+              el("label.check", { hidden: !brand.host }, removesHost, t("Remove this host name")),
+            ),
       ),
       el(
         "details",

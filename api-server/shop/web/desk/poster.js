@@ -19,6 +19,7 @@ export async function sendPicture(method, path, query, file) {
       413: t("This picture is too large. Save it with at most 40 megapixels and 16 MB."),
       415: t("This isn't a JPEG, PNG or WebP picture. Export it as one of these."),
       422: t("This picture is damaged. Save it again."),
+      429: t("Too many pictures were uploaded. Try again in ten minutes."),
     };
     problem.message = messages[problem.status] ?? problem.message;
     throw problem;
