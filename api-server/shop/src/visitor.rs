@@ -349,7 +349,7 @@ impl Visitor {
     fn proof_of_making(&self, app: &App, booking: BookingId) -> String {
         // It has a purpose of its own, since a form can choose the text that `sign` gets.
         let parts: [&[u8]; 2] = [self.csrf_secret.as_bytes(), &booking.to_bytes()];
-        hex::encode(&app.tokens.derive_secret("hold made", &parts)[..16])
+        hex::encode(&app.tokens.derive_secret("hold-made", &parts)[..16])
     }
 
     /// Notes for the browser's session that it has made this hold.

@@ -176,7 +176,7 @@ const FILL: &str = r#"
     const line = [...card.querySelectorAll("fieldset")].at(-1);
     const say = (input) => input.dispatchEvent(new Event("input", { bubbles: true }));
     for (const [key, value] of [["name", "Camping"], ["places", "2"]]) {
-        const input = line.querySelector(`[name^="${key}"]`);
+        const input = line.querySelector(`[name$=".${key}"]`);
         input.value = value;
         say(input);
     }
@@ -197,7 +197,7 @@ async fn an_organiser_sets_capacities_at_the_desk() {
     page.click("Add a capacity").await;
     page.run(FILL).await;
     page.check("capacities").await;
-    page.click("Save capacities").await;
+    page.click("Save").await;
     page.see("Saved.").await;
     let terms = server.get(&format!("/events/{}/terms", festival.event), "organiser").await;
     let camping =
