@@ -197,7 +197,7 @@ async fn embed_token_ends_when_the_desk_sells_its_hold() {
     let held = submit(&server, &server.event().await, &format!("nonce={NONCE}&seats=0.1")).await;
     let mut site = crate::pages::Browser::new(&server);
     let order = crate::pages::location(&site.open(held.text_at("/next")).await);
-    let sale = json!({"tender": "cash", "reference": "till 1"});
+    let sale = json!({"tender": "cash", "amount": 160, "reference": "till-1"});
     let sold = server.post(&format!("{order}/confirm-direct"), "organiser", sale).await;
     assert_eq!(sold.status, 200, "{}", sold.text);
     assert_eq!(site.open(held.text_at("/next")).await.status, 404);
