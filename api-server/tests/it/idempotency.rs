@@ -208,7 +208,12 @@ const BY_THEIR_SECRETS: [&str; 2] = ["/auth/login", "/auth/refresh"];
 async fn p4_idempotency_key_is_bound_to_one_body_on_every_route() {
     let takes_keys = |ask: &&RouteCase| {
         let is_from_outside = ask.path.starts_with("/webhooks/");
-        ask.method == Method::POST && !is_from_outside && !BY_THEIR_SECRETS.contains(&ask.path)
+        // This server has no issuer.
+        let is_off = ask.path.starts_with("/auth/oidc/");
+        ask.method == Method::POST
+            && !is_from_outside
+            && !is_off
+            && !BY_THEIR_SECRETS.contains(&ask.path)
     };
     for ask in route_cases().iter().filter(takes_keys) {
         let world = World::new().await;

@@ -56,7 +56,7 @@ fn refusal(case: &RouteCase, subject: &str, token: Role) -> Option<u16> {
             Audience::Manager => is(&[Owner, Manager]),
         };
     let is_enough_elsewhere = organises || (case.audience == Audience::Door && token == Role::Door);
-    let makes = ["/venues", "/events", "/events/import", "/shifts", "/shifts/close"];
+    let makes = ["/venues", "/events", "/events/import", "/pictures", "/shifts", "/shifts/close"];
     let makes = makes.contains(&case.path);
     match case.audience {
         // Administrators buy nothing for others.
