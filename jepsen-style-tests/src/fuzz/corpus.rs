@@ -38,6 +38,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v2-budgets.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-grace-period.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-adjustments.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v2-attributes.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-imports.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-sale-ends.txt"),
 ];
