@@ -3,7 +3,7 @@
 use api_app::app::App;
 use api_app::brand::{self, Brand, Change};
 use api_app::http::rate_limit::{self, Policy};
-use api_app::http::{Caller, Json, Path, body, reply};
+use api_app::http::{Caller, IdempotencyKey, Json, Path, body, reply};
 use api_app::pictures::Kind;
 use api_app::tokens::Role;
 use api_app::{access, find, organisations};
@@ -201,6 +201,7 @@ pub(crate) async fn upload(
     State(app): State<App>,
     caller: Caller,
     query: Query,
+    _: IdempotencyKey,
     request: Request,
 ) -> Result<Response, Problem> {
     let allowed = access::authorise_owner(&app, &caller, query.get("organisationId")).await;
