@@ -40,7 +40,8 @@ fn refusal(case: &RouteCase, subject: &str, token: Role) -> Option<u16> {
     let is = |roles: &[MemberRole]| role.is_some_and(|role| roles.contains(&role));
     let organises = matches!(token, Role::Organiser | Role::Admin);
     // Sellers sell and exchange; only managers refund.
-    let sells = is(&[Seller]) && !case.path.ends_with("/refund");
+    let refunds = case.path.ends_with("/refund") || case.path.ends_with("/return-quote");
+    let sells = is(&[Seller]) && !refunds;
     let passes = token == Role::Admin
         || match case.audience {
             Audience::All | Audience::SignedIn => true,
@@ -81,6 +82,7 @@ async fn each_member_role_has_only_its_permissions_and_outsiders_none() {
     let before = shared.server.cluster.records().await;
     let of_somebody =
         |case: &RouteCase| !matches!(case.audience, Audience::All | Audience::SignedIn);
+    let mut wrong = Vec::new();
     for case in route_cases().into_iter().filter(of_somebody) {
         for (subject, role) in CALLERS {
             let what = format!("{} {} as {subject}, {role:?}", case.method, case.path);
@@ -95,12 +97,12 @@ async fn each_member_role_has_only_its_permissions_and_outsiders_none() {
             let bearer = format!("Bearer {}", world.server.token(subject, role));
             let reply = send(world, &case, Some(&bearer)).await;
             let status = reply.status.as_u16();
-            match expected {
-                None => assert!(case.ends.contains(&status), "{what}: {status} {}", reply.text),
-                Some(refused) => assert_eq!(status, refused, "{what}: {}", reply.text),
+            if !expected.map_or(case.ends.contains(&status), |refused| status == refused) {
+                wrong.push(format!("{what}: {status} instead of {expected:?}: {}", reply.text));
             }
         }
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert_eq!(
         shared.server.cluster.changed_since(&before).await,
         Vec::new(),
