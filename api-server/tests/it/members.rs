@@ -58,7 +58,7 @@ fn refusal(case: &RouteCase, subject: &str, token: Role) -> Option<u16> {
         };
     let is_enough_elsewhere = organises || (case.audience == Audience::Door && token == Role::Door);
     let makes = ["/venues", "/events", "/events/import", "/pictures", "/shifts", "/shifts/close"];
-    let makes = makes.contains(&case.path);
+    let makes = makes.contains(&case.path) || case.path == "/reports/treasurer";
     match case.audience {
         // Administrators buy nothing for others.
         Audience::Owner | Audience::Holder if subject != "alice" => Some(404),
