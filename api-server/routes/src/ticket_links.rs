@@ -43,7 +43,7 @@ impl LinkedTicketsView {
         let booking = &linked.booking;
         let tickets = linked.valid().into_iter().map(|place| {
             let mut view = ticket_view(app, booking, layout, place, place.holder(booking));
-            // That address needs a token.
+            // The download route needs a bearer token, which the reader of a link lacks.
             view.download_url = None;
             view
         });

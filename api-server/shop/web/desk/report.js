@@ -29,7 +29,7 @@ function periods() {
 export default async function report({ me, query }) {
   const owners = me.tills.filter(({ id }) => me.manages({ organisationId: id }));
   if (owners.length === 0) return el("section.card.narrow.stack", el("h1", t("Reports")), el("p", t("Only the owners and managers of an organisation see its reports.")));
-  // What the report covers: one parameter of the API, with its value.
+  // One parameter of the API sets the scope: a run, an event or an organisation.
   const kind = ["run", "event"].find((name) => query.get(name)) ?? "organisationId";
   const scope = { [kind]: query.get(kind) ?? owners[0].id };
   const usual = periods();

@@ -1,4 +1,4 @@
-// Who came to an event, and who has not come yet.
+// The page lists the admitted visitors of an event, and those who have not come yet.
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
