@@ -145,7 +145,6 @@ async fn door_admits_by_keyboard_scanner_and_by_name() {
     let mut desk = Browser::start(Screen::Desktop).await;
     let key = server.token_of("door");
     desk.open(&format!("{url}/door/#key={key}&event={event}&door=North")).await;
-    // The button moves down when the event is there.
     desk.see("Dvořák: New World").await;
     desk.click("Start scanning").await;
     desk.see("0 of 2 are in").await;

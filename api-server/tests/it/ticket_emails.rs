@@ -162,8 +162,8 @@ async fn show(browser: &mut Browser, email: &Part, width: u32, name: &str) {
     );
     let height = browser.run(&write).await;
     browser.call("Emulation.setDeviceMetricsOverride", window(&height)).await;
-    browser.check(name).await;
     assert_eq!(browser.run("innerWidth").await, width, "{name} is wider than the window");
+    browser.check(name).await;
 }
 
 /// Reads a code with the door's own decoder. `draw` is a script that paints it on `pen`, 500 pixels square.

@@ -75,36 +75,29 @@ const unsent = () =>
 
 /** Asks for event and door. `given` has the values of a link. */
 export function choose(given, done, signInAgain) {
-  const events = el("div.stack", el("p.waits", t("Looking for your events…")));
-  const ask = form(
-    {
-      action: t("Start scanning"),
-      async send({ event: id, door }) {
-        // The form may be sent before the events are loaded: if there is only one, it need not be chosen.
-        await loading;
-        const event = found.length === 1 ? found[0] : found.find((event) => event.id === id);
-        if (event) await done(event, door.trim());
-      },
-    },
-    events,
-    field(t("Door"), { name: "door", value: given.door ?? t("Main entrance"), maxlength: 40, required: true, hint: t("Shown when somebody comes a second time.") }),
-  );
-  let found = [];
+  // The form appears together with the events. If it came first, they would push its button away under a finger.
+  const body = el("div.stack", el("p.waits", t("Looking for your events…")));
+  const ask = (found) =>
+    form(
+      { action: t("Start scanning"), send: ({ event: id, door }) => done(found.find((event) => event.id === id), door.trim()) },
+      choices(found),
+      field(t("Door"), { name: "door", value: given.door ?? t("Main entrance"), maxlength: 40, required: true, hint: t("Shown when somebody comes a second time.") }),
+    );
   const load = async () => {
     try {
-      found = given.event ? [await api.call("GET", `/events/${given.event}`)] : await upcoming();
-      fill(events, found.length > 0 ? choices(found) : nothing());
+      const found = given.event ? [await api.call("GET", `/events/${given.event}`)] : await upcoming();
+      fill(body, found.length > 0 ? ask(found) : nothing());
     } catch (error) {
       if (error.status === 401) await gate.forget();
-      fill(events, el("p.notice.danger", { role: "alert" }, why(error)), el("button", { type: "button", onclick: () => { loading = load(); } }, t("Try again")));
+      fill(body, el("p.notice.danger", { role: "alert" }, why(error)), el("button", { type: "button", onclick: load }, t("Try again")));
     }
   };
-  let loading = load();
+  load();
   const leave = async () => {
     await gate.signOut();
     signInAgain();
   };
-  return frame(t("Which event?"), installFirst(), ask, el("div", el("button.text", { type: "button", onclick: leave }, t("Sign in as somebody else"))));
+  return frame(t("Which event?"), installFirst(), body, el("div", el("button.text", { type: "button", onclick: leave }, t("Sign in as somebody else"))));
 }
 
 function why(error) {
