@@ -14,14 +14,16 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use rowlock_proto::NodeId;
 use rowlock_raft_store::store::Store;
 use tokio::net::TcpListener;
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::access::Access;
 use crate::clock::Clock;
 use crate::group::Groups;
+use crate::meta::Map;
 use crate::metrics::Metrics;
 
 /// A Raft thread that has done nothing for this long is stuck.
@@ -31,6 +33,8 @@ const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// State that the metrics port reports on.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeState {
+    pub(crate) here: NodeId,
+    pub(crate) map: watch::Receiver<Arc<Map>>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) metrics: Arc<Metrics>,
@@ -111,7 +115,8 @@ fn loading() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, "the node loads its data\n").into_response()
 }
 
-/// Ready: every group here knows its leader, and the clock is checked.
+/// Ready: every group here knows its leader, and the clock is checked. A node that joined later has no groups after the
+/// loss of its disk. If it passed for ready, a rolling restart would go on to stop a second replica of its shards.
 async fn ready(State(loaded): State<Loaded>) -> Response {
     let Some(port) = loaded.get() else { return loading() };
     let mut missing: Vec<String> = port
@@ -120,6 +125,11 @@ async fn ready(State(loaded): State<Loaded>) -> Response {
         .filter(|group| group.leader().is_none())
         .map(|group| format!("shard {} has no known leader", group.shard()))
         .collect();
+    let map = Arc::clone(&port.map.borrow());
+    let is_wanted = map.shards.iter().any(|shard| map.wanted(shard.id).contains(&port.here.0));
+    if is_wanted && port.groups.iter().next().is_none() {
+        missing.push("the node has none of the replicas that are placed on it".to_owned());
+    }
     let reading = port.clock.reading(port.clock.now());
     if !reading.checked && reading.jump_us > 0 {
         let ahead_s = reading.jump_us / 1_000_000;

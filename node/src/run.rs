@@ -375,6 +375,8 @@ impl Core {
             stopped.run_until_cancelled(running.run()).await;
         });
         let port = http::NodeState {
+            here: config.node,
+            map: current.clone(),
             groups: Arc::clone(&groups),
             clock: Arc::clone(&clock),
             metrics,
