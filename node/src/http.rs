@@ -17,13 +17,13 @@ use axum::routing::get;
 use rowlock_proto::NodeId;
 use rowlock_raft_store::store::Store;
 use tokio::net::TcpListener;
-use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio_util::sync::CancellationToken;
 
 use crate::access::Access;
 use crate::clock::Clock;
 use crate::group::Groups;
-use crate::meta::Map;
+use crate::meta::CurrentMap;
 use crate::metrics::Metrics;
 
 /// A Raft thread that has done nothing for this long is stuck.
@@ -34,7 +34,7 @@ const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(crate) struct NodeState {
     pub(crate) here: NodeId,
-    pub(crate) map: watch::Receiver<Arc<Map>>,
+    pub(crate) map: CurrentMap,
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) metrics: Arc<Metrics>,
