@@ -383,6 +383,7 @@ fn outcome(retry: &v1::Retry) -> Outcome {
         Kind::WrongNode => Outcome::WrongNode,
         Kind::Overloaded => Outcome::Overloaded { after },
         Kind::Unavailable if retry.disk_low => Outcome::DiskLow,
+        Kind::Unavailable if retry.sealed => Outcome::Sealed,
         Kind::Unavailable if retry.down => Outcome::Down,
         Kind::Unavailable => Outcome::Unavailable { after },
         // A kind that we don't know promises nothing about the command's fate.

@@ -32,6 +32,8 @@ pub(crate) enum Outcome {
     Down,
     /// The shard is short of disk space. Nothing was proposed.
     DiskLow,
+    /// The cluster hands over to a successor, or has done so. Nothing was proposed.
+    Sealed,
     /// The node proposed the command and does not know what became of it.
     FateUnknown,
     /// The connection ended, or the attempt took too long.
@@ -116,6 +118,10 @@ impl Route {
             // The leader speaks for the shard, and space does not come back within a call.
             Outcome::DiskLow => {
                 self.reason = DISK_LOW;
+                Step::GiveUp
+            }
+            Outcome::Sealed => {
+                self.reason = "the cluster is sealed, so that a successor can take over";
                 Step::GiveUp
             }
             Outcome::FateUnknown => {

@@ -622,7 +622,7 @@ impl Retries {
         let counter = match retry {
             Retry::NotLeader { .. } | Retry::WrongNode => &self.not_leader,
             Retry::Overloaded { .. } => &self.overloaded,
-            Retry::Unavailable { .. } | Retry::Down => &self.unavailable,
+            Retry::Unavailable { .. } | Retry::Down | Retry::Sealed => &self.unavailable,
             Retry::DiskLow => &self.disk_low,
             Retry::UnknownOutcome => &self.unknown,
         };

@@ -234,6 +234,7 @@ impl Core {
 
         let store = Arc::new(open_store_when_room(&config, &map, &stop).await?);
         let health = Arc::new(Health::new(config.disk.slow_sync(), metrics.health.clone()));
+        health.seal.load(&config.data).await.context("read the file `sealed`")?;
         let _pulse =
             health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
         let sync_seconds = metrics.sync_seconds.clone();
@@ -257,6 +258,8 @@ impl Core {
             groups: Arc::clone(&groups),
             clock: Arc::clone(&clock),
             archives: Arc::new(Archives::open(&config.data, store.pins(), pinned_bytes_max)),
+            seal: Arc::clone(&health.seal),
+            data: config.data.as_path().into(),
             shutdown: shutdown.clone(),
         });
         // Raft passes a fault on as text.

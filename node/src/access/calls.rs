@@ -48,6 +48,7 @@ pub(super) const CALLS: &[Call] = &[
     // An archiver reports every few seconds.
     unaudited("LogArchive/Report", &[Operator]),
     audited::<v1::ForgetArchiveRequest>("LogArchive/Forget", &[Operator]),
+    audited::<v1::SetSealRequest>("LogArchive/SetSeal", &[Operator]),
     audited::<v1::ReadLogRequest>("Repair/ReadLog", &[Operator]),
     audited::<v1::EmptyEntryRequest>("Repair/EmptyEntry", &[Operator]),
     unaudited("Repair/Check", &[Operator, ReadOnly]),

@@ -95,6 +95,8 @@ pub(crate) enum Retry {
     Down,
     /// The shard is short of disk space, and does not take this command.
     DiskLow,
+    /// The cluster hands over to a successor, or has done so.
+    Sealed,
     UnknownOutcome,
 }
 

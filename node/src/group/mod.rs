@@ -147,6 +147,7 @@ impl Group {
             shard,
             leadership: Arc::clone(&leadership),
             clock,
+            seal: Arc::clone(&health.seal),
             metrics: metrics.clone(),
         };
         tasks.spawn(on_this_machine(proposer.run(waiting, shutdown.clone())));

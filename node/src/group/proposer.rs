@@ -25,6 +25,7 @@ use super::leadership::Leadership;
 use super::queue::Receiver;
 use super::{Answer, Body, Call, NO_LEADER_RETRY_MS, Position, Retry, Trace, members};
 use crate::clock::Clock;
+use crate::health::Seal;
 use crate::metrics::GroupMetrics;
 
 /// Maximum number of commands in one entry.
@@ -54,6 +55,7 @@ pub(super) struct Proposer {
     pub(super) shard: ShardId,
     pub(super) leadership: Arc<Leadership>,
     pub(super) clock: Arc<Clock>,
+    pub(super) seal: Arc<Seal>,
     pub(super) metrics: GroupMetrics,
 }
 
@@ -154,6 +156,10 @@ impl Proposer {
     async fn round(&self, waiting: &mut Calls, began: Instant) {
         let nodes = members::nodes(&self.raft);
         loop {
+            let _proposing = self.seal.proposing().await;
+            if self.seal.is_set() {
+                self.refuse_sealed(waiting);
+            }
             let now = Instant::now();
             self.drop_expired(waiting, now);
             let count = count_fitting(waiting);
@@ -249,6 +255,14 @@ impl Proposer {
         for call in calls.extract_if(.., |call| call.deadline <= now) {
             self.metrics.retries.count(retry, 1);
             answer(call, None, Body::Retry(retry));
+        }
+    }
+
+    /// Removes the calls that the seal refuses, and answers that they were not proposed.
+    fn refuse_sealed(&self, calls: &mut Calls) {
+        for call in calls.extract_if(.., |call| self.seal.refuses(&call.body.kind)) {
+            self.metrics.retries.count(Retry::Sealed, 1);
+            answer(call, None, Body::Retry(Retry::Sealed));
         }
     }
 

@@ -1,4 +1,4 @@
-//! The `LogArchive` service: sends log entries to an archiver, and takes its reports.
+//! The `LogArchive` service: sends log entries to an archiver, takes its reports, and seals the log.
 //!
 //! The code handles these failures:
 //! - An entry is replaced by a new leader, or emptied by `rowctl log skip`: only applied entries are sent, and neither
@@ -8,6 +8,7 @@
 //! - The next leader's clock is behind: the time that is vouched for is two clock bounds in the past.
 //! - The archiver stalls: a part is read only when the one before was taken, and no replica is held meanwhile.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use super::cluster::blocking;
 use crate::clock::Clock;
 use crate::config::SHARDS_MAX;
 use crate::group::{Group, Groups};
+use crate::health::Seal;
 use crate::log_archive::{ARCHIVES_MAX, Archives, Report, Reports};
 
 /// Time for a leader to apply the entries that it has proposed.
@@ -40,6 +42,8 @@ pub(crate) struct Service {
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) archives: Arc<Archives>,
+    pub(crate) seal: Arc<Seal>,
+    pub(crate) data: Arc<Path>,
     pub(crate) shutdown: CancellationToken,
 }
 
@@ -112,6 +116,23 @@ impl LogArchive for Service {
             v1::ForgetArchiveReply { was_known, others: reports.keys().cloned().collect() }
         });
         Ok(Response::new(reply.await?))
+    }
+
+    async fn set_seal(
+        &self,
+        request: Request<v1::SetSealRequest>,
+    ) -> Result<Response<v1::Seal>, Status> {
+        let v1::SetSealRequest { cluster, seal } = request.into_inner();
+        if cluster[..] != self.cluster {
+            return Err(Status::failed_precondition("this node belongs to another cluster"));
+        }
+        if seal.as_ref().is_some_and(|it| v1::seal::Stage::try_from(it.stage).is_err()) {
+            return Err(Status::invalid_argument("the seal has an unknown stage"));
+        }
+        let changed = self.seal.change(&self.data, seal).await;
+        changed
+            .map(Response::new)
+            .map_err(|error| Status::internal(format!("store the seal: {error}")))
     }
 }
 

@@ -61,7 +61,9 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         Retry::Overloaded { after_ms } => (Kind::Overloaded, None, after_ms),
         Retry::Unavailable { after_ms } => (Kind::Unavailable, None, after_ms),
         // Earlier clients know only `down`, by which they give up soon, sure that nothing was decided.
-        Retry::Down | Retry::DiskLow => (Kind::Unavailable, None, NO_LEADER_RETRY_MS),
+        Retry::Down | Retry::DiskLow | Retry::Sealed => {
+            (Kind::Unavailable, None, NO_LEADER_RETRY_MS)
+        }
         Retry::UnknownOutcome => (Kind::UnknownOutcome, None, 0),
     };
     v1::Retry {
@@ -70,8 +72,9 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         leader_addr: leader.and_then(|node| map.addr(node)).unwrap_or_default().to_owned(),
         map_epoch: map.record.epoch.max(1),
         retry_after_ms: after_ms,
-        down: matches!(retry, Retry::Down | Retry::DiskLow),
+        down: matches!(retry, Retry::Down | Retry::DiskLow | Retry::Sealed),
         disk_low: retry == Retry::DiskLow,
+        sealed: retry == Retry::Sealed,
     }
 }
 

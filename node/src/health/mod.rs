@@ -7,6 +7,7 @@
 //!  pulse (a thread) ──> pace.rs ──> alarms ──> Status, metrics, log
 //!  the store's reserve ──────────────^  ├────> Group::propose: growth.rs
 //!  peers' reports, with each clock check└────> handover.rs, leader_rebalance.rs
+//!  an operator ──> seal.rs ──> the alarm `sealed`, and the proposers
 //! ```
 //!
 //! Invariants:
@@ -17,6 +18,7 @@
 mod growth;
 mod handover;
 mod pace;
+mod seal;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -39,6 +41,7 @@ use tokio_util::sync::CancellationToken;
 use crate::group::Retry;
 pub(crate) use handover::Handover;
 use pace::Pace;
+pub(crate) use seal::Seal;
 
 const PULSE_INTERVAL: Duration = Duration::from_millis(20);
 /// Peers report once a second. An older report says nothing.
@@ -247,12 +250,14 @@ pub(crate) struct Health {
     /// True if this node or a peer is short of space. Otherwise a command need not take the lock.
     any_low: AtomicBool,
     state: Mutex<State>,
+    pub(crate) seal: Arc<Seal>,
     metrics: HealthMetrics,
 }
 
 impl Health {
     pub(crate) fn new(slow_sync: Duration, metrics: HealthMetrics) -> Self {
-        Self { slow_sync, any_low: AtomicBool::new(false), state: Mutex::default(), metrics }
+        let (state, seal) = (Mutex::default(), Arc::default());
+        Self { slow_sync, any_low: AtomicBool::new(false), state, seal, metrics }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -299,6 +304,8 @@ impl Health {
         });
         // The log may be on the disk that hangs.
         drop(state);
+        let sealed = i64::from(self.seal.is_set());
+        self.metrics.alarms.get_or_create(&KindLabel { kind: seal::ALARM }).set(sealed);
         self.metrics.stalled_seconds.inc_by(stalled.as_secs_f64());
         self.metrics.reserve_bytes.set(i64::try_from(usage.reserve_bytes).unwrap_or(i64::MAX));
         for line in lines.into_iter().flatten() {
@@ -335,7 +342,7 @@ impl Health {
             detail: alarm.detail.clone(),
             shard: None,
         };
-        self.state().alarms.iter().map(alarm).collect()
+        self.state().alarms.iter().map(alarm).chain(self.seal.alarm()).collect()
     }
 
     pub(crate) fn has_alarm(&self) -> bool {

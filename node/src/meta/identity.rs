@@ -77,7 +77,10 @@ impl VersionStore for IdentityFile {
 /// Reason why a node may not use a data directory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("{path} belongs to another node or layout: {what} was {was} and is {is} now")]
+    #[error(
+        "{path} belongs to another node or layout: {what} was {was} and is {is} now. Start the node with its \
+         earlier flags; only if its cluster has no data yet, empty the data directories of all nodes instead"
+    )]
     Differs { path: PathBuf, what: &'static str, was: String, is: String },
     #[error("{path} can't be used")]
     TooNew { path: PathBuf, source: TooNew },

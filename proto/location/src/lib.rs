@@ -21,7 +21,7 @@ use object_store::buffered::BufWriter;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::path::Path as Key;
-use object_store::{ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig};
+use object_store::{ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig};
 
 const SCHEME: &str = "s3://";
 /// Size of the parts of a large file. S3 takes 10,000 of them.
@@ -230,8 +230,23 @@ impl Location {
 
     /// Returns the path and size of each file at any depth, in no order.
     pub fn files(&self) -> BoxStream<'static, anyhow::Result<(String, u64)>> {
+        self.described_files(self.store.list(Some(&self.prefix)))
+    }
+
+    /// Like [`Self::files`], for the paths that sort after `name`. A bucket does not read the others.
+    pub fn files_after(
+        &self,
+        name: &str,
+    ) -> anyhow::Result<BoxStream<'static, anyhow::Result<(String, u64)>>> {
+        Ok(self.described_files(self.store.list_with_offset(Some(&self.prefix), &self.key(name)?)))
+    }
+
+    fn described_files(
+        &self,
+        listed: BoxStream<'static, object_store::Result<ObjectMeta>>,
+    ) -> BoxStream<'static, anyhow::Result<(String, u64)>> {
         let (prefix, what) = (self.prefix.to_string(), format!("list {self}"));
-        let files = self.store.list(Some(&self.prefix)).map(move |file| {
+        let files = listed.map(move |file| {
             let file = file.map_err(described).with_context(|| what.clone())?;
             let key: &str = file.location.as_ref();
             let path = key.strip_prefix(&prefix).unwrap_or(key).trim_start_matches('/');
