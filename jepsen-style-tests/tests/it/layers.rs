@@ -10,6 +10,8 @@ const CORE_LAYERS: &[&str] = &[
     "table",
     "dirty",
     "fault_injection",
+    "small_map",
+    "cached",
     "clock",
     "request",
     "outbox",

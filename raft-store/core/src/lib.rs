@@ -16,7 +16,7 @@
 //! events             `Event` with all its data, and `Context`, through which rules change it; expiry (P5)
 //! seats              who owns which seat, and the states of a booking (P1, P2)
 //! directory, feed, cluster       users and organisations; consumers; the cluster's record. They know no event
-//! outbox, request, clock, dirty, table, record_key, fault_injection
+//! outbox, request, clock, cached, small_map, dirty, table, record_key, fault_injection
 //! ```
 //!
 //! `state` looks up a command's event once, and passes it to the rule in a `Context`. Why a seat can't be sold twice
@@ -28,10 +28,12 @@
 //! - An event's `deadlines` are exactly those of its `Held` bookings. A hold whose deadline is not after the clock is
 //!   *due*: it counts as ended for every reader, and for every command that touches its seats.
 //! - What is derived (counts, indexes, deadlines) follows from the records alone.
-//! - An event that is cold (`state/eviction.rs`) is read back before a command or a reader wants it.
+//! - An event that is cold (`state/eviction.rs`) is read back before a command or a reader wants it. So are
+//!   the [`rows`] of users.
 
 #![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
 
+mod cached;
 mod clock;
 mod cluster;
 pub mod codec;
@@ -46,6 +48,7 @@ pub mod record_key;
 mod request;
 pub mod sales;
 pub mod seats;
+mod small_map;
 mod state;
 mod table;
 #[cfg(any(test, feature = "testing"))]
@@ -63,9 +66,10 @@ pub use self::payments::cancellation::RefundLine;
 pub use self::record_key::RecordKey;
 pub use self::seats::blocked::Blocked;
 pub use self::seats::booking::{Booking, Extras, Payment, Place, Places};
-pub use self::state::State;
+pub use self::small_map::SmallMap;
 pub use self::state::eviction::ColdEventReader;
 pub use self::state::invariants::AUDIT_EVERY;
 pub use self::state::query::seat_state;
 pub use self::state::stored::captured::Captured;
+pub use self::state::{State, rows};
 pub use rowlock_types::terms::Price;

@@ -1,5 +1,7 @@
 //! The outbox: the command being applied, and the changes and dirty records that commands have produced.
 
+use std::collections::BTreeMap;
+
 use rowlock_proto::ids::{RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, Change, ChangeKind, Command, CommandCode, Reply, SYSTEM};
@@ -31,6 +33,8 @@ pub(crate) struct Outbox {
     pub spent: Spent,
     pub changes: Vec<Change>,
     pub dirty: Dirty,
+    /// Rows of the node's index that changed since the last flush (`state/rows/index.rs`). `None`: it is deleted.
+    pub index_rows: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
 }
 
 /// Due holds that the current log entry has retired or scanned. All replicas apply the same entry, so they agree on
@@ -56,6 +60,7 @@ impl Default for Outbox {
             spent: Spent::default(),
             changes: Vec::new(),
             dirty: Dirty::default(),
+            index_rows: BTreeMap::new(),
         }
     }
 }

@@ -118,6 +118,12 @@ pub enum RecordKey {
     Attributes(u8, u128),
 }
 
+// Tags of the records that belong to a user. In each key the user's ID follows the tag.
+pub const USER_TAG: u8 = 3;
+pub const ACCOUNT_TAG: u8 = 12;
+pub const USER_LIST_TAG: u8 = 24;
+pub const MEMBERSHIPS_TAG: u8 = 27;
+
 /// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
 /// tag reads an event back.
 pub const EVENT_TAGS: [u8; 27] = [

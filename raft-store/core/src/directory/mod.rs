@@ -13,23 +13,27 @@ use rowlock_proto::ids::{OrganisationId, UserId};
 use rowlock_types::User;
 
 use self::accounts::Account;
-use self::organisations::Organisation;
 use self::organisations::budgets::Budgets;
 use self::organisations::receipt_numbers::Series;
 use self::organisations::shifts::{Shifts, Tills};
+use self::organisations::{Memberships, Organisation};
 use self::user_lists::UserList;
+use self::users::EmailHash;
+use crate::cached::Cached;
 
 /// The users and organisations of a shard.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Directory {
-    pub users: BTreeMap<UserId, User>,
-    pub by_email: BTreeMap<String, UserId>,
-    pub accounts: BTreeMap<UserId, Account>,
-    pub user_lists: BTreeMap<UserId, UserList>,
+    pub users: Cached<UserId, User>,
+    /// The user who has each email address. It is derived from the users, and stored in the node's index.
+    pub by_email: Cached<EmailHash, UserId>,
+    /// Number of users, in memory or not. It is stored in the node's index too.
+    pub user_count: u64,
+    pub accounts: Cached<UserId, Account>,
+    pub user_lists: Cached<UserId, UserList>,
     pub organisations: BTreeMap<OrganisationId, Organisation>,
-    /// Index from this shard's users to their organisations, each with the revision of the organisation's shard. It may
-    /// be stale.
-    pub memberships: BTreeMap<UserId, BTreeMap<OrganisationId, u64>>,
+    /// Index from this shard's users to their organisations. It may be stale.
+    pub memberships: Cached<UserId, Memberships>,
     /// Receipt numbers, by seller. Receipts without an organisation are stored under ID 0.
     pub series: BTreeMap<OrganisationId, Series>,
     pub budgets: Budgets,
@@ -38,10 +42,15 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Checks the invariants of all its parts.
+    /// Checks the invariants of all its parts, as far as they are in memory.
     pub(crate) fn audit(&self, found: &mut Vec<String>) {
-        self.audit_user_lists(found);
-        self.audit_accounts(found);
+        for (&user, list) in self.user_lists.in_memory() {
+            list.audit(user, found);
+        }
+        for (&user, account) in self.accounts.in_memory() {
+            let is_registered = self.users.knows(&user).then(|| self.users.peek(&user).is_some());
+            account.audit(user, is_registered, found);
+        }
         self.audit_organisations(found);
     }
 }

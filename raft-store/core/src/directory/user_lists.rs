@@ -17,6 +17,9 @@
 //!   that is older than a dropped one is not listed again.
 //! - A user's list is deleted: later listings for that user are ignored.
 //!
+//! A list has no limit, so a listing reads only its own row from disk. The whole list is read for queries, to delete
+//! it, and for the listing of a booking that ended unpaid, which may drop another row.
+//!
 //! Invariants:
 //! - `order` has exactly the rows that are shown, `ended` those of bookings that ended unpaid.
 //! - A user has at most [`ENDED_MAX`] rows of bookings that ended unpaid. A user who is forgotten has no rows.
@@ -30,14 +33,13 @@ use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::{Answer, ChangeKind, Listing, Reply, SYSTEM, UserListCommand, UserListView};
 
 use super::Directory;
+use crate::cached::{Weigh, allocation, tree_bytes};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{PAGE_MAX, refuse};
 
 /// Limit of listed bookings of one user that ended unpaid.
 pub const ENDED_MAX: usize = 20;
-/// Most rows that one search for old listings reads.
-const SCAN_MAX: usize = 10_000;
 
 /// Sort key of a list, which is shown in descending order.
 pub type Age = (u64, BookingId);
@@ -53,6 +55,20 @@ pub struct UserList {
     pub forgotten: bool,
     order: BTreeSet<Age>,
     ended: BTreeSet<Age>,
+    /// If only a part of the list is in memory: the bookings that were looked up, with or without a row.
+    part: Option<BTreeSet<BookingId>>,
+    /// Estimated size of the rows' tickets.
+    ticket_bytes: usize,
+}
+
+impl Weigh for UserList {
+    fn heap_bytes(&self) -> usize {
+        tree_bytes::<(BookingId, Row)>(self.rows.len())
+            + tree_bytes::<Age>(self.order.len())
+            + tree_bytes::<Age>(self.ended.len())
+            + tree_bytes::<BookingId>(self.part.as_ref().map_or(0, BTreeSet::len))
+            + self.ticket_bytes
+    }
 }
 
 /// Snapshot of a booking for the user, at a revision of its shard.
@@ -82,6 +98,11 @@ const fn ended_unpaid(state: BookingState) -> bool {
     }
 }
 
+/// Returns true if the listing may drop another row of its list.
+pub(crate) const fn needs_whole_list(listing: &Listing) -> bool {
+    listing.buyer && ended_unpaid(listing.state)
+}
+
 impl Row {
     fn of(source: u32, listing: &Listing) -> Self {
         Self {
@@ -106,6 +127,10 @@ impl Row {
         self.buyer && ended_unpaid(self.state)
     }
 
+    fn ticket_bytes(&self) -> usize {
+        allocation(size_of_val(&*self.tickets))
+    }
+
     fn listing(&self, user: UserId, booking: BookingId) -> Listing {
         Listing {
             user,
@@ -124,6 +149,50 @@ impl Row {
 }
 
 impl UserList {
+    /// Returns the part of a list in which one booking was looked up.
+    pub(crate) fn part(booking: BookingId) -> Self {
+        Self { part: Some(BTreeSet::from([booking])), ..Self::default() }
+    }
+
+    pub(crate) const fn is_whole(&self) -> bool {
+        self.part.is_none()
+    }
+
+    /// Returns true if the booking's row is in memory, or is known not to exist.
+    pub(crate) fn knows(&self, booking: BookingId) -> bool {
+        self.part.as_ref().is_none_or(|part| part.contains(&booking))
+    }
+
+    fn assert_whole(&self) {
+        assert!(self.is_whole(), "a whole list is used, but was not read from disk");
+    }
+
+    /// Returns the row of a booking. Panics if it is not in memory.
+    pub(crate) fn row(&self, booking: BookingId) -> Option<&Row> {
+        assert!(self.knows(booking), "the row of {booking} is used, but was not read from disk");
+        self.rows.get(&booking)
+    }
+
+    /// Adds what was `read` from disk to the part in memory, which is never older. The work is proportional to the part.
+    pub(crate) fn merge(&mut self, mut read: Self) {
+        let Some(part) = &mut self.part else { return };
+        match read.part.take() {
+            Some(bookings) => {
+                let new: Vec<BookingId> = bookings.difference(part).copied().collect();
+                part.extend(&new);
+                for (booking, row) in new.iter().filter_map(|it| read.rows.remove_entry(it)) {
+                    self.put(booking, row);
+                }
+            }
+            None => {
+                // A part changes nothing but its rows, and removes none.
+                for (booking, row) in std::mem::replace(self, read).rows {
+                    self.put(booking, row);
+                }
+            }
+        }
+    }
+
     /// Inserts a row, replacing the booking's previous one.
     pub(crate) fn put(&mut self, booking: BookingId, row: Row) {
         self.remove_row(booking);
@@ -134,6 +203,7 @@ impl UserList {
         if row.has_ended() {
             self.ended.insert(age);
         }
+        self.ticket_bytes += row.ticket_bytes();
         self.rows.insert(booking, row);
     }
 
@@ -142,6 +212,7 @@ impl UserList {
             let age = (before.created_ms, booking);
             self.order.remove(&age);
             self.ended.remove(&age);
+            self.ticket_bytes -= before.ticket_bytes();
         }
     }
 
@@ -150,7 +221,7 @@ impl UserList {
         if self.forgotten {
             return false;
         }
-        match self.rows.get(&listing.booking) {
+        match self.row(listing.booking) {
             // A booking never changes its shard, and revisions of two shards can't be compared.
             Some(row) if row.source != source => false,
             Some(row) => listing.revision > row.revision,
@@ -172,6 +243,23 @@ impl UserList {
         self.remove_row(booking);
         self.dropped = self.dropped.max(Some((created_ms, booking)));
         Some(booking)
+    }
+
+    /// Checks the invariants, of the rows that are in memory.
+    pub(crate) fn audit(&self, user: UserId, found: &mut Vec<String>) {
+        let ages = |wanted: fn(&Row) -> bool| -> BTreeSet<Age> {
+            let rows = self.rows.iter().filter(|(_, row)| wanted(row));
+            rows.map(|(&booking, row)| (row.created_ms, booking)).collect()
+        };
+        if ages(Row::is_shown) != self.order || ages(Row::has_ended) != self.ended {
+            found.push(format!("the list of {user}: its order is not that of its rows"));
+        }
+        if self.ended.len() > ENDED_MAX {
+            found.push(format!("the list of {user}: keeps too much that came to nothing"));
+        }
+        if self.forgotten && !self.rows.is_empty() {
+            found.push(format!("the list of {user}: has rows, and is forgotten"));
+        }
     }
 }
 
@@ -198,7 +286,10 @@ impl Directory {
     /// output.
     fn apply_listing(&mut self, outbox: &mut Outbox, source: u32, listing: &Listing) {
         let (user, booking) = (listing.user, listing.booking);
-        let list = self.user_lists.entry(user).or_default();
+        let list = self.user_lists.or_default(user);
+        if needs_whole_list(listing) {
+            list.assert_whole();
+        }
         if !list.is_newer(source, listing) {
             return;
         }
@@ -211,7 +302,8 @@ impl Directory {
     }
 
     fn forget_list(&mut self, outbox: &mut Outbox, user: UserId) {
-        let list = self.user_lists.entry(user).or_default();
+        let list = self.user_lists.or_default(user);
+        list.assert_whole();
         if list.forgotten {
             return;
         }
@@ -233,6 +325,7 @@ impl Directory {
         limit: usize,
     ) -> UserListView {
         let Some(list) = self.user_lists.get(&user) else { return UserListView::default() };
+        list.assert_whole();
         let end = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut rest = list.order.range((Bound::Unbounded, end)).rev().skip(skip);
         let shown = |(_, booking): &Age| Some(list.rows.get(booking)?.listing(user, *booking));
@@ -256,6 +349,7 @@ impl Directory {
         known: &BTreeSet<BookingId>,
     ) -> UserListView {
         let Some(list) = self.user_lists.get(&user) else { return UserListView::default() };
+        list.assert_whole();
         let rows = list.order.iter().rev();
         let rows = rows.filter_map(|age| Some((age, list.rows.get(&age.1)?)));
         let rows = rows.filter(|((_, booking), row)| {
@@ -280,58 +374,8 @@ impl Directory {
         view
     }
 
-    /// Returns the keys of rows whose booking is in shard `source` and was last read before `revision`. The scan is
-    /// ordered by user and booking, and resumes behind the key `after`. Also returns the key to resume from, if there
-    /// may be more rows.
-    pub(crate) fn old_listings(
-        &self,
-        source: u32,
-        revision: u64,
-        after: Option<RowKey>,
-        limit: usize,
-    ) -> (Vec<RowKey>, Option<RowKey>) {
-        let from = after.map_or(Bound::Unbounded, |(user, _)| Bound::Included(user));
-        let rows = self.user_lists.range((from, Bound::Unbounded)).flat_map(|(&user, list)| {
-            let begin = match after {
-                Some((of, booking)) if of == user => Bound::Excluded(booking),
-                Some(_) | None => Bound::Unbounded,
-            };
-            let rows = list.rows.range((begin, Bound::Unbounded));
-            rows.map(move |(&booking, row)| ((user, booking), row))
-        });
-        let (mut found, mut last) = (Vec::new(), None);
-        for (looked, (key, row)) in rows.enumerate() {
-            if looked >= SCAN_MAX || found.len() >= limit.min(PAGE_MAX) {
-                return (found, last);
-            }
-            last = Some(key);
-            if row.source == source && row.revision < revision {
-                found.push(key);
-            }
-        }
-        (found, None)
-    }
-
-    pub(crate) fn audit_user_lists(&self, found: &mut Vec<String>) {
-        for (user, list) in &self.user_lists {
-            let ages = |wanted: fn(&Row) -> bool| -> BTreeSet<Age> {
-                let rows = list.rows.iter().filter(|(_, row)| wanted(row));
-                rows.map(|(&booking, row)| (row.created_ms, booking)).collect()
-            };
-            if ages(Row::is_shown) != list.order || ages(Row::has_ended) != list.ended {
-                found.push(format!("the list of {user}: its order is not that of its rows"));
-            }
-            if list.ended.len() > ENDED_MAX {
-                found.push(format!("the list of {user}: keeps too much that came to nothing"));
-            }
-            if list.forgotten && !list.rows.is_empty() {
-                found.push(format!("the list of {user}: has rows, and is forgotten"));
-            }
-        }
-    }
-
     pub(crate) fn user_list_keys(&self) -> impl Iterator<Item = RecordKey> {
-        self.user_lists.iter().flat_map(|(&user, list)| {
+        self.user_lists.all().flat_map(|(&user, list)| {
             let rows = list.rows.keys().map(move |&booking| Some(booking));
             std::iter::once(None).chain(rows).map(move |row| RecordKey::UserList(user, row))
         })

@@ -3,17 +3,53 @@
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::UserId;
 use rowlock_types::{Answer, ChangeKind, Reply, User, UserPatch};
+use sha2::{Digest as _, Sha256};
 
 use super::Directory;
+use crate::cached::{Weigh, allocation};
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
+
+/// First byte of the keys of email addresses in the node's index.
+const EMAIL_TAG: u8 = 60;
+/// Key of the number of users in the node's index.
+pub(crate) const USER_COUNT_KEY: &[u8] = &[61];
+
+/// The SHA-256 hash of an email address, which stands for the address in lookups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EmailHash([u8; 32]);
+
+impl EmailHash {
+    pub(crate) fn of(address: &str) -> Self {
+        Self(Sha256::digest(address.as_bytes()).into())
+    }
+
+    pub(crate) fn index_key(self) -> Vec<u8> {
+        [&[EMAIL_TAG][..], &self.0].concat()
+    }
+}
+
+impl Weigh for User {
+    fn heap_bytes(&self) -> usize {
+        let Self { email, password_hash, first_name, last_name, phone, created_ms: _ } = self;
+        let texts = [email, password_hash, first_name, last_name, phone];
+        texts.iter().map(|text| allocation(text.capacity())).sum()
+    }
+}
+
+impl Weigh for UserId {
+    fn heap_bytes(&self) -> usize {
+        0
+    }
+}
 
 impl Directory {
     /// Registers a user. The ID contains the slot of the email address's hash, so this shard can check that the address
     /// is unique.
     pub(crate) fn register_user(&mut self, outbox: &mut Outbox, id: UserId, doc: &User) -> Answer {
-        if let Some(&owner) = self.by_email.get(&doc.email) {
+        let email = EmailHash::of(&doc.email);
+        if let Some(&owner) = self.by_email.get(&email) {
             let same = owner == id
                 && self.users.get(&id).is_some_and(|user| user.password_hash == doc.password_hash);
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::EmailTaken) };
@@ -26,10 +62,39 @@ impl Directory {
             return refuse(ErrorCode::IdempotencyKeyReused);
         }
         let doc = User { created_ms: outbox.clock.now_ms, ..doc.clone() };
-        self.by_email.insert(doc.email.clone(), id);
         self.users.insert(id, doc);
+        self.by_email.insert(email, id);
+        self.user_count += 1;
+        self.touch_index(outbox, email);
         self.user_changed(outbox, id);
         Ok(Reply::Done)
+    }
+
+    /// Deletes a user's document, and frees their address. Returns false if there is no such user.
+    pub(super) fn remove_user(&mut self, outbox: &mut Outbox, id: UserId) -> bool {
+        let Some(doc) = self.users.remove(&id) else { return false };
+        let email = EmailHash::of(&doc.email);
+        self.by_email.delete(email);
+        self.user_count -= 1;
+        self.touch_index(outbox, email);
+        outbox.touch(RecordKey::User(id));
+        true
+    }
+
+    /// Records that an address was taken or freed, for the node's index.
+    fn touch_index(&self, outbox: &mut Outbox, email: EmailHash) {
+        let owner = self.by_email.stored(&email).map(|owner| owner.to_bytes().to_vec());
+        outbox.index_rows.insert(email.index_key(), owner);
+        let count = self.user_count.to_be_bytes().to_vec();
+        outbox.index_rows.insert(USER_COUNT_KEY.to_vec(), Some(count));
+    }
+
+    /// Adds a user to a state that is loaded with all its rows.
+    pub(crate) fn load_user(&mut self, id: UserId, doc: User) {
+        assert!(self.users.knows(&id), "a state with its rows on disk is loaded without users");
+        self.by_email.load(EmailHash::of(&doc.email), Some(id));
+        self.users.load(id, Some(doc));
+        self.user_count += 1;
     }
 
     pub(crate) fn update_user(

@@ -86,6 +86,18 @@ pub(crate) fn eviction_inputs(has_held_seats: bool, is_dirty: bool) -> (bool, bo
     )
 }
 
+/// Returns true if a cached row must stay in memory, which it must if it `is_pinned`.
+#[inline]
+pub(crate) fn pins_row(is_pinned: bool) -> bool {
+    is_pinned && !is_rule_bug_injected(RuleBug::RowEvictedUnwritten)
+}
+
+/// Returns false, unless the injected bug makes a cache forget that it has evicted rows.
+#[inline]
+pub(crate) fn reads_evicted_rows_as_absent() -> bool {
+    is_rule_bug_injected(RuleBug::EvictedRowsReadAsAbsent)
+}
+
 #[inline]
 fn is_rule_bug_injected(bug: RuleBug) -> bool {
     injected_rule_bug() == Some(bug)

@@ -10,7 +10,7 @@
 //! | `State::intercept` | `State::apply` | changes the command, or the state before or after it |
 //! | `hooks::skips_check` | `require` and `reject` in `request.rs` | disables the check with one error code |
 //! | `hooks::loses_write` | `Outbox::touch`, `Outbox::touch_block` | leaves one kind of record unwritten |
-//! | the other four in `hooks.rs` | one algorithm each | changes an input of that algorithm |
+//! | the others in `hooks.rs` | one algorithm each | changes an input of that algorithm |
 //!
 //! This folder is in the bottom layer. The first hook needs all of `State`, so it is in `state/fault_injection/`.
 //!

@@ -47,6 +47,10 @@ pub enum RuleBug {
     EvictedUnwritten,
     /// An event is evicted while it has holds.
     EvictedWhileHeld,
+    /// A user's row is evicted before its change is written.
+    RowEvictedUnwritten,
+    /// Evicted rows of users are not read back, and count as absent.
+    EvictedRowsReadAsAbsent,
     /// The draw is first in, first out.
     DrawSkipped,
     /// A user who left the waiting room still counts as ahead of others.
@@ -218,6 +222,8 @@ impl RuleBug {
         Self::CancellationKeepsHolds,
         Self::EvictedUnwritten,
         Self::EvictedWhileHeld,
+        Self::RowEvictedUnwritten,
+        Self::EvictedRowsReadAsAbsent,
         Self::DrawSkipped,
         Self::LeaverCountedAhead,
         Self::RejoinAddsDrawEntry,

@@ -37,7 +37,7 @@ use crate::seats::booking::{Places, is_lapsed, seat_count};
 use crate::tickets::doors;
 
 /// Maximum number of violations reported for one shard.
-const VIOLATIONS_MAX: usize = 100;
+pub(super) const VIOLATIONS_MAX: usize = 100;
 /// Number of commands between two full audits, when continuous checking is on.
 pub const AUDIT_EVERY: usize = 1_000;
 
@@ -58,7 +58,7 @@ impl State {
         whole.flat_map(audit_event).take(VIOLATIONS_MAX).collect()
     }
 
-    /// Checks every invariant of the shard, except inside cold events. Returns an empty list if all hold.
+    /// Checks every invariant of the shard, except in what is on disk only. Returns an empty list if all hold.
     pub fn audit(&self) -> Vec<String> {
         let mut found = Vec::new();
         for event in self.events.ids() {

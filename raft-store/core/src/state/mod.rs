@@ -12,6 +12,7 @@ pub(crate) mod fault_injection;
 pub(crate) mod invariants;
 pub(crate) mod query;
 mod request_keys;
+pub mod rows;
 pub(crate) mod stored;
 pub(crate) mod sweeps;
 
@@ -24,6 +25,7 @@ use rowlock_types::attributes::Attributes;
 use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply, Subject};
 
 use self::events::{Events, Handle};
+use self::rows::RowEviction;
 use crate::clock::Config;
 use crate::cluster::ClusterRecord;
 use crate::directory::Directory;
@@ -58,6 +60,7 @@ pub struct State {
     directory: Directory,
     consumers: Consumers,
     cluster: ClusterRecord,
+    row_eviction: RowEviction,
 }
 
 impl State {
@@ -82,7 +85,7 @@ impl State {
     }
 
     /// Applies one command of the entry at `index`, stamped `stamp_ms`. Can't fail. The command's event must not be
-    /// cold.
+    /// cold, and none of its rows may be missing ([`Self::missing_for`]).
     pub fn apply(&mut self, stamp_ms: u64, index: u64, command: &Command) -> Applied {
         self.outbox.wants_answer = true;
         let found = command.kind.subject().and_then(|subject| self.find(subject));
@@ -154,6 +157,7 @@ impl State {
 
     /// Takes the keys of the records that changed since the last call.
     pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
+        self.unpin_rows();
         let events = self.outbox.dirty.events();
         let mut keys = self.outbox.dirty.take();
         for no in events {

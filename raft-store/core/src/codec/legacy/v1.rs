@@ -17,6 +17,7 @@ use crate::events::door_log::Note;
 use crate::seats::booking::{Booking, Extras, Grant};
 use crate::seats::ledger::Money;
 use crate::seats::priced_seats::PricedSeats;
+use crate::small_map::SmallMap;
 
 /// Encodes a `&T`, or decodes a `T`, in its first layout. The caller stores the fields that the layout lacks.
 pub(super) struct V1<T>(pub(super) T);
@@ -166,6 +167,19 @@ impl<V: Encode> Encode for Numbered<&BTreeMap<u128, V>> {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
         self.0.len().encode(encoder)?;
         self.0.iter().try_for_each(|(number, value)| (Raw(number), value).encode(encoder))
+    }
+}
+
+impl<V: Encode> Encode for Numbered<&SmallMap<u128, V>> {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        self.0.len().encode(encoder)?;
+        self.0.iter().try_for_each(|(number, value)| (Raw(number), value).encode(encoder))
+    }
+}
+
+impl<V: Decode<()>> Decode<()> for Numbered<SmallMap<u128, V>> {
+    fn decode<D: Decoder<Context = ()>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        Ok(Self(Numbered::<BTreeMap<u128, V>>::decode(decoder)?.0.into()))
     }
 }
 

@@ -12,6 +12,8 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_types::Refusal;
 use rowlock_types::accounts::ApiKey;
 
+use crate::cached::{allocation, tree_bytes};
+
 /// Limit of keys of one user or organisation.
 pub(crate) const API_KEYS_MAX: usize = 16;
 /// Limit of tombstones. Beyond it, the oldest is dropped.
@@ -64,6 +66,16 @@ fn revoke(keys: &mut Keys, now_ms: u64, number: u128) {
     if let Some((_, first)) = first.filter(|_| left.count() > REVOKED_MAX) {
         keys.remove(&first);
     }
+}
+
+/// Returns the estimated memory that the keys take.
+pub(super) fn heap_bytes(keys: &Keys) -> usize {
+    let texts = |key: &ApiKey| {
+        let texts = [&key.name, &key.role].into_iter().chain(&key.scopes);
+        let scopes = allocation(key.scopes.capacity() * size_of::<String>());
+        scopes + texts.map(|text| allocation(text.capacity())).sum::<usize>()
+    };
+    tree_bytes::<(u128, ApiKey)>(keys.len()) + keys.values().map(texts).sum::<usize>()
 }
 
 /// Returns true if there are more keys than allowed.

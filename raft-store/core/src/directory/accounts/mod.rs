@@ -29,8 +29,6 @@
 
 pub(crate) mod keys;
 
-use std::collections::BTreeMap;
-
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::UserId;
 use rowlock_types::accounts::{ApiKey, Proof, Purpose, SecretHash, SessionView};
@@ -38,10 +36,12 @@ use rowlock_types::{AccountCommand, AccountView, Answer, ChangeKind, Reply, SYST
 
 use self::keys::Keys;
 use super::Directory;
+use crate::cached::{Weigh, allocation};
 use crate::clock::Clock;
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
 use crate::request::{refuse, require};
+use crate::small_map::SmallMap;
 
 /// Limit of sessions of one user. Starting another ends the least recently used one.
 pub const SESSIONS_MAX: usize = 16;
@@ -60,8 +60,8 @@ pub struct Account {
     pub passwords: u32,
     /// Time at which the email address was verified, or 0 if it is not verified.
     pub verified_ms: u64,
-    pub sessions: BTreeMap<u128, Session>,
-    pub links: BTreeMap<Purpose, Link>,
+    pub sessions: SmallMap<u128, Session>,
+    pub links: SmallMap<Purpose, Link>,
     /// True if the user was deleted. The ID is never reused.
     pub deleted: bool,
     /// API keys of the user. Users of external identity providers have them too, though they are not registered here.
@@ -111,6 +111,33 @@ impl Account {
     fn least_recently_used_session(&self) -> Option<u128> {
         let by_use = |(id, session): &(&u128, &Session)| (session.used_ms, **id);
         self.sessions.iter().min_by_key(by_use).map(|(id, _)| *id)
+    }
+
+    /// Checks the invariants. `is_registered` is `None` if the user's document is not in memory.
+    pub(crate) fn audit(&self, user: UserId, is_registered: Option<bool>, found: &mut Vec<String>) {
+        if self.sessions.len() > SESSIONS_MAX
+            || self.ended.len() > ENDED_MAX
+            || self.links.len() > LINKS_MAX
+            || keys::exceeds_limits(&self.api_keys)
+        {
+            found.push(format!("the account of {user}: has more than it may"));
+        }
+        let bare = self.sessions.is_empty() && self.links.is_empty();
+        if self.deleted && (!bare || !self.api_keys.is_empty() || is_registered == Some(true)) {
+            found.push(format!("the account of {user}: is deleted, and something is left"));
+        }
+        if !self.deleted && !bare && is_registered == Some(false) {
+            found.push(format!("the account of {user}: is nobody's"));
+        }
+    }
+}
+
+impl Weigh for Account {
+    fn heap_bytes(&self) -> usize {
+        allocation(self.sessions.allocated_bytes())
+            + allocation(self.links.allocated_bytes())
+            + allocation(self.ended.capacity() * size_of::<u128>())
+            + keys::heap_bytes(&self.api_keys)
     }
 }
 
@@ -166,7 +193,7 @@ impl Directory {
             return refuse(ErrorCode::UserNotFound);
         }
         let now_ms = outbox.clock.now_ms;
-        let account = self.accounts.entry(user).or_default();
+        let account = self.accounts.or_default(user);
         require(account.passwords == passwords, ErrorCode::CredentialsChanged)?;
         // If the session exists, this is a retry, even if its secret was rotated since.
         if account.sessions.contains_key(&id) {
@@ -247,7 +274,7 @@ impl Directory {
         let Some(doc) = self.users.get_mut(&user) else {
             return refuse(ErrorCode::UserNotFound);
         };
-        let account = self.accounts.entry(user).or_default();
+        let account = self.accounts.or_default(user);
         let same = doc.password_hash == password_hash;
         match proof {
             Proof::Passwords(seen) if seen == account.passwords => {}
@@ -295,7 +322,7 @@ impl Directory {
             return refuse(ErrorCode::UserNotFound);
         }
         let until_ms = outbox.clock.now_ms.saturating_add(ttl_ms);
-        let account = self.accounts.entry(user).or_default();
+        let account = self.accounts.or_default(user);
         // A repeated request must not make a used link valid again, or valid for longer than promised.
         if account.links.get(&purpose).is_none_or(|link| link.secret != secret) {
             account.links.insert(purpose, Link { secret, until_ms, used: false });
@@ -328,13 +355,11 @@ impl Directory {
         if self.accounts.get(&user).is_some_and(|account| account.deleted) {
             return Ok(Reply::Done);
         }
-        let Some(doc) = self.users.remove(&user) else {
+        if !self.remove_user(outbox, user) {
             return refuse(ErrorCode::UserNotFound);
-        };
-        self.by_email.remove(&doc.email);
+        }
         self.accounts.insert(user, Account { deleted: true, ..Account::default() });
         self.drop_memberships(outbox, user);
-        outbox.touch(RecordKey::User(user));
         self.account_changed(outbox, user);
         Ok(Reply::Done)
     }
@@ -349,7 +374,7 @@ impl Directory {
         if self.is_deleted(user) {
             return refuse(ErrorCode::UserNotFound);
         }
-        let account = self.accounts.entry(user).or_default();
+        let account = self.accounts.or_default(user);
         if keys::change(&mut account.api_keys, outbox.clock.now_ms, key, grant)? {
             self.account_changed(outbox, user);
         }
@@ -361,7 +386,7 @@ impl Directory {
             return refuse(ErrorCode::UserNotFound);
         }
         if self.accounts.get(&user).is_some_and(|account| account.texts) != wanted {
-            self.accounts.entry(user).or_default().texts = wanted;
+            self.accounts.or_default(user).texts = wanted;
             self.account_changed(outbox, user);
         }
         Ok(Reply::Done)
@@ -398,26 +423,6 @@ impl Directory {
             sessions: account.sessions.iter().filter(alive).map(view).collect(),
             api_keys: keys::active(&account.api_keys),
             texts: account.texts,
-        }
-    }
-
-    pub(crate) fn audit_accounts(&self, found: &mut Vec<String>) {
-        for (user, account) in &self.accounts {
-            if account.sessions.len() > SESSIONS_MAX
-                || account.ended.len() > ENDED_MAX
-                || account.links.len() > LINKS_MAX
-                || keys::exceeds_limits(&account.api_keys)
-            {
-                found.push(format!("the account of {user}: has more than it may"));
-            }
-            let bare = account.sessions.is_empty() && account.links.is_empty();
-            let has_keys = !account.api_keys.is_empty();
-            if account.deleted && (!bare || has_keys || self.users.contains_key(user)) {
-                found.push(format!("the account of {user}: is deleted, and something is left"));
-            }
-            if !account.deleted && !bare && !self.users.contains_key(user) {
-                found.push(format!("the account of {user}: is nobody's"));
-            }
         }
     }
 }

@@ -41,8 +41,9 @@ use rowlock_types::{
 
 use self::webhooks::Webhooks;
 use super::Directory;
-use super::accounts::keys;
 use super::accounts::keys::Keys;
+use super::accounts::{Account, keys};
+use crate::cached::{Weigh, tree_bytes};
 use crate::clock::Clock;
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
@@ -67,6 +68,15 @@ pub struct Organisation {
     pub legal: Legal,
     /// Tag of the language that emails and receipts are in, or empty.
     pub language: String,
+}
+
+/// The organisations of a user, each with the revision of its shard at which the membership was read.
+pub(crate) type Memberships = BTreeMap<OrganisationId, u64>;
+
+impl Weigh for Memberships {
+    fn heap_bytes(&self) -> usize {
+        tree_bytes::<(OrganisationId, u64)>(self.len())
+    }
 }
 
 /// Change that a command made, if any.
@@ -471,10 +481,20 @@ impl Directory {
                 found.push(format!("{id}: has members and no owner"));
             }
         }
-        for (user, notes) in &self.memberships {
-            if notes.len() > MEMBERSHIPS_MAX || (self.is_deleted(*user) && !notes.is_empty()) {
-                found.push(format!("the organisations of {user}: there are more than may be"));
-            }
+        for (&user, notes) in self.memberships.in_memory() {
+            audit_memberships(user, notes, self.accounts.peek(&user), found);
         }
+    }
+}
+
+pub(crate) fn audit_memberships(
+    user: UserId,
+    notes: &Memberships,
+    account: Option<&Account>,
+    found: &mut Vec<String>,
+) {
+    let is_deleted = account.is_some_and(|account| account.deleted);
+    if notes.len() > MEMBERSHIPS_MAX || (is_deleted && !notes.is_empty()) {
+        found.push(format!("the organisations of {user}: there are more than may be"));
     }
 }

@@ -1,4 +1,5 @@
-//! Queries of the directory, the consumers and the cluster's record.
+//! Queries of the directory, the consumers and the cluster's record. The rows of a user must be read first
+//! ([`State::missing`]).
 
 use std::collections::BTreeSet;
 
@@ -10,6 +11,7 @@ use crate::cluster::ClusterRecord;
 use crate::directory::organisations::receipt_numbers::RunningNumber;
 use crate::directory::organisations::shifts::Shift;
 use crate::directory::user_lists::{Age, RowKey};
+use crate::directory::users::EmailHash;
 use crate::state::State;
 
 impl State {
@@ -17,8 +19,13 @@ impl State {
         self.directory.users.get(&id)
     }
 
+    /// Returns the number of users, in memory or not.
+    pub const fn user_count(&self) -> u64 {
+        self.directory.user_count
+    }
+
     pub fn user_by_email(&self, email: &str) -> Option<(UserId, &User)> {
-        let id = *self.directory.by_email.get(email)?;
+        let id = *self.directory.by_email.get(&EmailHash::of(email))?;
         Some((id, self.directory.users.get(&id)?))
     }
 
@@ -103,7 +110,15 @@ impl State {
         after: Option<RowKey>,
         limit: usize,
     ) -> (Vec<RowKey>, Option<RowKey>) {
-        self.directory.old_listings(source, revision, after, limit)
+        let rows = self.directory.user_lists.all().flat_map(|(&user, list)| {
+            list.rows.iter().map(move |(&booking, row)| ((user, booking), row))
+        });
+        let old = rows.filter(|(key, row)| {
+            Some(*key) > after && row.source == source && row.revision < revision
+        });
+        let found: Vec<RowKey> = old.map(|(key, _)| key).take(limit).collect();
+        let next = found.last().copied().filter(|_| found.len() == limit);
+        (found, next)
     }
 
     /// Returns all consumers of the feed, sorted by name.

@@ -177,7 +177,7 @@ impl State {
             holds_live: self.indexes.deadlines.len() as u64,
             holds_due: self.due_holds(self.outbox.clock.now_ms).count() as u64,
             next_deadline_ms: self.next_deadline_ms().unwrap_or(0),
-            users: self.directory.users.len() as u64,
+            users: self.directory.user_count,
             venues: self.venues.by_id.len() as u64,
         }
     }

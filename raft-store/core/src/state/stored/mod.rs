@@ -18,6 +18,7 @@ use sha2::{Digest as _, Sha256};
 use self::captured::{Captured, Part};
 use self::waitlist::waitlist_keys;
 use super::State;
+use super::rows::load_list_record;
 use crate::codec::{
     AccountRecord, AttributesRecord, BlockOfAddressNotes, BlockOfAttributes, BlockOfBarcodes,
     BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals, BlockOfRisk,
@@ -89,9 +90,9 @@ impl State {
                 MapPartRecord::encode(map.parts, map.data.get(&part)?)
             }
             RecordKey::Venue(venue) => VenueRecord::encode(self.venues.by_id.get(&venue)?),
-            RecordKey::User(user) => UserRecord::encode(self.directory.users.get(&user)?),
+            RecordKey::User(user) => UserRecord::encode(self.directory.users.stored(&user)?),
             RecordKey::Account(user) => {
-                let account = self.directory.accounts.get(&user)?;
+                let account = self.directory.accounts.stored(&user)?;
                 if *account == Account::default() {
                     return None;
                 }
@@ -101,7 +102,7 @@ impl State {
                 OrganisationRecord::encode(self.directory.organisations.get(&id)?)
             }
             RecordKey::Memberships(user) => {
-                MembershipsRecord::encode(self.directory.memberships.get(&user)?)
+                MembershipsRecord::encode(self.directory.memberships.stored(&user)?)
             }
             RecordKey::ReceiptNumber(seller, booking, place) => ReceiptNumberRecord::encode(
                 self.directory.series.get(&seller)?.get((booking, place))?,
@@ -117,14 +118,15 @@ impl State {
                 ShiftRecord::encode(self.directory.shifts.get(&seller)?.get(&key)?)
             }
             RecordKey::UserList(user, None) => {
-                let &UserList { dropped, forgotten, .. } = self.directory.user_lists.get(&user)?;
+                let &UserList { dropped, forgotten, .. } =
+                    self.directory.user_lists.stored(&user)?;
                 if dropped.is_none() && !forgotten {
                     return None;
                 }
                 UserListRecord { dropped, forgotten }.encode()
             }
             RecordKey::UserList(user, Some(booking)) => {
-                UserRowRecord::encode(self.directory.user_lists.get(&user)?.rows.get(&booking)?)
+                UserRowRecord::encode(self.directory.user_lists.stored(&user)?.row(booking)?)
             }
             RecordKey::Event(no) => EventRecord::encode(self.event_at(no)?),
             RecordKey::Seats(no, block) => {
@@ -239,19 +241,15 @@ impl State {
             RecordKey::Venue(venue) => {
                 self.venues.by_id.insert(venue, VenueRecord::decode(bytes)?);
             }
-            RecordKey::User(user) => {
-                let doc = UserRecord::decode(bytes)?;
-                self.directory.by_email.insert(doc.email.clone(), user);
-                self.directory.users.insert(user, doc);
-            }
+            RecordKey::User(user) => self.directory.load_user(user, UserRecord::decode(bytes)?),
             RecordKey::Account(user) => {
-                self.directory.accounts.insert(user, AccountRecord::decode(bytes)?);
+                self.directory.accounts.load(user, Some(AccountRecord::decode(bytes)?));
             }
             RecordKey::Organisation(id) => {
                 self.directory.organisations.insert(id, OrganisationRecord::decode(bytes)?);
             }
             RecordKey::Memberships(user) => {
-                self.directory.memberships.insert(user, MembershipsRecord::decode(bytes)?);
+                self.directory.memberships.load(user, Some(MembershipsRecord::decode(bytes)?));
             }
             RecordKey::ReceiptNumber(seller, booking, place) => {
                 let number = ReceiptNumberRecord::decode(bytes)?;
@@ -270,14 +268,8 @@ impl State {
                 let shift = ShiftRecord::decode(bytes)?;
                 self.directory.shifts.entry(seller).or_default().insert(key, shift);
             }
-            RecordKey::UserList(user, None) => {
-                let record = UserListRecord::decode(bytes)?;
-                let list = self.directory.user_lists.entry(user).or_default();
-                (list.dropped, list.forgotten) = (record.dropped, record.forgotten);
-            }
-            RecordKey::UserList(user, Some(booking)) => {
-                let row = UserRowRecord::decode(bytes)?;
-                self.directory.user_lists.entry(user).or_default().put(booking, row);
+            RecordKey::UserList(user, row) => {
+                load_list_record(self.directory.user_lists.or_default(user), row, bytes)?;
             }
             RecordKey::Event(no) => self.load_event(no, bytes)?,
             RecordKey::Seats(no, block) => {
@@ -451,7 +443,7 @@ impl State {
         Ok(())
     }
 
-    /// Returns the keys of all records, in order. All events must be fully in memory.
+    /// Returns the keys of all records, in order. All events and rows must be in memory.
     pub fn record_keys(&self) -> BTreeSet<RecordKey> {
         self.events.values().for_each(Event::assert_whole);
         assert!(self.archived.is_empty(), "an event in the archive is read back before");
@@ -461,11 +453,13 @@ impl State {
             keys.extend(map.data.keys().map(|&part| RecordKey::MapPart(hash, part)));
         }
         keys.extend(self.venues.by_id.keys().map(|&venue| RecordKey::Venue(venue)));
-        keys.extend(self.directory.users.keys().map(|&user| RecordKey::User(user)));
-        keys.extend(self.directory.accounts.keys().map(|&user| RecordKey::Account(user)));
+        keys.extend(self.directory.users.all().map(|(&user, _)| RecordKey::User(user)));
+        keys.extend(self.directory.accounts.all().map(|(&user, _)| RecordKey::Account(user)));
         keys.extend(self.directory.user_list_keys());
         keys.extend(self.directory.organisations.keys().map(|&id| RecordKey::Organisation(id)));
-        keys.extend(self.directory.memberships.keys().map(|&user| RecordKey::Memberships(user)));
+        keys.extend(
+            self.directory.memberships.all().map(|(&user, _)| RecordKey::Memberships(user)),
+        );
         keys.extend(self.request_keys.keys().map(|&subject| RecordKey::RequestKey(subject)));
         keys.extend(self.attributes.keys().map(|&(kind, id)| RecordKey::Attributes(kind, id)));
         for (&seller, series) in &self.directory.series {
@@ -528,8 +522,8 @@ impl State {
         keys
     }
 
-    /// Returns a hash of all records, equal on replicas that applied the same log or loaded its state. All events must
-    /// be fully in memory. If some are cold, hash the rows on disk instead: the result is the same.
+    /// Returns a hash of all records, equal on replicas that applied the same log or loaded its state. All events and
+    /// rows must be in memory. If some are not, hash the rows on disk instead: the result is the same.
     pub fn digest(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
         for key in self.record_keys() {

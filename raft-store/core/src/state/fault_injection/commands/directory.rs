@@ -4,12 +4,13 @@ use std::mem::take;
 
 use rowlock_types::accounts::Purpose;
 use rowlock_types::{
-    AccountCommand, Command, CommandKind, ConsumerCommand, OrganisationCommand, SYSTEM,
+    AccountCommand, Command, CommandKind, ConsumerCommand, Listing, OrganisationCommand, SYSTEM,
     UserListCommand,
 };
 
 use super::{Call, Entry};
 use crate::directory::accounts::Account;
+use crate::directory::accounts::keys::Keys;
 use crate::fault_injection::RuleBug;
 use crate::record_key::RecordKey;
 
@@ -84,10 +85,12 @@ fn accept_used_link(call: &mut Call<'_>) -> Option<()> {
 
 fn drop_api_key_tombstones(call: &mut Call<'_>) -> Option<()> {
     call.run()?;
-    let directory = &mut call.state.directory;
-    let of_users = directory.accounts.values_mut().map(|it| &mut it.api_keys);
-    let of_organisations = directory.organisations.values_mut().map(|it| &mut it.api_keys);
-    of_users.chain(of_organisations).for_each(|keys| keys.retain(|_, key| !key.is_tombstone()));
+    let drop_tombstones = |keys: &mut Keys| keys.retain(|_, key| !key.is_tombstone());
+    if let Some(account) = account_of_command(call) {
+        drop_tombstones(&mut account.api_keys);
+    }
+    let organisations = call.state.directory.organisations.values_mut();
+    organisations.for_each(|it| drop_tombstones(&mut it.api_keys));
     Some(())
 }
 
@@ -148,11 +151,12 @@ fn accept_stale_listings(call: &mut Call<'_>) -> Option<()> {
 }
 
 fn relist_dropped_bookings(call: &mut Call<'_>) -> Option<()> {
-    let CommandKind::UserList(UserListCommand::Apply { .. }) = call.command.kind else {
+    let CommandKind::UserList(UserListCommand::Apply { listings, .. }) = &call.command.kind else {
         return None;
     };
-    let lists = call.state.directory.user_lists.iter_mut();
-    let hidden: Vec<_> = lists.map(|(&user, list)| (user, list.dropped.take())).collect();
+    let lists = &mut call.state.directory.user_lists;
+    let hide = |it: &Listing| Some((it.user, lists.get_mut(&it.user)?.dropped.take()));
+    let hidden: Vec<_> = listings.iter().filter_map(hide).collect();
     call.run();
     for (user, dropped) in hidden {
         let list = call.state.directory.user_lists.get_mut(&user)?;

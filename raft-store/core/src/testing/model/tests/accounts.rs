@@ -68,6 +68,10 @@ pub(super) fn account_history() -> BoxedStrategy<Vec<(i64, Op)>> {
     ])
 }
 
+pub(super) fn address(number: u8) -> String {
+    format!("{number}@example.org")
+}
+
 pub(super) fn hash(secret: u8) -> SecretHash {
     [secret; 32]
 }
@@ -78,7 +82,7 @@ pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
     let command = match action {
         AccountAction::Register { email, password } => {
             let doc = User {
-                email: format!("{email}@example.org"),
+                email: address(email),
                 password_hash: password,
                 first_name: String::new(),
                 last_name: String::new(),
@@ -169,7 +173,7 @@ pub(super) fn compare(model: &Model, state: &State) {
         let doc = doc.map(|doc| (doc.password_hash.clone(), !doc.phone.is_empty()));
         assert_eq!(doc, exists.then(|| (it.password.clone(), it.has_phone)));
         if exists {
-            let email = format!("{}@example.org", it.email);
+            let email = address(it.email);
             assert_eq!(state.user_by_email(&email).map(|(id, _)| id), Some(user));
         }
     }

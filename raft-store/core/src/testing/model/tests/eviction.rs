@@ -1,26 +1,46 @@
-//! A second replica that evicts its events to disk whenever it can, and sometimes crashes.
+//! A second replica that evicts its events and the rows of users to disk whenever it can, and sometimes crashes.
 //!
 //! It must behave exactly like the replica that keeps everything in memory. Like a follower, it builds no answers for
 //! some entries, and must still answer retries of them.
 
+use rowlock_proto::shard::mix64;
 use rowlock_types::Applied;
 
 use super::*;
 use crate::codec::record_key::event_prefixes;
+use crate::rows::{self, CACHED_TAGS, Fetched, audit_rows};
+use crate::testing::MemoryRows;
 
 #[derive(Default)]
 pub(super) struct EvictingReplica {
     state: State,
-    disk: BTreeMap<Vec<u8>, Vec<u8>>,
+    disk: MemoryRows,
+    /// Rows that were read some commands ago, as by a slow query, and are not installed yet.
+    in_flight: Vec<Fetched>,
     /// Commands applied since the last flush, as the log keeps them.
     log: Vec<(u64, u64, Command)>,
     pub(super) evicted: u64,
     pub(super) reloaded: u64,
+    rows_evicted: u64,
 }
 
-fn rows_of(disk: &BTreeMap<Vec<u8>, Vec<u8>>, no: (u16, u32)) -> Vec<(RecordKey, Vec<u8>)> {
+/// Returns all that queries can want of the few users and addresses in the histories.
+fn all_wanted() -> Vec<rows::Wanted> {
+    use rows::Wanted::{Account, Memberships, User, UserList};
+    let of_user = |user| [User(user), Account(user), Memberships(user), UserList(user)];
+    let emails = (0..3).map(|number| rows::Wanted::email(&accounts::address(number)));
+    (0..USERS).map(UserId).flat_map(of_user).chain(emails).collect()
+}
+
+const USERS: u128 = 5;
+
+fn is_cached(row: &[u8]) -> bool {
+    CACHED_TAGS.contains(&row[0])
+}
+
+fn rows_of(disk: &MemoryRows, no: (u16, u32)) -> Vec<(RecordKey, Vec<u8>)> {
     let rows = event_prefixes(no).flat_map(|prefix| {
-        let from = disk.range(prefix.to_vec()..);
+        let from = disk.records.range(prefix.to_vec()..);
         from.take_while(move |(row, _)| row.starts_with(&prefix))
     });
     rows.map(|(row, bytes)| (RecordKey::from_bytes(row).unwrap(), bytes.clone())).collect()
@@ -46,7 +66,8 @@ impl EvictingReplica {
         index: u64,
         command: &Command,
     ) -> (Option<Applied>, Vec<Change>) {
-        let wants_answer = rowlock_proto::shard::mix64(index).is_multiple_of(2);
+        let wants_answer = mix64(index).is_multiple_of(2);
+        self.disk.load_for(&mut self.state, &command.kind);
         let applied = self.state.apply_unless_cold(stamp_ms, index, command, wants_answer);
         let applied = applied.unwrap_or_else(|no| {
             self.reload(no);
@@ -66,7 +87,7 @@ impl EvictingReplica {
         assert_eq!(
             (own_applied.as_ref().unwrap_or(applied), &own_changes),
             (applied, changes),
-            "a cold event answers differently"
+            "what was evicted answers differently"
         );
         self.log.push((stamp_ms, index, command.clone()));
         // Evicts more often than it flushes, to check that dirty events stay in memory.
@@ -76,24 +97,79 @@ impl EvictingReplica {
         if index.is_multiple_of(5) {
             self.flush();
         }
+        // The clock differs between histories, and so does the schedule.
+        self.disturb_rows(mix64(mix64(stamp_ms) ^ index));
         assert_eq!(self.state.audit(), Vec::<String>::new());
     }
 
-    fn flush(&mut self) {
-        for key in self.state.take_dirty() {
-            match self.state.encode_record(key) {
-                Some(bytes) => self.disk.insert(key.to_bytes(), bytes),
-                None => self.disk.remove(&key.to_bytes()),
-            };
+    /// Evicts all or some rows, and begins and ends reads, at random.
+    fn disturb_rows(&mut self, dice: u64) {
+        if dice & 1 == 0 {
+            let bytes_max = if dice & 6 == 0 { self.state.cached_rows().bytes / 2 } else { 0 };
+            let evicted = self.state.evict_rows(bytes_max);
+            assert!(!evicted.more);
+            self.rows_evicted += evicted.entries;
         }
+        if (dice >> 4) & 7 == 0 {
+            for fetched in self.in_flight.drain(..) {
+                self.state.install(fetched);
+            }
+        }
+        if (dice >> 8) & 7 == 0 {
+            let missing = all_wanted().into_iter().filter_map(|wanted| self.state.missing(wanted));
+            self.in_flight.extend(missing.map(|it| it.read(&mut self.disk).unwrap()));
+        }
+    }
+
+    /// Checks that a query of users answers as in `expected`, after only its own rows were read.
+    pub(super) fn compare_query(&mut self, expected: &State, dice: u64) {
+        let user = UserId(u128::from(dice >> 8) % USERS);
+        let email = accounts::address(u8::try_from((dice >> 8) % 3).unwrap());
+        let (state, disk) = (&mut self.state, &mut self.disk);
+        match dice % 8 {
+            0 => {
+                disk.load(state, rows::Wanted::User(user));
+                assert_eq!(state.user(user), expected.user(user));
+            }
+            1 => {
+                disk.load(state, rows::Wanted::email(&email));
+                assert_eq!(state.user_by_email(&email), expected.user_by_email(&email));
+            }
+            2 => {
+                disk.load(state, rows::Wanted::Account(user));
+                assert_eq!(state.account(user), expected.account(user));
+            }
+            3 => {
+                disk.load(state, rows::Wanted::Memberships(user));
+                assert_eq!(state.memberships(user), expected.memberships(user));
+            }
+            4 => {
+                disk.load(state, rows::Wanted::UserList(user));
+                assert_eq!(
+                    state.user_list(user, None, 0, 99),
+                    expected.user_list(user, None, 0, 99)
+                );
+            }
+            _ => assert_eq!(state.user_count(), expected.user_count()),
+        }
+    }
+
+    fn flush(&mut self) {
+        self.disk.flush(&mut self.state);
         self.log.clear();
     }
 
     /// Loads the state on disk, event by event, and replays the rest of the log.
     pub(super) fn crash_and_recover(&mut self, expected: &State) {
-        let mut state = State::new(Config { clock_bound_ms: BOUND_MS });
+        self.in_flight.clear();
+        // As after a snapshot, or after a program without the index has run.
+        if self.log.len().is_multiple_of(2) {
+            self.disk.rebuild_index();
+        }
+        let config = Config { clock_bound_ms: BOUND_MS };
+        let mut state = State::with_rows_on_disk(config, &mut self.disk).unwrap();
         let is_of_event = |key: RecordKey| key.event().is_some();
-        for (row, bytes) in &self.disk {
+        for (row, bytes) in self.disk.records.iter().filter(|(row, _)| !is_cached(row)) {
             let key = RecordKey::from_bytes(row).unwrap();
             let is_event_header = matches!(
                 key,
@@ -127,10 +203,14 @@ impl EvictingReplica {
         for no in self.state.cold_events() {
             self.reload(no);
         }
-        assert_eq!(self.state.digest(), expected.digest());
-        let rows = expected.record_keys().into_iter();
+        let keys = expected.record_keys();
+        for &key in keys.iter().filter(|key| !is_cached(&key.to_bytes())) {
+            assert_eq!(self.state.encode_record(key), expected.encode_record(key), "{key:?}");
+        }
+        let rows = keys.into_iter();
         let rows = rows.filter_map(|key| Some((key.to_bytes(), expected.encode_record(key)?)));
-        assert!(self.disk.iter().map(|(row, bytes)| (row.clone(), bytes.clone())).eq(rows));
+        assert!(self.disk.records.clone().into_iter().eq(rows));
+        assert_eq!(audit_rows(&mut self.disk).unwrap(), Vec::<String>::new());
         assert_eq!(self.state.audit(), Vec::<String>::new());
     }
 }
@@ -148,6 +228,32 @@ fn evicted_waitlist_is_unchanged_after_reload() {
 #[test]
 fn evicted_archived_event_is_unchanged_after_reload() {
     check_eviction(150, &retention::retention_history());
+}
+
+#[test]
+fn evicted_accounts_are_unchanged_after_reload() {
+    check_row_eviction(&accounts::account_history());
+}
+
+#[test]
+fn evicted_user_lists_are_unchanged_after_reload() {
+    check_row_eviction(&user_lists::user_list_history());
+}
+
+#[test]
+fn evicted_memberships_are_unchanged_after_reload() {
+    check_row_eviction(&organisations::organisation_history());
+}
+
+fn check_row_eviction(history: &BoxedStrategy<Vec<(i64, Op)>>) {
+    let evicted = Cell::new(0);
+    let outcome = runner(100, 0x0051_ee9f).run(history, |history| {
+        let evicting = run(history, Some(EvictingReplica::new())).1.expect("it was given one");
+        evicted.set(evicted.get() + evicting.rows_evicted);
+        Ok(())
+    });
+    outcome.unwrap();
+    assert!(evicted.get() > 1_000, "{} were evicted", evicted.get());
 }
 
 pub(super) fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {

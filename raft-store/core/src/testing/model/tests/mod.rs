@@ -56,7 +56,7 @@ struct Harness {
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
     index: u64,
     revision: u64,
-    /// A second replica that evicts its events to disk.
+    /// A second replica that evicts its events and rows to disk.
     evicting: Option<EvictingReplica>,
 }
 
@@ -133,6 +133,8 @@ impl Harness {
         let changes = self.state.take_changes();
         if let Some(evicting) = &mut self.evicting {
             evicting.apply_and_compare((stamp_ms, self.index, &commands[0]), (&applied, &changes));
+            let dice = rowlock_proto::shard::mix64(stamp_ms.wrapping_add(self.index << 32));
+            evicting.compare_query(&self.state, dice);
         }
         for change in &changes {
             self.revision += 1;

@@ -4,6 +4,8 @@ use rowlock_types::{BookingView, Listing as RealListing, UserListCommand, UserLi
 
 use super::ops::{op, with_time_steps};
 use super::*;
+use crate::rows::old_listings;
+use crate::testing::MemoryRows;
 use crate::testing::model::user_lists::{Listing, UserListRequest};
 
 /// There are few users and bookings, so that listings often collide. Many bookings end unpaid.
@@ -130,9 +132,14 @@ pub(super) fn compare(model: &Model, state: &State) {
         assert_eq!(paged, all);
     }
     let expected = model.user_lists.older_than(0, 4);
+    let keys = state.record_keys().into_iter().filter(|key| matches!(key, RecordKey::UserList(..)));
+    let mut disk = MemoryRows::default();
+    for key in keys {
+        disk.records.extend(state.encode_record(key).map(|bytes| (key.to_bytes(), bytes)));
+    }
     let (mut after, mut old) = (None, Vec::new());
     loop {
-        let (found, next) = state.old_listings(0, 4, after, 5);
+        let (found, next) = old_listings(&mut disk, 0, 4, after, 5).unwrap();
         old.extend(found.into_iter().map(|(user, booking)| (user.0, booking.0)));
         match next {
             None => break,

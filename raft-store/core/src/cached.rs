@@ -1,0 +1,281 @@
+//! A map whose entries are on disk, and of which a replica keeps some in memory.
+//!
+//! A key is *present*, *absent*, or *not in memory*. Rules see only the first two: `state/rows/` reads what a command
+//! needs before it is applied. Which entries are in memory differs between replicas, and decides nothing.
+//!
+//! The code handles these failures:
+//! - A rule uses a key that was not read: it panics, and its shard halts. Reading the key as absent would make the
+//!   replicas differ.
+//! - An entry is evicted before its change is written: every mutable access pins the entry until the next flush. This
+//!   includes deletions, or the row on disk would come back.
+//! - Requests for keys that don't exist fill the memory: absent entries have a size too, and are evicted like others.
+//!
+//! Eviction uses the clock algorithm. A hand passes over the entries in the order of their keys. It evicts those that
+//! were not read since its last pass, so its work is proportional to evictions and reads, not to the map's size.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::mem::take;
+use std::ops::Bound;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::fault_injection::hooks;
+
+/// A value of a [`Cached`] map.
+pub(crate) trait Weigh: Debug + Send + 'static {
+    /// Returns the estimated size of the value's own allocations. It is called after each change, so it must be cheap.
+    fn heap_bytes(&self) -> usize;
+}
+
+/// Returns the memory that an allocation takes, which the allocator rounds up to a size class.
+pub(crate) const fn allocation(bytes: usize) -> usize {
+    (bytes + bytes / 8).next_multiple_of(16)
+}
+
+/// Returns the memory of a `BTreeMap` or `BTreeSet` with `len` items. A node has room for eleven, and in a larger tree
+/// it has at least six, counting its key in the parent.
+pub(crate) const fn tree_bytes<Item>(len: usize) -> usize {
+    let nodes = if len <= 11 { len.div_ceil(11) } else { len.div_ceil(6) };
+    nodes * allocation(11 * size_of::<Item>() + 16)
+}
+
+/// Set when an entry is read. It is atomic, because queries share the state.
+#[derive(Debug, Default)]
+struct Used(AtomicBool);
+
+impl Clone for Used {
+    fn clone(&self) -> Self {
+        Self(AtomicBool::new(self.0.load(Ordering::Relaxed)))
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Entry<V> {
+    /// `None`: the key is absent.
+    value: Option<Box<V>>,
+    /// The size that [`Cached::bytes`] counts for this entry. It is brought up to date when the entry is unpinned.
+    bytes: u64,
+    used: Used,
+    /// True if the entry may have changed since the last flush.
+    pinned: bool,
+    /// True if the entry may have changed since it was read from disk.
+    changed: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Cached<K, V> {
+    entries: BTreeMap<K, Entry<V>>,
+    /// True if nothing is on disk only, so that a key without an entry is absent.
+    is_complete: bool,
+    /// Keys of the pinned entries.
+    pinned: Vec<K>,
+    /// The last key that eviction looked at in this pass.
+    hand: Option<K>,
+    bytes: u64,
+}
+
+impl<K, V> Default for Cached<K, V> {
+    fn default() -> Self {
+        let entries = BTreeMap::new();
+        Self { entries, is_complete: true, pinned: Vec::new(), hand: None, bytes: 0 }
+    }
+}
+
+impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
+    /// Returns true if the key is known to be present or absent.
+    pub(crate) fn knows(&self, key: &K) -> bool {
+        self.is_complete || self.entries.contains_key(key)
+    }
+
+    #[track_caller]
+    fn assert_knows(&self, key: &K) {
+        assert!(self.knows(key), "the row of {key:?} is used, but was not read from disk");
+    }
+
+    /// Returns a value, and protects it from the next pass of eviction. Panics if the key is not in memory.
+    #[track_caller]
+    pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        let Some(entry) = self.entries.get(key) else { return self.stored(key) };
+        entry.used.0.store(true, Ordering::Relaxed);
+        entry.value.as_deref()
+    }
+
+    #[track_caller]
+    pub(crate) fn contains_key(&self, key: &K) -> bool {
+        self.get(key).is_some()
+    }
+
+    /// Returns a value for its record, which does not count as a use. Panics if the key is not in memory.
+    #[track_caller]
+    pub(crate) fn stored(&self, key: &K) -> Option<&V> {
+        self.assert_knows(key);
+        self.peek(key)
+    }
+
+    /// Returns a value if it is in memory. No rule may use this.
+    pub(crate) fn peek(&self, key: &K) -> Option<&V> {
+        self.entries.get(key)?.value.as_deref()
+    }
+
+    /// Panics if the key is not in memory.
+    #[track_caller]
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.stored(key)?;
+        self.pin(*key).as_deref_mut()
+    }
+
+    /// Panics if the key is not in memory.
+    #[track_caller]
+    pub(crate) fn or_default(&mut self, key: K) -> &mut V
+    where
+        V: Default,
+    {
+        self.assert_knows(&key);
+        self.pin(key).get_or_insert_default()
+    }
+
+    /// Panics if the key is not in memory.
+    #[track_caller]
+    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+        self.stored(key)?;
+        self.pin(*key).take().map(|value| *value)
+    }
+
+    /// Sets a value. The key need not be in memory.
+    pub(crate) fn insert(&mut self, key: K, value: V) {
+        *self.pin(key) = Some(Box::new(value));
+    }
+
+    /// Makes a key absent. It need not be in memory.
+    pub(crate) fn delete(&mut self, key: K) {
+        *self.pin(key) = None;
+    }
+
+    fn pin(&mut self, key: K) -> &mut Option<Box<V>> {
+        let entry = self.entries.entry(key).or_insert_with(|| Entry::new(None));
+        if !entry.pinned {
+            (entry.pinned, entry.changed) = (true, true);
+            self.pinned.push(key);
+        }
+        &mut entry.value
+    }
+
+    /// Adds what was read from disk, unless the key has an entry: memory is never behind the disk.
+    pub(crate) fn load(&mut self, key: K, value: Option<V>) {
+        let entry = self.entries.entry(key).or_insert_with(|| Entry::new(value));
+        entry.weigh::<K>(&mut self.bytes);
+    }
+
+    /// Adds what was read from disk to a value that is in memory only in part. This is no change of the state.
+    pub(crate) fn load_more(&mut self, key: &K, add: impl FnOnce(&mut V)) {
+        let Some(entry) = self.entries.get_mut(key) else { return };
+        if let Some(value) = &mut entry.value {
+            add(value);
+        }
+        entry.weigh::<K>(&mut self.bytes);
+    }
+
+    /// Returns the values that are in memory, for audits.
+    pub(crate) fn in_memory(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.iter().filter_map(|(key, entry)| Some((key, entry.value.as_deref()?)))
+    }
+
+    /// Returns all values. Panics if some may be on disk only.
+    #[track_caller]
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&K, &V)> {
+        assert!(self.is_complete, "all rows are used, but some are on disk only");
+        self.in_memory()
+    }
+}
+
+impl<V: Weigh> Entry<V> {
+    fn new(value: Option<V>) -> Self {
+        let (value, used) = (value.map(Box::new), Used::default());
+        Self { value, bytes: 0, used, pinned: false, changed: false }
+    }
+
+    /// Brings the entry's size up to date, and the `total` that includes it.
+    fn weigh<K>(&mut self, total: &mut u64) {
+        // The map's nodes are at least half full.
+        let slot = 2 * (size_of::<K>() + size_of::<Self>());
+        let value =
+            self.value.as_ref().map_or(0, |it| allocation(size_of::<V>()) + it.heap_bytes());
+        let bytes = (slot + value) as u64;
+        *total = *total - self.bytes + bytes;
+        self.bytes = bytes;
+    }
+}
+
+/// Size of what is in memory. Keys that are known to be absent are included.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CacheSize {
+    pub bytes: u64,
+    pub entries: u64,
+}
+
+/// The result of moving the hand of eviction to the next entry.
+pub(crate) enum Step {
+    /// The pass is over. The next step begins another.
+    End,
+    Pinned,
+    /// The entry was read since the last pass.
+    Spared,
+    Evicted {
+        bytes: u64,
+        was_changed: bool,
+        value: Option<Box<dyn Debug + Send>>,
+    },
+}
+
+/// The operations that the state does on all its [`Cached`] maps, whatever their types.
+pub(crate) trait Cache {
+    fn size(&self) -> CacheSize;
+    /// Declares that the disk has entries that were not loaded.
+    fn set_incomplete(&mut self);
+    /// Unpins all entries, because their records are about to be written.
+    fn unpin(&mut self);
+    /// Moves the hand of eviction. All records of entries that were unpinned must be on disk.
+    fn step(&mut self) -> Step;
+}
+
+impl<K: Ord + Copy + Debug, V: Weigh> Cache for Cached<K, V> {
+    fn size(&self) -> CacheSize {
+        CacheSize { bytes: self.bytes, entries: self.entries.len() as u64 }
+    }
+
+    fn set_incomplete(&mut self) {
+        self.is_complete = false;
+    }
+
+    fn unpin(&mut self) {
+        for key in take(&mut self.pinned) {
+            let Some(entry) = self.entries.get_mut(&key) else { continue };
+            entry.pinned = false;
+            entry.weigh::<K>(&mut self.bytes);
+            if self.is_complete && entry.value.is_none() {
+                self.bytes -= entry.bytes;
+                self.entries.remove(&key);
+            }
+        }
+    }
+
+    fn step(&mut self) -> Step {
+        let from = self.hand.take().map_or(Bound::Unbounded, Bound::Excluded);
+        let Some((&key, entry)) = self.entries.range_mut((from, Bound::Unbounded)).next() else {
+            return Step::End;
+        };
+        self.hand = Some(key);
+        if hooks::pins_row(entry.pinned) {
+            return Step::Pinned;
+        }
+        if take(entry.used.0.get_mut()) {
+            return Step::Spared;
+        }
+        let (bytes, was_changed) = (entry.bytes, entry.changed);
+        let value = entry.value.take().map(|value| -> Box<dyn Debug + Send> { value });
+        self.entries.remove(&key);
+        self.bytes -= bytes;
+        self.is_complete = hooks::reads_evicted_rows_as_absent();
+        Step::Evicted { bytes, was_changed, value }
+    }
+}

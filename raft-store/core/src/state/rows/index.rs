@@ -1,0 +1,107 @@
+//! The index: rows that are derived from the records, so that a node finds them without a scan.
+//!
+//! ```text
+//! 60 sha256(email):32       user:16       the user who has this address
+//! 61                        count:u64     the number of users; absent: 0
+//! ```
+//!
+//! Each node keeps its own index, outside the replicated state. Programs that don't know it can therefore read and
+//! change the records, and replicas agree on their digests with or without it. The host writes the index in the same
+//! batch as the records, and builds it again if they were written without it.
+
+use sha2::{Digest as _, Sha256};
+
+use super::source::{Family, RowSource, Scan};
+use crate::codec::{Error, UserRecord};
+use crate::directory::users::{EmailHash, USER_COUNT_KEY};
+use crate::record_key::USER_TAG;
+
+/// Version of the index's layout. The host builds an index of another version again.
+pub const INDEX_VERSION: u8 = 1;
+
+/// Tags of the records from which the index is derived, in order.
+pub const INDEXED_TAGS: &[u8] = &[USER_TAG];
+
+/// Derives the index from records that pass by. Its callbacks get the key and the value of a row of the index.
+#[derive(Debug, Default)]
+pub struct Indexer {
+    users: u64,
+}
+
+impl Indexer {
+    /// Adds a record of any kind, which was not there before.
+    pub fn add(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        put: &mut dyn FnMut(&[u8], &[u8]),
+    ) -> Result<(), Error> {
+        self.users += u64::from(email_row(key, value, put)?);
+        Ok(())
+    }
+
+    /// Removes a record that was added. To change one, remove the old value and add the new one.
+    pub fn remove(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        delete: &mut dyn FnMut(&[u8], &[u8]),
+    ) -> Result<(), Error> {
+        let removed = u64::from(email_row(key, value, delete)?);
+        self.users = self.users.checked_sub(removed).ok_or(Error::Orphan)?;
+        Ok(())
+    }
+
+    /// Gives the rows that depend on all records so far. It may be called again after more records.
+    pub fn finish(&self, put: &mut dyn FnMut(&[u8], &[u8])) {
+        put(USER_COUNT_KEY, &self.users.to_be_bytes());
+    }
+}
+
+/// If the record is a user, gives the row of their address, and returns true.
+fn email_row(key: &[u8], value: &[u8], row: &mut dyn FnMut(&[u8], &[u8])) -> Result<bool, Error> {
+    let Some((&USER_TAG, user)) = key.split_first() else { return Ok(false) };
+    row(&EmailHash::of(&UserRecord::decode(value)?.email).index_key(), user);
+    Ok(true)
+}
+
+/// Derives the whole index from the records, and calls `put` with each of its rows, in no particular order.
+pub fn build_index<S: RowSource>(
+    rows: &mut S,
+    put: &mut dyn FnMut(&[u8], &[u8]),
+) -> Result<(), S::Error> {
+    let mut indexer = Indexer::default();
+    for &tag in INDEXED_TAGS {
+        let mut scan = Scan::new(Family::Records, &[tag]);
+        while let Some((key, value)) = scan.next(rows)? {
+            indexer.add(&key, &value, put)?;
+        }
+    }
+    indexer.finish(put);
+    Ok(())
+}
+
+pub(super) fn read_user_count<S: RowSource>(rows: &mut S) -> Result<u64, S::Error> {
+    let Some(bytes) = rows.get(Family::Index, USER_COUNT_KEY)? else { return Ok(0) };
+    Ok(u64::from_be_bytes(bytes.try_into().map_err(|_| Error::Meaning)?))
+}
+
+/// Returns true if the index has exactly the rows that [`build_index`] gives. It compares sums of hashes, which takes
+/// two sequential scans and no lookups.
+pub(super) fn is_current<S: RowSource>(rows: &mut S) -> Result<bool, S::Error> {
+    let hash = |key: &[u8], value: &[u8]| {
+        // A shard that never had a user may lack this row.
+        if key == USER_COUNT_KEY && value == [0; 8] {
+            return 0;
+        }
+        let hash = Sha256::new().chain_update(key).chain_update(value).finalize();
+        hash.iter().take(16).fold(0_u128, |number, &byte| number << 8 | u128::from(byte))
+    };
+    let mut sum = 0_u128;
+    build_index(rows, &mut |key, value| sum = sum.wrapping_add(hash(key, value)))?;
+    let mut index = Scan::new(Family::Index, &[]);
+    while let Some((key, value)) = index.next(rows)? {
+        sum = sum.wrapping_sub(hash(&key, &value));
+    }
+    Ok(sum == 0)
+}

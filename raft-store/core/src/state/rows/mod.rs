@@ -1,0 +1,312 @@
+//! Rows that stay on disk until a command or a query needs them, behind a cache of bounded size.
+//!
+//! ```text
+//!   State::missing, missing_for --Missing--> read --Fetched--> State::install --> apply, or the query
+//!            ^                             (no lock)                 |
+//!            '-------------------- until nothing is missing ---------'
+//! ```
+//!
+//! Owns: which rows a command needs, their decoding, their eviction, and the node's index. `cached.rs` has the map.
+//! Must not: change an answer, a change or a record. Replicas have different rows in memory.
+//!
+//! A state from [`State::new`] is complete until it evicts: nothing is missing, and it needs no index.
+//!
+//! The code handles these failures:
+//! - While rows are read, a command loads and changes them: `install` keeps what is in memory.
+//! - They are also flushed and evicted before the read ends: `install` refuses every read during which a changed entry
+//!   was evicted.
+//! - Rows are evicted between `install` and their use: the host asks what is missing under the lock under which it
+//!   applies or queries.
+//! - The node crashes: records and index are of the same flush, and the log has the rest.
+
+mod index;
+mod read;
+mod scans;
+mod source;
+
+use std::fmt::Debug;
+use std::mem::take;
+
+use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_types::{AccountCommand, CommandKind, OrganisationCommand, UserListCommand};
+
+pub use self::index::{INDEX_VERSION, INDEXED_TAGS, Indexer, build_index};
+pub use self::read::Fetched;
+pub(super) use self::read::load_list_record;
+pub use self::scans::{audit_rows, old_listings};
+pub use self::source::{Family, Row, RowSource, Scan};
+use super::State;
+pub use crate::cached::CacheSize;
+use crate::cached::{Cache, Step};
+use crate::clock::Config;
+use crate::directory::user_lists::needs_whole_list;
+pub use crate::directory::users::EmailHash;
+use crate::record_key::{ACCOUNT_TAG, MEMBERSHIPS_TAG, USER_LIST_TAG, USER_TAG};
+
+/// Tags of the records that are read on demand, in order. A state with its rows on disk is loaded without them.
+pub const CACHED_TAGS: &[u8] = &[USER_TAG, ACCOUNT_TAG, USER_LIST_TAG, MEMBERSHIPS_TAG];
+
+/// Most entries that one call of [`State::evict_rows`] looks at.
+const STEPS_MAX: usize = 1_024;
+
+/// Lists the state's `Cached` maps.
+macro_rules! caches {
+    ($($($field:ident).+),+ $(,)?) => {
+        const CACHES: usize = [$(stringify!($($field).+)),+].len();
+
+        impl State {
+            fn caches(&self) -> [&dyn Cache; CACHES] {
+                [$(&self.$($field).+),+]
+            }
+
+            fn caches_mut(&mut self) -> [&mut dyn Cache; CACHES] {
+                [$(&mut self.$($field).+),+]
+            }
+        }
+    };
+}
+
+caches![
+    directory.users,
+    directory.by_email,
+    directory.accounts,
+    directory.memberships,
+    directory.user_lists,
+];
+
+/// Rows that are read together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wanted {
+    User(UserId),
+    /// The claim on an email address, and the user who has it.
+    Email(EmailHash),
+    Account(UserId),
+    Memberships(UserId),
+    /// A user's whole list.
+    UserList(UserId),
+    /// One row of a user's list, and what the list stores apart from its rows.
+    Listing(UserId, BookingId),
+}
+
+impl Wanted {
+    pub fn email(address: &str) -> Self {
+        Self::Email(EmailHash::of(address))
+    }
+}
+
+/// Rows that were not in memory at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Missing {
+    wanted: Wanted,
+    /// The number of changed entries that had been evicted by then.
+    ticket: u64,
+}
+
+impl Missing {
+    pub const fn wanted(self) -> Wanted {
+        self.wanted
+    }
+}
+
+/// The result of [`State::evict_rows`]. It owns the evicted values, so that they can be dropped outside a lock.
+#[derive(Debug, Default)]
+pub struct Evicted {
+    pub entries: u64,
+    /// True if the cache is still too large, and another call can shrink it.
+    pub more: bool,
+    values: Vec<Box<dyn Debug + Send>>,
+}
+
+/// Progress of eviction, which passes over one map after the other. It is local to a replica.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RowEviction {
+    /// Position of the map that the hand is in.
+    map: usize,
+    /// Number of consecutive entries that were pinned.
+    pinned: u64,
+    /// Number of evicted entries that had changed while they were in memory.
+    changed_evicted: u64,
+}
+
+impl State {
+    /// Returns a new state that reads the rows of [`CACHED_TAGS`] on demand. The index must be current. Load all other
+    /// records as after [`State::new`].
+    pub fn with_rows_on_disk<S: RowSource>(config: Config, rows: &mut S) -> Result<Self, S::Error> {
+        let mut state = Self::new(config);
+        for cache in state.caches_mut() {
+            cache.set_incomplete();
+        }
+        state.directory.user_count = index::read_user_count(rows)?;
+        Ok(state)
+    }
+
+    /// Returns the next rows to read for a query. After they are installed, more may be missing.
+    pub fn missing(&self, wanted: Wanted) -> Option<Missing> {
+        let directory = &self.directory;
+        let lists = &directory.user_lists;
+        let is_known = match wanted {
+            Wanted::User(user) => directory.users.knows(&user),
+            Wanted::Email(email) => match directory.by_email.peek(&email) {
+                Some(&owner) => return self.missing(Wanted::User(owner)),
+                None => directory.by_email.knows(&email),
+            },
+            Wanted::Account(user) => directory.accounts.knows(&user),
+            Wanted::Memberships(user) => directory.memberships.knows(&user),
+            Wanted::UserList(user) => {
+                lists.peek(&user).map_or_else(|| lists.knows(&user), |list| list.is_whole())
+            }
+            Wanted::Listing(user, booking) => {
+                lists.peek(&user).map_or_else(|| lists.knows(&user), |list| list.knows(booking))
+            }
+        };
+        (!is_known).then_some(Missing { wanted, ticket: self.row_eviction.changed_evicted })
+    }
+
+    /// Returns the next rows to read for a command, each once. The command may be applied only if there are none.
+    pub fn missing_for(&self, kind: &CommandKind) -> Vec<Missing> {
+        let mut missing = Vec::new();
+        wanted_by(kind, &mut |wanted| missing.extend(self.missing(wanted)));
+        if missing.len() > 1 {
+            missing.sort_unstable();
+            missing.dedup();
+        }
+        missing
+    }
+
+    /// Takes the rows of the index that changed since the last call; `None`: the row is deleted. Write them in one
+    /// batch with the records of [`State::take_dirty`].
+    pub fn take_index_rows(&mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+        take(&mut self.outbox.index_rows).into_iter().collect()
+    }
+
+    pub(super) fn unpin_rows(&mut self) {
+        for cache in self.caches_mut() {
+            cache.unpin();
+        }
+    }
+
+    /// Returns the estimated size of the cache. Changes count from the next [`State::take_dirty`] on.
+    pub fn cached_rows(&self) -> CacheSize {
+        self.caches().iter().map(|cache| cache.size()).fold(CacheSize::default(), |sum, size| {
+            CacheSize { bytes: sum.bytes + size.bytes, entries: sum.entries + size.entries }
+        })
+    }
+
+    /// Evicts rows until the rest takes at most `bytes_max`, or until it has done a bounded amount of work. The caller
+    /// must have written all that it got from `take_dirty` and `take_index_rows`; rows with newer changes are kept.
+    pub fn evict_rows(&mut self, bytes_max: u64) -> Evicted {
+        let (mut size, mut progress) = (self.cached_rows(), self.row_eviction);
+        let mut evicted = Evicted::default();
+        let mut caches = self.caches_mut();
+        for steps in 0.. {
+            evicted.more = size.bytes > bytes_max && progress.pinned < size.entries;
+            if !evicted.more || steps == STEPS_MAX {
+                break;
+            }
+            match caches.get_mut(progress.map).map_or(Step::End, |cache| cache.step()) {
+                Step::End => progress.map = (progress.map + 1) % CACHES,
+                Step::Pinned => progress.pinned += 1,
+                Step::Spared => progress.pinned = 0,
+                Step::Evicted { bytes, was_changed, value } => {
+                    progress.pinned = 0;
+                    progress.changed_evicted += u64::from(was_changed);
+                    size = CacheSize { bytes: size.bytes - bytes, entries: size.entries - 1 };
+                    evicted.entries += 1;
+                    evicted.values.extend(value);
+                }
+            }
+        }
+        if !evicted.more {
+            progress.pinned = 0;
+        }
+        self.row_eviction = progress;
+        evicted
+    }
+}
+
+/// Calls `want` with all rows that a command may read, whatever the state is.
+fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
+    match kind {
+        CommandKind::RegisterUser { user, doc } => {
+            want(Wanted::email(&doc.email));
+            want(Wanted::User(*user));
+            want(Wanted::Account(*user));
+        }
+        CommandKind::UpdateUser { user, .. } => want(Wanted::User(*user)),
+        CommandKind::Account(command) => wanted_by_account(command, want),
+        CommandKind::Organisation(OrganisationCommand::Note(note)) => {
+            want(Wanted::Account(note.user));
+            want(Wanted::Memberships(note.user));
+        }
+        CommandKind::UserList(UserListCommand::Apply { listings, .. }) => {
+            for listing in listings {
+                want(if needs_whole_list(listing) {
+                    Wanted::UserList(listing.user)
+                } else {
+                    Wanted::Listing(listing.user, listing.booking)
+                });
+            }
+        }
+        CommandKind::UserList(UserListCommand::Forget { user }) => want(Wanted::UserList(*user)),
+        CommandKind::HoldSeats { .. }
+        | CommandKind::HoldCart { .. }
+        | CommandKind::ExtendHold { .. }
+        | CommandKind::ReleaseHold { .. }
+        | CommandKind::ReleasePlaces { .. }
+        | CommandKind::ExpireDue { .. }
+        | CommandKind::BeginPayment { .. }
+        | CommandKind::AttachIntent { .. }
+        | CommandKind::ConfirmPayment { .. }
+        | CommandKind::FailPayment { .. }
+        | CommandKind::RefundPlaces { .. }
+        | CommandKind::SettleRefund { .. }
+        | CommandKind::TransferTicket { .. }
+        | CommandKind::RedeemTicket { .. }
+        | CommandKind::UnredeemTicket { .. }
+        | CommandKind::Door(_)
+        | CommandKind::SetBuyer { .. }
+        | CommandKind::SetBuyerRules { .. }
+        | CommandKind::NoteAccountAddress { .. }
+        | CommandKind::ImportOrders { .. }
+        | CommandKind::SetAttributes { .. }
+        | CommandKind::CreateEvent { .. }
+        | CommandKind::UpdateEvent { .. }
+        | CommandKind::PublishEvent { .. }
+        | CommandKind::CancelEvent { .. }
+        | CommandKind::BlockSeats { .. }
+        | CommandKind::UnblockSeats { .. }
+        | CommandKind::BlockPlaces { .. }
+        | CommandKind::Life(_)
+        | CommandKind::Terms(_)
+        | CommandKind::Queue(_)
+        | CommandKind::Waitlist(_)
+        | CommandKind::Money(_)
+        | CommandKind::Risk(_)
+        | CommandKind::PutSeatMapPart { .. }
+        | CommandKind::PutVenue { .. }
+        | CommandKind::Organisation(_)
+        | CommandKind::Consumer(_)
+        | CommandKind::SetClusterRecord { .. }
+        | CommandKind::RaiseVersion { .. }
+        | CommandKind::Checksum { .. } => {}
+    }
+}
+
+fn wanted_by_account(command: &AccountCommand, want: &mut impl FnMut(Wanted)) {
+    let user = command.user();
+    want(Wanted::Account(user));
+    match command {
+        AccountCommand::RotateSession { .. }
+        | AccountCommand::EndSessions { .. }
+        | AccountCommand::VerifyEmail { .. }
+        | AccountCommand::SetApiKey { .. } => {}
+        AccountCommand::StartSession { .. }
+        | AccountCommand::SetPassword { .. }
+        | AccountCommand::IssueLink { .. }
+        | AccountCommand::SetTexts { .. } => want(Wanted::User(user)),
+        AccountCommand::DeleteUser { .. } => {
+            want(Wanted::User(user));
+            want(Wanted::Memberships(user));
+        }
+    }
+}

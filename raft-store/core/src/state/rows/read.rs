@@ -1,0 +1,142 @@
+//! Reads missing rows from disk, and adds them to the state.
+
+use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_types::User;
+
+use super::source::{Family, RowSource, Scan};
+use super::{Missing, Wanted};
+use crate::codec::{
+    AccountRecord, Error, MembershipsRecord, UserListRecord, UserRecord, UserRowRecord,
+};
+use crate::directory::accounts::Account;
+use crate::directory::organisations::Memberships;
+use crate::directory::user_lists::UserList;
+use crate::directory::users::EmailHash;
+use crate::record_key::RecordKey;
+use crate::state::State;
+
+/// Rows that were read and decoded, for [`State::install`].
+#[derive(Debug)]
+pub struct Fetched {
+    value: Value,
+    /// See [`Missing`].
+    ticket: u64,
+}
+
+/// A key and its value. `None`: it is absent.
+#[derive(Debug)]
+enum Value {
+    User(UserId, Option<User>),
+    Email(EmailHash, Option<UserId>),
+    Account(UserId, Option<Account>),
+    Memberships(UserId, Option<Memberships>),
+    /// A whole list, or a part of it.
+    UserList(UserId, UserList),
+}
+
+impl Missing {
+    /// Reads and decodes the rows. Commands and flushes may go on meanwhile.
+    pub fn read<S: RowSource>(self, rows: &mut S) -> Result<Fetched, S::Error> {
+        let value = match self.wanted {
+            Wanted::User(user) => {
+                Value::User(user, read_record(rows, RecordKey::User(user), UserRecord::decode)?)
+            }
+            Wanted::Email(email) => {
+                let owner = rows.get(Family::Index, &email.index_key())?;
+                let owner = owner.map(|bytes| UserId::from_slice(&bytes).ok_or(Error::Meaning));
+                Value::Email(email, owner.transpose()?)
+            }
+            Wanted::Account(user) => {
+                let key = RecordKey::Account(user);
+                Value::Account(user, read_record(rows, key, AccountRecord::decode)?)
+            }
+            Wanted::Memberships(user) => {
+                let key = RecordKey::Memberships(user);
+                Value::Memberships(user, read_record(rows, key, MembershipsRecord::decode)?)
+            }
+            Wanted::UserList(user) => Value::UserList(user, read_list(rows, user)?),
+            Wanted::Listing(user, booking) => {
+                Value::UserList(user, read_listing(rows, user, booking)?)
+            }
+        };
+        Ok(Fetched { value, ticket: self.ticket })
+    }
+}
+
+impl State {
+    /// Adds rows that were read for this state. What is in memory by now stays as it is. Returns false, and adds
+    /// nothing, if the rows may be out of date: ask again what is missing.
+    pub fn install(&mut self, Fetched { value, ticket }: Fetched) -> bool {
+        if ticket != self.row_eviction.changed_evicted {
+            return false;
+        }
+        let directory = &mut self.directory;
+        match value {
+            Value::User(user, doc) => directory.users.load(user, doc),
+            Value::Email(email, owner) => directory.by_email.load(email, owner),
+            Value::Account(user, account) => directory.accounts.load(user, account),
+            Value::Memberships(user, notes) => directory.memberships.load(user, notes),
+            Value::UserList(user, read) if directory.user_lists.knows(&user) => {
+                directory.user_lists.load_more(&user, |list| list.merge(read));
+            }
+            Value::UserList(user, read) => directory.user_lists.load(user, Some(read)),
+        }
+        true
+    }
+}
+
+pub(super) fn read_record<S: RowSource, T>(
+    rows: &mut S,
+    key: RecordKey,
+    decode: fn(&[u8]) -> Result<T, Error>,
+) -> Result<Option<T>, S::Error> {
+    let bytes = rows.get(Family::Records, &key.to_bytes())?;
+    Ok(bytes.as_deref().map(decode).transpose()?)
+}
+
+fn read_list<S: RowSource>(rows: &mut S, user: UserId) -> Result<UserList, S::Error> {
+    let mut scan = Scan::new(Family::Records, &RecordKey::UserList(user, None).to_bytes());
+    let mut list = UserList::default();
+    while let Some((key, bytes)) = scan.next(rows)? {
+        add_list_record(&mut list, &key, &bytes)?;
+    }
+    Ok(list)
+}
+
+/// Reads one row of a list, and the record that is apart from its rows.
+fn read_listing<S: RowSource>(
+    rows: &mut S,
+    user: UserId,
+    booking: BookingId,
+) -> Result<UserList, S::Error> {
+    let mut list = UserList::part(booking);
+    for row in [None, Some(booking)] {
+        if let Some(bytes) =
+            rows.get(Family::Records, &RecordKey::UserList(user, row).to_bytes())?
+        {
+            load_list_record(&mut list, row, &bytes)?;
+        }
+    }
+    Ok(list)
+}
+
+pub(super) fn add_list_record(list: &mut UserList, key: &[u8], bytes: &[u8]) -> Result<(), Error> {
+    let Some(RecordKey::UserList(_, row)) = RecordKey::from_bytes(key) else {
+        return Err(Error::Meaning);
+    };
+    load_list_record(list, row, bytes)
+}
+
+pub(in crate::state) fn load_list_record(
+    list: &mut UserList,
+    row: Option<BookingId>,
+    bytes: &[u8],
+) -> Result<(), Error> {
+    if let Some(booking) = row {
+        list.put(booking, UserRowRecord::decode(bytes)?);
+    } else {
+        let record = UserListRecord::decode(bytes)?;
+        (list.dropped, list.forgotten) = (record.dropped, record.forgotten);
+    }
+    Ok(())
+}
