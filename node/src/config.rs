@@ -26,6 +26,8 @@ pub const NODES_MAX: u64 = 999;
 pub const SHARDS_MAX: u32 = SLOTS as u32;
 /// Upper limit of `--event-cache-mib`: 16 TiB.
 pub const EVENT_CACHE_MIB_MAX: u64 = 16 << 20;
+/// Upper limit of `--user-cache-mib`: 16 TiB.
+const USER_CACHE_MIB_MAX: u64 = 16 << 20;
 /// Upper limit of `--feed-pinned-mib`: 16 TiB.
 pub const FEED_PINNED_MIB_MAX: u64 = 16 << 20;
 /// Upper limit of `--disk-reserve-mib` and `--disk-free-min-mib`: 16 TiB.
@@ -95,6 +97,10 @@ pub struct Args {
     /// holds are always in memory.
     #[arg(long, default_value_t = 2_048)]
     pub event_cache_mib: u64,
+    /// Memory for users, their accounts and their lists of bookings, in MiB; the others are read from disk when needed.
+    /// With 0, only changes that are not written yet stay in memory.
+    #[arg(long, default_value_t = 128, value_parser = clap::value_parser!(u64).range(..=USER_CACHE_MIB_MAX))]
+    pub user_cache_mib: u64,
     /// Disk space, in MiB per shard, that the change feed may take beyond its retention while a named consumer is
     /// behind. Past that, the consumer has to read the state again.
     #[arg(long, default_value_t = 1_024)]
@@ -292,6 +298,7 @@ pub struct Config {
     pub clock_bound: Duration,
     pub disk: DiskLimits,
     pub event_cache_mib: u64,
+    pub user_cache_bytes: u64,
     pub feed_pinned_mib: u64,
     pub feed_changes: u64,
     pub archive_pinned_mib: u32,
@@ -368,6 +375,7 @@ impl TryFrom<Args> for Config {
             clock_bound: Duration::from_millis(args.clock_bound_ms),
             disk: args.disk,
             event_cache_mib: args.event_cache_mib,
+            user_cache_bytes: args.user_cache_mib << 20,
             feed_pinned_mib: args.feed_pinned_mib,
             feed_changes: args.feed_changes,
             archive_pinned_mib: args.archive_pinned_mib,

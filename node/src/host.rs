@@ -179,6 +179,7 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
         reserve: Some(config.disk.reserve()),
         change_bytes: ChangeBytes(grpc::change_bytes),
         event_cache_bytes: (config.event_cache_mib << 20) / groups,
+        user_cache_bytes: config.user_cache_bytes / groups,
         inventory: rowlock_core::Config { clock_bound_ms },
         ..store::Tuning::default()
     }

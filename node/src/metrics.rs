@@ -20,6 +20,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::feed;
 use rowlock_raft_store::log_writer::Totals;
 use rowlock_raft_store::residency::Residency;
+use rowlock_raft_store::row_cache;
 
 use crate::access::Access;
 use crate::clock::Clock;
@@ -105,6 +106,7 @@ pub(crate) struct Metrics {
     replicas_differ: Family<ShardLabel, Gauge>,
     pub(crate) store_checked: Gauge,
     event_cache: Family<CacheLabel, Gauge>,
+    user_cache: Family<CacheLabel, Gauge>,
     feed: Family<CacheLabel, Gauge>,
     consumer_lag: Family<ConsumerLabel, Gauge>,
     consumer_lag_seconds: Family<ConsumerLabel, Gauge<f64, AtomicU64>>,
@@ -185,6 +187,7 @@ impl Metrics {
             replicas_differ: Family::default(),
             store_checked: Gauge::default(),
             event_cache: Family::default(),
+            user_cache: Family::default(),
             feed: Family::default(),
             consumer_lag: Family::default(),
             consumer_lag_seconds: Family::default(),
@@ -300,6 +303,11 @@ impl Metrics {
             "event_cache",
             "Seats and bookings in memory: bytes, cold events, and since the start hits, loads, evictions",
             new.event_cache.clone(),
+        );
+        registry.register(
+            "user_cache",
+            "Users and other rows that are read on demand: bytes, bytes_max and entries in memory, users in all, and since the start loads, blocking_loads (other commands waited), evictions",
+            new.user_cache.clone(),
         );
         registry.register(
             "feed",
@@ -462,6 +470,21 @@ impl Metrics {
         }
     }
 
+    fn set_user_cache(&self, shard: u32, usage: row_cache::Usage) {
+        for (what, value) in [
+            ("bytes", usage.bytes),
+            ("bytes_max", usage.bytes_max),
+            ("entries", usage.entries),
+            ("users", usage.users),
+            ("loads", usage.loads),
+            ("blocking_loads", usage.blocking_loads),
+            ("evictions", usage.evictions),
+        ] {
+            let gauge = self.user_cache.get_or_create(&CacheLabel { shard, what });
+            gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+        }
+    }
+
     fn set_feed(&self, shard: u32, usage: feed::Usage) {
         let feed::Usage { floor, bytes, pinned_bytes, pins_broken } = usage;
         for (what, value) in [
@@ -581,6 +604,7 @@ impl Metrics {
             set(&self.replica_damaged, u64::from(group.condition().is_damaged()));
             set(&self.replicas_differ, u64::from(group.condition() == Condition::Disputed));
             self.set_event_cache(label.shard, group.state().residency());
+            self.set_user_cache(label.shard, group.state().user_cache());
             self.set_feed(label.shard, group.state().feed_usage());
             for lag in group.consumer_lags() {
                 self.set_consumer(label.shard, lag);

@@ -30,10 +30,16 @@ pub enum Point {
     EventRead,
     /// An audit has checked one event, and not begun with the next.
     EventAudited,
+    /// Rows that the cache lacks are found, and not yet read.
+    RowsMissed,
+    /// Those rows are read, and not yet inserted into the state.
+    RowsRead,
+    /// A part of the index is written, while it is built from the state on disk.
+    IndexPart,
 }
 
 impl Point {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 15] = [
         Self::LogWritten,
         Self::Applied,
         Self::FlushCaptured,
@@ -46,6 +52,9 @@ impl Point {
         Self::SnapshotSynced,
         Self::EventRead,
         Self::EventAudited,
+        Self::RowsMissed,
+        Self::RowsRead,
+        Self::IndexPart,
     ];
 }
 

@@ -10,7 +10,7 @@
 //! Owns: both sides and the order of writes. Must not: decide what a command does.
 //!
 //! Invariants:
-//! - A flush writes records, feed rows and the matching applied record in one batch.
+//! - A flush writes records, index rows, feed rows and the matching applied record in one batch.
 //! - The disk is behind memory, never ahead.
 //! - `DiskState` is locked before `Live`, never after it.
 //! - A halted group writes nothing.
@@ -23,7 +23,7 @@
 //! - The node crashes in between: the disk has the previous flush, and the log has the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use rowlock_core::codec::record_key::EventNo;
@@ -51,7 +51,7 @@ use crate::residency::{Cache, load_state};
 use crate::state_machine::{Halted, Progress};
 use crate::types::{LogId, StoredMembership};
 use crate::write_behind::Waker;
-use crate::{applied, audit, failpoint, feed, keys, residency};
+use crate::{applied, audit, failpoint, feed, index, keys, residency, row_cache};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Corruption {
@@ -82,6 +82,9 @@ pub(crate) struct Live {
     pub(crate) generation: Generation,
     pub(crate) backlog: Backlog,
     pub(crate) cache: Cache,
+    pub(crate) rows: row_cache::Counters,
+    /// A copy of [`DiskState::installing`], for readers that must not wait for a flush.
+    pub(crate) installing: bool,
     /// Number of commands since every invariant was last checked.
     pub(crate) unchecked: usize,
     pub(crate) halted: Option<Halted>,
@@ -114,6 +117,8 @@ struct FlushData {
     runs: Vec<Arc<Run>>,
     /// The dirty records, in the order of their keys. `None`: there is nothing to store.
     records: Vec<(RecordKey, Option<Captured>)>,
+    /// The index rows that changed. `None`: the row is deleted.
+    index_rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     /// Position of each named consumer.
     positions: Vec<u64>,
 }
@@ -130,6 +135,10 @@ pub(crate) struct Group {
     pub(crate) change_bytes: ChangeBytes,
     /// Memory limit for events.
     pub(crate) event_cache_bytes: u64,
+    /// Memory limit for the rows that are read on demand.
+    pub(crate) user_cache_bytes: u64,
+    /// Number of readers for which no row may be evicted.
+    pub(crate) eviction_pauses: AtomicUsize,
     /// Invariants are checked after each entry.
     pub(crate) checked: bool,
     pub(crate) version_max: ClusterVersion,
@@ -158,6 +167,7 @@ pub(crate) struct Parts {
     pub(crate) retention: Retention,
     pub(crate) change_bytes: ChangeBytes,
     pub(crate) event_cache_bytes: u64,
+    pub(crate) user_cache_bytes: u64,
     pub(crate) checked: bool,
     pub(crate) version_max: ClusterVersion,
     pub(crate) waker: Waker,
@@ -174,6 +184,11 @@ fn delete_orphans(disk: &Disk, group: ShardId, current: Generation) -> Result<()
             if !disk.is_empty(space, &range)? {
                 batch.delete_range(space, &range);
             }
+        }
+    }
+    for range in keys::other_indexes(group, current) {
+        if !disk.is_empty(Space::Meta, &range)? {
+            batch.delete_range(Space::Meta, &range);
         }
     }
     if batch.is_empty() { Ok(()) } else { disk.write("delete orphans", &batch) }
@@ -197,7 +212,7 @@ fn check_version(
 
 impl Group {
     pub(crate) fn open(parts: Parts) -> Result<Arc<Self>, Fault> {
-        let Parts { id, disk, syncer, config, retention, .. } = parts;
+        let Parts { id, disk, syncer, config, retention, user_cache_bytes, .. } = parts;
         let Parts { change_bytes, event_cache_bytes, checked, version_max, waker, .. } = parts;
         let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins)?;
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
@@ -213,6 +228,7 @@ impl Group {
         }
         check_version(&disk, id, applied.generation, version_max)?;
         delete_orphans(&disk, id, applied.generation)?;
+        index::ensure(&disk, id, &applied)?;
         let Applied { generation, revision, .. } = applied;
         let state = load_state(&disk, config, id, generation, revision, event_cache_bytes)?;
         let feed = Rows::open(&disk, retention, id, applied.generation, applied.feed_floor)?;
@@ -230,6 +246,8 @@ impl Group {
             retention,
             change_bytes,
             event_cache_bytes,
+            user_cache_bytes,
+            eviction_pauses: AtomicUsize::new(0),
             checked,
             version_max,
             waker,
@@ -245,6 +263,8 @@ impl Group {
                 membership: applied.membership.clone(),
                 backlog: Backlog::default(),
                 cache: Cache::new(event_cache_bytes),
+                rows: row_cache::Counters::default(),
+                installing: false,
                 unchecked: 0,
                 halted: None,
             }),
@@ -275,6 +295,13 @@ impl Group {
         self.disk_state.lock().expect("nothing panics while it holds the disk state")
     }
 
+    /// Marks the begin or the end of the installation of a snapshot.
+    pub(crate) fn set_installing(&self, installing: bool) {
+        let mut disk_state = self.disk_state();
+        disk_state.installing = installing;
+        self.write().installing = installing;
+    }
+
     pub(crate) fn persisted(&self) -> Option<u64> {
         self.persisted_next.load(Ordering::Acquire).checked_sub(1)
     }
@@ -289,10 +316,11 @@ impl Group {
         Generation(self.generation_seen.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// Writes the changes since the last flush, without a sync, and evicts events beyond the memory limit. Does nothing
-    /// if the group is halted.
+    /// Writes the changes since the last flush, without a sync, and evicts what is beyond the memory limits. Does
+    /// nothing if the group is halted.
     pub(crate) fn flush(&self) -> Result<(), Fault> {
         self.write_dirty(&mut || ())?;
+        self.evict_rows()?;
         self.evict()
     }
 
@@ -305,7 +333,7 @@ impl Group {
         }
         let DiskState { applied: on_disk, feed, chains, batch, .. } = &mut *disk_state;
         let Some(taken) = self.take_dirty(on_disk) else { return Ok(()) };
-        let FlushData { mut applied, runs, records, positions } = taken;
+        let FlushData { mut applied, runs, records, index_rows, positions } = taken;
         failpoint::pass(Point::FlushCaptured);
         batch.clear();
         let prefix = keys::generation(self.id, applied.generation);
@@ -318,6 +346,10 @@ impl Group {
                 Some(bytes) => batch.put(Space::State, &row, &bytes),
                 None => batch.delete(Space::State, &row),
             }
+        }
+        let index_prefix = keys::index(self.id, applied.generation);
+        for (key, value) in index_rows {
+            index::put(index_prefix, &key, value.as_deref(), batch);
         }
         let Some(numbers) = self.event_numbers(runs.iter().flat_map(|run| run.iter())) else {
             return Ok(());
@@ -339,6 +371,7 @@ impl Group {
             );
         }
         applied.put(self.id, batch);
+        index::put_stamp(self.id, &applied, batch);
         pause();
         self.disk.write("write state behind", batch)?;
         failpoint::pass(Point::FlushWritten);
@@ -389,6 +422,7 @@ impl Group {
         }
         let keys = live.state.take_dirty();
         let records = keys.into_iter().map(|key| (key, live.state.capture_record(key))).collect();
+        let index_rows = live.state.take_index_rows();
         let applied = Applied {
             generation: on_disk.generation,
             log_id: if is_injected(Bug::AppliedBehind) { on_disk.log_id } else { live.applied },
@@ -397,7 +431,7 @@ impl Group {
             feed_floor: on_disk.feed_floor,
         };
         let (runs, positions) = (live.tail.unflushed(), live.state.consumer_positions());
-        Some(FlushData { applied, runs, records, positions })
+        Some(FlushData { applied, runs, records, index_rows, positions })
     }
 
     /// Returns event numbers for the changes that name no booking; `None` if the group is halted. An event keeps its

@@ -10,6 +10,8 @@
 //! meta    group:4  1                                      checksummed vote
 //!         group:4  2                                      checksummed log id: all up to it is purged
 //!         group:4  3                                      checksummed applied record (applied.rs)
+//!         group:4  4  generation:4  index key             row that is derived from the state (index.rs)
+//!         group:4  5                                      checksummed position of the state that those rows reflect
 //!         ffffffff 1                                      checksummed identity and incarnation of the store (store.rs)
 //! state   group:4  generation:4  record key               record (codec: State::encode_record)
 //! feed    group:4  generation:4  last revision:8          checksummed changes (codec::encode_row)
@@ -63,6 +65,9 @@ pub enum Meta {
     Vote = 1,
     Purged = 2,
     Applied = 3,
+    /// Prefix of many rows: see [`index`].
+    Index = 4,
+    IndexStamp = 5,
 }
 
 /// Generation of a group's state, counted from 1. Installing a snapshot starts a new one.
@@ -148,6 +153,21 @@ pub fn generations_after(group: ShardId, after: Generation) -> KeyRange {
         from: generation(group, Generation(after.0.saturating_add(1))).to_vec(),
         to: KeyRange::prefix(&group.0.to_be_bytes()).to,
     }
+}
+
+/// Returns the prefix of the rows in `meta` that are derived from a generation of the state.
+pub fn index(group: ShardId, generation: Generation) -> [u8; 9] {
+    let mut key = [0; 9];
+    key[..5].copy_from_slice(&meta(group, Meta::Index));
+    key[5..].copy_from_slice(&generation.0.to_be_bytes());
+    key
+}
+
+/// Derived rows of every generation before `current`, and those of every generation after it.
+pub fn other_indexes(group: ShardId, current: Generation) -> [KeyRange; 2] {
+    let all = KeyRange::prefix(&meta(group, Meta::Index));
+    let own = KeyRange::prefix(&index(group, current));
+    [KeyRange { from: all.from, to: own.from }, KeyRange { from: own.to, to: all.to }]
 }
 
 pub fn feed(group: ShardId, generation: Generation, last_revision: u64) -> [u8; 16] {

@@ -15,11 +15,13 @@
 //!   belong to. Apply needs no check for this, since it does not run then.
 //! - The digest of a replica is that of its rows, so it does not depend on what is in memory.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use rowlock_core::codec::ShardRecord;
 use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, event_prefixes};
 use rowlock_core::events::eviction::Left;
+use rowlock_core::rows::{CACHED_TAGS, audit_rows};
 use rowlock_core::{RecordKey, State, codec};
 use rowlock_proto::shard::ShardId;
 use rowlock_types::Subject;
@@ -32,7 +34,8 @@ use crate::fault::{Disk, Fault};
 use crate::group::{Corruption, Group, Live};
 use crate::keys::{Generation, KeyRange, Meta, Space};
 use crate::state_machine::Halted;
-use crate::{applied, engine, failpoint, keys};
+use crate::stored_rows::StoredRows;
+use crate::{applied, engine, failpoint, keys, stored_rows};
 
 /// Bytes of rows that a digest reads at a time.
 const DIGEST_BYTES: usize = 1 << 20;
@@ -53,6 +56,8 @@ pub enum Error {
     Stopped,
     #[error("read a view")]
     Engine(#[from] engine::Error),
+    #[error(transparent)]
+    Row(#[from] stored_rows::Error),
     #[error("applied record")]
     Applied(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error("shard record")]
@@ -171,6 +176,7 @@ fn load_rows(state: &mut State, disk: &Disk, prefix: &[u8], range: &KeyRange) ->
 }
 
 /// Loads the state of a generation. It loads and evicts event by event, so that memory use stays within `bytes_max`.
+/// It does not touch the rows that are read on demand, so their number has no effect on its time.
 pub(crate) fn load_state(
     disk: &Disk,
     config: rowlock_core::Config,
@@ -179,11 +185,13 @@ pub(crate) fn load_state(
     revision: u64,
     bytes_max: u64,
 ) -> Result<State, Fault> {
-    let mut state = State::new(config);
+    let mut stored = StoredRows::latest(disk, group, generation);
+    let state = State::with_rows_on_disk(config, &mut stored);
+    let mut state = state.map_err(|error| error.raise(disk, "load a state"))?;
     let raise = |corruption: Corruption| disk.raise("load a state", corruption);
     let prefix = keys::generation(group, generation);
     let mut from = prefix.to_vec();
-    for tag in BODY_TAGS {
+    for tag in BODY_TAGS.iter().chain(CACHED_TAGS).collect::<BTreeSet<_>>() {
         let to = [&prefix[..], &[*tag]].concat();
         load_rows(&mut state, disk, &prefix, &KeyRange { from, to })?;
         from = [&prefix[..], &[*tag + 1]].concat();
@@ -314,8 +322,8 @@ impl Group {
         Ok(work(&mut live)?)
     }
 
-    /// Checks every invariant, event by event, so that commands go on in between. Cold events are read without loading
-    /// them into the state.
+    /// Checks every invariant, event by event, so that commands go on in between. Cold events and users are read without
+    /// loading them into the state.
     pub(crate) fn audit(&self) -> Result<Vec<String>, Error> {
         let inspect = |state: &State| (state.audited_events(), state.audit_shared());
         let (events, mut found) = self.read_of(None, inspect)?;
@@ -326,6 +334,12 @@ impl Group {
         for no in self.read_of(None, State::cold_events)? {
             found.extend(self.audit_cold(no)?);
         }
+        found.extend(self.scan_rows(|rows| match audit_rows(rows) {
+            Err(stored_rows::Error::Decode(error)) => {
+                Ok(vec![format!("a row is damaged: {error}")])
+            }
+            audited => audited,
+        })?);
         Ok(found)
     }
 

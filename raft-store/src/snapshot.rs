@@ -13,6 +13,7 @@
 //! Invariants:
 //! - A snapshot's rows and its meta come from one view, so they reflect the same log index.
 //! - Memory is bounded by a chunk on either side.
+//! - The receiver indexes the rows as they arrive (`index.rs`), so installing reads no user.
 //! - Install is atomic: one synced batch switches generation, applied record and the log's start. A crash before it
 //!   leaves the old state, a crash after it the new one, and orphaned rows are deleted at the next opening.
 
@@ -68,6 +69,8 @@ pub enum Error {
     Applied(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error("shard record")]
     Shard(#[from] codec::Error),
+    #[error("row of a snapshot")]
+    Row(#[source] codec::Error),
     #[error(transparent)]
     TooNew(#[from] rowlock_proto::version::TooNew),
     #[error("the shard has never begun")]

@@ -6,6 +6,7 @@
 //! - A follower acknowledges an append before it applies the previous entry, if that is large (`deferral.rs`).
 //! - Nothing is written here: the state is written behind (`group.rs`). Only commands on evicted events wait for the
 //!   disk (`residency.rs`), and an entry that reaches a cut is flushed at once (`cut.rs`).
+//! - Users that the entries need are read before the state is locked, on other threads (`row_cache.rs`).
 //! - A panic in apply halts this group alone. Its state is not written any more, the panic's message is kept, readers
 //!   are refused, and the other groups go on.
 
@@ -20,10 +21,11 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload as Payload, OptionalSend};
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_core::rows::Missing;
 use rowlock_core::{AUDIT_EVERY, State, codec};
 use rowlock_proto::ids::EventId;
 use rowlock_proto::version::{ClusterVersion, TooNew};
-use rowlock_types::{Change, CommandKind, Subject};
+use rowlock_types::{Batch, Change, CommandKind, Subject};
 use tokio::sync::watch;
 use tokio::time::Sleep;
 
@@ -36,10 +38,13 @@ use crate::residency::{Residency, StateDigest};
 use crate::snapshot::{
     BackupPoint, SnapshotBuilder, SnapshotData, SnapshotReader, SnapshotReceiver,
 };
+use crate::stored_rows::StoredRows;
 use crate::types::{
     BatchAnswers, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
 };
-use crate::{audit, failpoint, feed, raft_bytes, repair, residency, snapshot};
+use crate::{
+    audit, failpoint, feed, raft_bytes, repair, residency, row_cache, snapshot, stored_rows,
+};
 
 /// Size limit of the entries applied under one lock. The last entry may exceed it.
 const APPLY_BYTES_MAX: usize = 1 << 20;
@@ -65,7 +70,7 @@ enum ApplyError {
     #[error(transparent)]
     TooNew(#[from] TooNew),
     /// This fault stops the node.
-    #[error("an event can't be read back: {0}")]
+    #[error("a row can't be read back: {0}")]
     Fault(#[from] Fault),
 }
 
@@ -117,7 +122,31 @@ impl StateHandle {
         self.group.read_of(subject, inspect)
     }
 
-    /// Checks every invariant in full, and returns the violations.
+    /// Like [`Self::read_of`], and also loads the rows that `missing` names. Use this to read users. Blocks if anything
+    /// has to be read from disk.
+    pub fn read_with<T>(
+        &self,
+        subject: Option<Subject>,
+        missing: impl Fn(&State) -> Vec<Missing>,
+        inspect: impl FnOnce(&State) -> T,
+    ) -> Result<T, residency::Error> {
+        self.group.read_with(subject, missing, inspect)
+    }
+
+    /// Calls `scan` with a consistent view of the rows on disk, which leaves the cache alone. Flushes, and blocks.
+    pub fn scan_rows<T>(
+        &self,
+        scan: impl FnOnce(&mut StoredRows<'_>) -> Result<T, stored_rows::Error>,
+    ) -> Result<T, residency::Error> {
+        self.group.scan_rows(scan)
+    }
+
+    /// Runs `work` on a thread that may block. A store in manual mode has no threads, and runs it at once.
+    pub async fn run_blocking(&self, work: impl FnOnce() + Send + 'static) {
+        self.group.run_blocking(work).await;
+    }
+
+    /// Checks every invariant in full, and returns the violations. Flushes.
     pub fn audit(&self) -> Result<Vec<String>, residency::Error> {
         self.group.audit()
     }
@@ -151,6 +180,10 @@ impl StateHandle {
 
     pub fn residency(&self) -> Residency {
         self.group.residency()
+    }
+
+    pub fn user_cache(&self) -> row_cache::Usage {
+        self.group.user_cache()
     }
 
     /// Returns the progress after the last applied entries; the state that [`Self::read`] shows may already be later.
@@ -279,14 +312,50 @@ fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
         .unwrap_or("panic without a text")
 }
 
+/// A committed entry.
+struct Committed {
+    entry: Entry,
+    /// `None`: it has no commands, or they can't be decoded. Apply then finds out why.
+    batch: Option<Batch>,
+    /// A caller that waits for the answers has a responder.
+    responder: Option<ApplyResponder<TypeConfig>>,
+}
+
+impl Committed {
+    fn decode((entry, responder): EntryResponder<TypeConfig>) -> Self {
+        let batch = match &entry.payload {
+            Payload::Normal(payload) => {
+                let decode = AssertUnwindSafe(|| codec::decode_batch(payload.bytes()));
+                catch_unwind(decode).ok().and_then(Result::ok)
+            }
+            Payload::Blank | Payload::Membership(_) => None,
+        };
+        Self { entry, batch, responder }
+    }
+}
+
+/// Returns the rows that the commands of `entries` need, and that are not in memory.
+fn missing_for(state: &State, entries: &[Committed]) -> Vec<Missing> {
+    let mut missing = Vec::new();
+    for batch in entries.iter().filter_map(|committed| committed.batch.as_ref()) {
+        for command in &batch.commands {
+            let rows = state.missing_for(&command.kind);
+            if !rows.is_empty() {
+                missing.extend(rows);
+            }
+        }
+    }
+    missing
+}
+
 impl Live {
-    /// Applies an entry. Its answers are built only if they are `wanted`.
+    /// Applies an entry. Its answers are built only if a caller waits for them.
     fn apply(
         &mut self,
         group: &Group,
-        entry: &Entry,
-        wanted: bool,
+        committed: &mut Committed,
     ) -> Result<BatchAnswers, ApplyError> {
+        let (entry, wanted) = (&committed.entry, committed.responder.is_some());
         let log_id = entry.log_id;
         if let Some(applied) = self.applied {
             assert!(log_id.index > applied.index, "entries are applied in order");
@@ -300,12 +369,15 @@ impl Live {
                 self.membership = StoredMembership::new(Some(log_id), membership.clone());
             }
             Payload::Normal(payload) => {
-                let batch = codec::decode_batch(payload.bytes())?;
+                let decoded = committed.batch.take();
+                let batch = decoded.map_or_else(|| codec::decode_batch(payload.bytes()), Ok)?;
                 if wanted {
                     answers.reserve_exact(batch.commands.len());
                 }
                 for command in &batch.commands {
                     version_needed(&command.kind).check(group.version_max)?;
+                    // A row may have been evicted again, or be needed only after an earlier command.
+                    self.load_rows(group, |state| state.missing_for(&command.kind))?;
                     let apply = |state: &mut State| {
                         state.apply_unless_cold(batch.stamp_ms, log_id.index, command, wanted)
                     };
@@ -340,16 +412,15 @@ impl Live {
     fn apply_or_halt(
         &mut self,
         group: &Group,
-        entry: &Entry,
-        wanted: bool,
+        committed: &mut Committed,
     ) -> Result<BatchAnswers, Halted> {
-        let apply = AssertUnwindSafe(|| self.apply(group, entry, wanted));
+        let apply = AssertUnwindSafe(|| self.apply(group, committed));
         let text: Arc<str> = match catch_unwind(apply) {
             Ok(Ok(answers)) => return Ok(answers),
             Ok(Err(error)) => error.to_string().into(),
             Err(panic) => panic_text(&*panic).into(),
         };
-        let halted = Halted { index: entry.log_id.index, text };
+        let halted = Halted { index: committed.entry.log_id.index, text };
         self.halted = Some(halted.clone());
         Err(halted)
     }
@@ -363,7 +434,7 @@ impl StateMachine {
     }
 
     /// Applies `entries` under one lock and drains them, then answers.
-    fn apply_some(&self, entries: &mut Vec<EntryResponder<TypeConfig>>) -> Result<(), Halted> {
+    fn apply_some(&self, entries: &mut Vec<Committed>) -> Result<(), Halted> {
         let mut answers: Vec<Answer> = Vec::with_capacity(entries.len());
         let (progress, wants_flush, result) = {
             let mut live = self.group.write();
@@ -399,15 +470,15 @@ impl StateMachine {
 fn apply_all(
     group: &Group,
     live: &mut Live,
-    entries: &mut Vec<EntryResponder<TypeConfig>>,
+    entries: &mut Vec<Committed>,
     answers: &mut Vec<Answer>,
 ) -> Result<(), Halted> {
     if let Some(halted) = &live.halted {
         return Err(halted.clone());
     }
-    for (entry, responder) in entries.drain(..) {
-        let answer = live.apply_or_halt(group, &entry, responder.is_some())?;
-        if let Some(responder) = responder {
+    for mut committed in entries.drain(..) {
+        let answer = live.apply_or_halt(group, &mut committed)?;
+        if let Some(responder) = committed.responder {
             answers.push((responder, answer));
         }
     }
@@ -432,21 +503,22 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(entry) = entries.next().await {
             let entry = entry?;
             bytes += raft_bytes::payload_bytes(&entry.0);
-            some.push(entry);
+            some.push(Committed::decode(entry));
             // Any entry may reach a cut.
             if bytes >= APPLY_BYTES_MAX || self.group.cuts.any() {
+                self.group.prefetch(|state| missing_for(state, &some)).await;
                 self.apply_some(&mut some).map_err(io::Error::other)?;
                 bytes = 0;
             }
         }
+        self.group.prefetch(|state| missing_for(state, &some)).await;
         // The simulation's entries are all small, and it must defer too.
         let is_large = bytes >= DEFERRED_BYTES_MIN || self.group.syncer.is_manual();
-        // A caller that waits for its answer has a responder.
         if is_large
-            && some.iter().all(|(_, responder)| responder.is_none())
+            && some.iter().all(|committed| committed.responder.is_none())
             && let Some((first, last)) = some.first().zip(some.last())
         {
-            let (first, last) = (first.0.log_id.index, last.0.log_id.index);
+            let (first, last) = (first.entry.log_id.index, last.entry.log_id.index);
             self.group.deferral.wait(first, last, &mut self.timer).await;
         }
         self.apply_some(&mut some).map_err(io::Error::other)

@@ -70,6 +70,9 @@ pub struct Tuning {
     pub change_bytes: ChangeBytes,
     /// Memory limit for one group's seats and bookings. Events with holds are never evicted, and may exceed it.
     pub event_cache_bytes: u64,
+    /// Memory limit for one group's users, and for the other rows that are read on demand. Changed rows stay until they
+    /// are flushed, and may exceed it.
+    pub user_cache_bytes: u64,
     /// Checks the invariants after each entry, and halts a group that breaks one. For simulations and tests: the cost
     /// grows with an event's seats.
     pub checked: bool,
@@ -90,6 +93,7 @@ impl Default for Tuning {
             feed: Retention::default(),
             change_bytes: ChangeBytes::default(),
             event_cache_bytes: 1 << 30,
+            user_cache_bytes: 64 << 20,
             checked: false,
             open_files_max: OPEN_FILES_MAX,
             version_max: ClusterVersion::NEWEST,
@@ -325,6 +329,7 @@ impl Store {
             retention: self.tuning.feed,
             change_bytes: self.tuning.change_bytes,
             event_cache_bytes: self.tuning.event_cache_bytes,
+            user_cache_bytes: self.tuning.user_cache_bytes,
             checked: self.tuning.checked,
             version_max: self.tuning.version_max,
             waker,
@@ -338,7 +343,7 @@ impl Store {
         })
     }
 
-    /// Opens all groups of this node, as many at a time as there are processors, since each reads its whole state.
+    /// Opens all groups of this node, as many at a time as there are processors, since each reads all its events.
     pub fn groups(&self) -> Result<BTreeMap<ShardId, Group>, Error> {
         let left = Mutex::new(self.identity().replicas.into_iter());
         let next = || left.lock().unwrap_or_else(PoisonError::into_inner).next();

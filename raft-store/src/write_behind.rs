@@ -1,7 +1,7 @@
 //! One thread per node that writes the state of all groups in the background.
 //!
 //! Groups are flushed one after the other, when `backlog.rs` says so. Events are evicted once per interval, since
-//! looking for idle ones takes time for each event.
+//! looking for idle ones takes time for each event. Users are evicted in every round.
 
 use std::sync::{Arc, Condvar, Mutex, PoisonError, Weak};
 use std::thread::JoinHandle;
@@ -148,6 +148,7 @@ impl Shared {
                     if flushes {
                         group.write_dirty(&mut pause)?;
                     }
+                    group.evict_rows()?;
                     if ends_interval {
                         group.evict()?;
                     }

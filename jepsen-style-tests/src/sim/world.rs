@@ -403,6 +403,7 @@ impl World {
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: 64,
+            user_cache_bytes: 64 << 20,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,

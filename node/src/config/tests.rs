@@ -20,6 +20,7 @@ fn valid_command_line_is_parsed() {
     assert_eq!(config.peers.0[&NodeId(3)], "c:3");
     assert_eq!((config.shards, config.replicas), (4, 3));
     assert_eq!(config.feed_changes, 500_000);
+    assert_eq!(config.user_cache_bytes, 128 << 20);
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(crate) struct Call<T> {
     pub(crate) since: Instant,
     /// The caller waits until this time.
     pub(crate) deadline: Instant,
-    /// True if the call has waited for its event to be read from disk.
+    /// True if the call has waited for its event or its rows to be read from disk.
     pub(crate) event_loaded: bool,
     pub(crate) answer_to: AnswerTo,
     pub(crate) trace: Option<Box<Trace>>,

@@ -1,129 +1,195 @@
-//! Queue for calls about cold events, which are on disk. They wait here until their event is loaded, so that they delay
-//! no other calls.
+//! Queues for calls that need the disk. They wait here until their data is in memory, so that they delay no other calls.
 //!
-//! Loading a sold-out event takes some 20 ms. Apply would load it under the group's lock, and stall the calls for all
-//! other events. So the leader loads the event first, and then proposes or answers. If the event has been evicted again
-//! by then, apply loads it: eviction never changes an answer.
+//! Apply would load the data under the group's lock, and stall all other calls. So the leader loads it first, and then
+//! proposes or answers. If it has been evicted again by then, it is loaded once more: eviction never changes an answer.
 //!
-//! Queries for the head of an audit chain wait here too, since they always use the disk.
+//! There are two queues, so that a sign-in never waits behind an event:
+//! - Loading a sold-out event takes some 20 ms. Such calls go one at a time, as do queries that flush the state.
+//! - Loading a user takes a few reads of single rows. Such calls go in small batches, on several threads.
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use rowlock_core::State;
+use rowlock_core::rows::Missing;
 use rowlock_raft_store::state_machine::StateHandle;
-use rowlock_types::Subject;
+use rowlock_types::{Command, Subject};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::queue::{Receiver, Sender, SubjectOf, queue};
+use super::queue::{Receiver, Sender, queue};
 use super::{Call, NO_LEADER_RETRY_MS, Retry};
 use crate::metrics::Retries;
 
-/// Maximum number of calls that the loader takes at a time.
-const BATCH_MAX: usize = 64;
+/// Number of calls that a loader takes at a time, and of such batches in progress.
+#[derive(Clone, Copy)]
+struct Width {
+    calls: usize,
+    batches: usize,
+}
 
-/// Sending side of the cold-event queue.
+/// The rest of the node needs the disk too.
+const SLOW: Width = Width { calls: 64, batches: 1 };
+/// A solid-state disk serves many small reads at once. The last call of a batch waits for the reads of the others.
+const QUICK: Width = Width { calls: 16, batches: 8 };
+
+/// The body of a call, which says what it needs in memory.
+pub(super) trait Needs: Send + 'static {
+    /// Returns the event that the call concerns.
+    fn subject(&self) -> Option<Subject>;
+    /// Returns the rows that the call needs, and that are not in memory.
+    fn missing(&self, state: &State) -> Vec<Missing>;
+}
+
+impl Needs for Command {
+    fn subject(&self) -> Option<Subject> {
+        self.kind.subject()
+    }
+
+    fn missing(&self, state: &State) -> Vec<Missing> {
+        state.missing_for(&self.kind)
+    }
+}
+
+/// Sending side of the queues.
 #[derive(Debug)]
 pub(super) struct ColdQueue<T> {
     state: StateHandle,
-    waiting: Sender<T>,
-    subject_of: SubjectOf<T>,
+    slow: Sender<T>,
+    quick: Sender<T>,
     retries: Retries,
 }
 
-/// Loads the events of queued calls, one at a time: the rest of the node needs the disk too.
+/// Loads the data of queued calls.
 pub(super) struct ColdLoader<T> {
+    slow: Receiver<T>,
+    quick: Receiver<T>,
     state: StateHandle,
-    waiting: Receiver<T>,
-    subject_of: SubjectOf<T>,
     retries: Retries,
 }
 
-/// Creates a queue for `capacity` calls. No single event can fill it: see `queue.rs`.
-pub(super) fn cold_queue<T>(
+/// Creates the queues, for `capacity` calls each. No single event can fill one: see `queue.rs`.
+pub(super) fn cold_queue<T: Needs>(
     state: &StateHandle,
     capacity: usize,
-    subject_of: SubjectOf<T>,
     retries: &Retries,
 ) -> (ColdQueue<T>, ColdLoader<T>) {
-    let (sender, receiver) = queue(capacity, subject_of);
+    let (slow, quick) = (queue(capacity, T::subject), queue(capacity, T::subject));
     (
-        ColdQueue { state: state.clone(), waiting: sender, subject_of, retries: retries.clone() },
-        ColdLoader {
-            state: state.clone(),
-            waiting: receiver,
-            subject_of,
-            retries: retries.clone(),
-        },
+        ColdQueue { state: state.clone(), slow: slow.0, quick: quick.0, retries: retries.clone() },
+        ColdLoader { slow: slow.1, quick: quick.1, state: state.clone(), retries: retries.clone() },
     )
 }
 
 impl<T> Clone for ColdQueue<T> {
     fn clone(&self) -> Self {
         let (state, retries) = (self.state.clone(), self.retries.clone());
-        Self { state, waiting: self.waiting.clone(), subject_of: self.subject_of, retries }
+        Self { state, slow: self.slow.clone(), quick: self.quick.clone(), retries }
     }
 }
 
-impl<T> ColdQueue<T> {
-    /// Moves calls about cold events from `calls` to the queue, unless they have been through it before.
+impl<T: Needs> ColdQueue<T> {
+    /// Moves calls whose data is on disk from `calls` to a queue, unless they have been through one before.
     pub(super) fn divert(&self, calls: &mut Vec<Call<T>>) {
         let cold = self.state.read(|state| {
             let is_cold = |subject: Subject| state.cold_event_for_subject(subject).is_some();
+            let is_slow = |call: &Call<T>| call.body.subject().is_some_and(is_cold);
             let waits = |call: &mut Call<T>| {
-                !call.event_loaded && (self.subject_of)(&call.body).is_some_and(is_cold)
+                !call.event_loaded && (is_slow(call) || !call.body.missing(state).is_empty())
             };
-            calls.extract_if(.., waits).collect::<Vec<_>>()
+            calls.extract_if(.., waits).map(|call| (is_slow(&call), call)).collect::<Vec<_>>()
         });
         // If the group has halted, no call is diverted: each fails in its next step.
-        for call in cold.unwrap_or_default() {
-            self.put(call);
+        for (is_slow, call) in cold.unwrap_or_default() {
+            self.put_in(if is_slow { &self.slow } else { &self.quick }, call);
         }
     }
 
-    /// Queues a call that needs the disk. If the queue is full, the call is answered with a retry.
+    /// Queues a call that may keep the disk busy for long.
     pub(super) fn put(&self, call: Call<T>) {
-        if let Err(retry) = self.waiting.put(call) {
+        self.put_in(&self.slow, call);
+    }
+
+    /// If the queue is full, the call is answered with a retry.
+    fn put_in(&self, queue: &Sender<T>, call: Call<T>) {
+        if let Err(retry) = queue.put(call) {
             self.retries.count(retry, 1);
         }
     }
 }
 
-impl<T: Send + 'static> ColdLoader<T> {
-    /// Runs until `shutdown`. Passes each call to `resume` once its event is loaded, on a thread that may block.
+impl<T: Needs> ColdLoader<T> {
+    /// Runs until `shutdown`. Passes each call to `resume` once its data is loaded, on a thread that may block.
     pub(super) async fn run(
-        mut self,
+        self,
         shutdown: CancellationToken,
         resume: impl Fn(Call<T>) + Clone + Send + 'static,
     ) {
-        let mut calls = Vec::new();
-        loop {
-            let count = tokio::select! {
-                biased;
-                count = self.waiting.take(&mut calls, BATCH_MAX) => count,
-                () = shutdown.cancelled(), if !self.waiting.is_closed() => {
-                    self.waiting.close();
-                    continue;
-                }
-            };
-            if count == 0 {
-                return;
+        let Self { slow, quick, state, retries } = self;
+        let load = {
+            let (state, shutdown) = (state.clone(), shutdown.clone());
+            move |calls| load(&state, &shutdown, &retries, calls, &resume)
+        };
+        futures_util::future::join(
+            serve(slow, SLOW, &state, &shutdown, load.clone()),
+            serve(quick, QUICK, &state, &shutdown, load),
+        )
+        .await;
+    }
+}
+
+/// Passes the calls of one queue to `load` in batches, until the queue is closed and empty.
+async fn serve<T: Needs>(
+    mut waiting: Receiver<T>,
+    width: Width,
+    state: &StateHandle,
+    shutdown: &CancellationToken,
+    load: impl Fn(Vec<Call<T>>) + Clone + Send + 'static,
+) {
+    let (mut calls, mut running) = (Vec::new(), FuturesUnordered::new());
+    loop {
+        let count = tokio::select! {
+            biased;
+            Some(()) = running.next() => continue,
+            count = waiting.take(&mut calls, width.calls), if running.len() < width.batches => count,
+            () = shutdown.cancelled(), if !waiting.is_closed() => {
+                waiting.close();
+                continue;
             }
-            let (state, subject_of, retries) =
-                (self.state.clone(), self.subject_of, self.retries.clone());
-            let (calls, shutdown) = (std::mem::take(&mut calls), shutdown.clone());
-            let resume = resume.clone();
-            let read = move || {
-                for mut call in calls {
-                    let is_expired = shutdown.is_cancelled() || call.deadline <= Instant::now();
-                    if is_expired || state.read_of(subject_of(&call.body), |_| ()).is_err() {
-                        let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
-                        retries.count(retry, 1);
-                        call.retry(retry);
-                    } else {
-                        call.event_loaded = true;
-                        resume(call);
-                    }
-                }
-            };
-            tokio::task::spawn_blocking(read).await.ok();
+        };
+        if count == 0 {
+            return running.collect().await;
+        }
+        // A vector of its own, since `calls` may have the queue's large buffer.
+        let mut batch = Vec::with_capacity(count);
+        batch.append(&mut calls);
+        let load = load.clone();
+        running.push(state.run_blocking(move || load(batch)));
+    }
+}
+
+/// Loads the data of `calls`, and passes each to `resume`. Blocks.
+fn load<T: Needs>(
+    state: &StateHandle,
+    shutdown: &CancellationToken,
+    retries: &Retries,
+    mut calls: Vec<Call<T>>,
+    resume: &impl Fn(Call<T>),
+) {
+    let refuse = |call: Call<T>| {
+        let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
+        retries.count(retry, 1);
+        call.retry(retry);
+    };
+    let is_expired = |call: &Call<T>| shutdown.is_cancelled() || call.deadline <= Instant::now();
+    calls.extract_if(.., |call| is_expired(call)).for_each(refuse);
+    let missing = |state: &State| calls.iter().flat_map(|call| call.body.missing(state)).collect();
+    let has_rows = state.read_with(None, missing, |_| ()).is_ok();
+    for mut call in calls {
+        if !has_rows || is_expired(&call) || state.read_of(call.body.subject(), |_| ()).is_err() {
+            refuse(call);
+        } else {
+            call.event_loaded = true;
+            resume(call);
         }
     }
 }

@@ -7,7 +7,7 @@
 //!   propose ──> queue ──> proposer.rs ──> one entry ──> Raft ──> answers, fanned out
 //!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: staleness.rs
 //!   gather.rs: how many commands an entry waits for
-//!   cold_queue.rs: calls about an event on disk wait there until it is loaded
+//!   cold_queue.rs: calls about an event or a user on disk wait there until it is loaded
 //!   sweeper.rs: proposes what is due on leaders       feed.rs: changes after a revision
 //! ```
 //!
@@ -132,7 +132,7 @@ impl Group {
             while panics.catch("leadership", follow()).await {}
         }));
         let (commands, waiting) = queue::queue(QUEUE_MAX, proposer::subject_of);
-        let (cold, loader) = cold_queue(&state, QUEUE_MAX, proposer::subject_of, &metrics.retries);
+        let (cold, loader) = cold_queue(&state, QUEUE_MAX, &metrics.retries);
         let (again, retries) = (commands.clone(), metrics.retries.clone());
         let propose = move |call| {
             if let Err(retry) = again.put(call) {
@@ -152,8 +152,7 @@ impl Group {
         };
         tasks.spawn(on_this_machine(proposer.run(waiting, shutdown.clone())));
         let (queries, asked) = queue::queue(QUERIES_MAX, Query::subject);
-        let (cold, loader) =
-            cold_queue(&state, QUERIES_MAX, Query::subject, &metrics.query_retries);
+        let (cold, loader) = cold_queue(&state, QUERIES_MAX, &metrics.query_retries);
         let (from, as_of) = (state.clone(), Arc::clone(&staleness));
         let answer = move |call| reads::answer(&from, shard, &as_of, call);
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), answer)));

@@ -50,7 +50,7 @@ const CLOCK_RETRY_MS: u32 = 200;
 pub(super) struct Proposer {
     pub(super) raft: Raft,
     pub(super) state: StateHandle,
-    /// Queue for commands about events on disk, which come back when their event is in memory.
+    /// Queue for commands whose event or user is on disk. They come back when it is in memory.
     pub(super) cold_queue: ColdQueue<Command>,
     pub(super) shard: ShardId,
     pub(super) leadership: Arc<Leadership>,

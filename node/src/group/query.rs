@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rowlock_core::directory::organisations::receipt_numbers::RunningNumber;
 use rowlock_core::directory::organisations::shifts::Shift;
 use rowlock_core::directory::user_lists::{Age, RowKey};
+use rowlock_core::rows::{Missing, Wanted};
 use rowlock_core::{Blocked, RefundLine, Revenue, State};
 use rowlock_proto::{
     BookingId, BookingLocator, ErrorCode, EventId, OrganisationId, RequestKey, SeatMapHash, UserId,
@@ -23,6 +24,8 @@ use rowlock_types::{
     AccountView, BookingView, BuyerRules, ConsumerView, DoorCounts, EventView, OrganisationView,
     ShardStats, Subject, TermsView, User, UserListView, Venue,
 };
+
+use super::cold_queue::Needs;
 
 /// A query of one shard's state.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -158,6 +161,7 @@ pub(crate) enum Query {
         user: UserId,
         limit: usize,
     },
+    /// Answered from disk: see `reads.rs`.
     OldListings {
         source: u32,
         revision: u64,
@@ -246,7 +250,29 @@ pub(crate) enum Found {
     OldListings((Vec<RowKey>, Option<RowKey>)),
 }
 
+impl Needs for Query {
+    fn subject(&self) -> Option<Subject> {
+        Self::subject(self)
+    }
+
+    fn missing(&self, state: &State) -> Vec<Missing> {
+        self.wanted().and_then(|wanted| state.missing(wanted)).into_iter().collect()
+    }
+}
+
 impl Query {
+    /// Returns the rows that the query reads, if they are of a kind that may be on disk.
+    pub(super) fn wanted(&self) -> Option<Wanted> {
+        Some(match self {
+            Self::User(user) => Wanted::User(*user),
+            Self::UserByEmail(email) => Wanted::email(email),
+            Self::Account(user) => Wanted::Account(*user),
+            Self::Memberships(user) => Wanted::Memberships(*user),
+            Self::UserList { user, .. } | Self::PaidList { user, .. } => Wanted::UserList(*user),
+            _ => return None,
+        })
+    }
+
     /// Returns the event whose seats or bookings the query needs: they may have to be read back from disk. All other
     /// data of an event is always in memory.
     pub(super) const fn subject(&self) -> Option<Subject> {
@@ -386,9 +412,6 @@ impl Query {
                 let bookings = state.user_bookings(user, limit);
                 Ok(Found::Bookings { bookings, more: false })
             }
-            Self::OldListings { source, revision, after, limit } => {
-                Ok(Found::OldListings(state.old_listings(source, revision, after, limit)))
-            }
             Self::Venue(id) => {
                 let venue = state.venue(id).ok_or(ErrorCode::VenueNotFound)?;
                 Ok(Found::Venue(id, Box::new(venue.clone())))
@@ -448,8 +471,8 @@ impl Query {
                 let outcome = state.import_room(event, &tickets);
                 Ok(Found::ImportRoom(outcome.ok_or(ErrorCode::EventNotFound)?))
             }
-            // The audit chain is stored beside the state.
-            Self::AuditHead(_) => Err(ErrorCode::Unavailable),
+            // These are answered from disk.
+            Self::AuditHead(_) | Self::OldListings { .. } => Err(ErrorCode::Unavailable),
             Self::Consumers => Ok(Found::Consumers(state.consumers())),
             Self::Waitlist(id) => {
                 Ok(Found::Waitlist(state.waitlist(id).ok_or(ErrorCode::EventNotFound)?))

@@ -12,6 +12,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
 use rowlock_core::State;
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_core::rows::old_listings;
 use rowlock_proto::{ErrorCode, EventId, NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::StateHandle;
@@ -175,8 +176,8 @@ pub(super) fn answer_all(
 ) {
     cold_queue.divert(calls);
     for call in calls.drain(..) {
-        // An audit head flushes the state, which would stall Raft on this thread.
-        if matches!(call.body, Query::AuditHead(_)) {
+        // These flush the state, which would stall Raft on this thread.
+        if matches!(call.body, Query::AuditHead(_) | Query::OldListings { .. }) {
             cold_queue.put(call);
         } else {
             answer(handle, shard, staleness, call);
@@ -184,7 +185,7 @@ pub(super) fn answer_all(
     }
 }
 
-/// Answers one query, even if its event has to be read from disk.
+/// Answers one query, even if its event or its rows have to be read from disk.
 pub(super) fn answer(
     handle: &StateHandle,
     shard: ShardId,
@@ -197,9 +198,18 @@ pub(super) fn answer(
     let index = handle.applied_index().unwrap_or(0);
     let read = match query {
         Query::AuditHead(event) => audit_head(handle, event),
-        query => handle.read_of(query.subject(), |state| {
-            (state.revision(), state.clock_ms(), query.find(state))
-        }),
+        Query::OldListings { source, revision, after, limit } => {
+            let at = handle.progress();
+            let page = handle.scan_rows(|rows| old_listings(rows, source, revision, after, limit));
+            page.map(|page| (at.revision, at.clock_ms, Ok(Found::OldListings(page))))
+        }
+        query => {
+            let wanted = query.wanted();
+            let missing = |state: &State| Vec::from_iter(wanted.and_then(|it| state.missing(it)));
+            handle.read_with(query.subject(), missing, |state| {
+                (state.revision(), state.clock_ms(), query.find(state))
+            })
+        }
     };
     // A halted group does not recover by itself, but other replicas may serve the shard.
     let Ok((revision, log_time_ms, found)) = read else {

@@ -144,6 +144,7 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("check-interval-seconds", config.check.check_interval_seconds.to_string()),
         ("check-mib-per-second", config.check.check_mib_per_second.to_string()),
         ("event-cache-mib", config.event_cache_mib.to_string()),
+        ("user-cache-mib", (config.user_cache_bytes >> 20).to_string()),
         ("feed-pinned-mib", config.feed_pinned_mib.to_string()),
         ("feed-changes", config.feed_changes.to_string()),
         ("archive-pinned-mib", config.archive_pinned_mib.to_string()),

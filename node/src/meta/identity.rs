@@ -202,6 +202,7 @@ mod tests {
             clock_bound: Duration::from_millis(250),
             disk: crate::config::DiskLimits::default(),
             event_cache_mib: 64,
+            user_cache_bytes: 64 << 20,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,

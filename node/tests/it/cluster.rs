@@ -86,6 +86,7 @@ impl Cluster {
             clock_bound: Duration::from_millis(250),
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: self.event_cache_mib,
+            user_cache_bytes: 64 << 20,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,

@@ -12,8 +12,9 @@ use std::thread::JoinHandle;
 use nix::fcntl::OFlag;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    BottommostLevelCompaction, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB,
-    DBCompressionType, DBRawIterator, DBRecoveryMode, Env, Options, ReadOptions, WriteBatch,
+    BlockBasedIndexType, BlockBasedOptions, BottommostLevelCompaction, Cache, ColumnFamily,
+    ColumnFamilyDescriptor, CompactOptions, DB, DBCompressionType, DBRawIterator, DBRecoveryMode,
+    Env, Options, ReadOptions, WriteBatch,
 };
 
 use super::{Batch, Engine, Error, Op, Pace, Rows, View, scrub, wal};
@@ -44,6 +45,11 @@ const WRITE_BUFFERS_MAX: i32 = 3;
 const LEVEL_0_FILES: i32 = 12;
 /// Size up to which the state has one level below level 0. Each further level rewrites a row up to ten times.
 const STATE_BASE_BYTES: u64 = 1 << 30;
+/// Size of the block cache for the state and its index. It holds their index and filter blocks too, which grow with the
+/// number of rows and would otherwise all be in memory. Blocks that it lacks come from the kernel's page cache.
+const BLOCK_CACHE_BYTES: usize = 128 << 20;
+/// About one in a hundred reads of an absent row passes a table's filter. Each registration reads absent rows.
+const FILTER_BITS_PER_KEY: f64 = 10.0;
 /// Most bytes that a `WriteBatch` adds to a key and its value: a tag, the column family and two lengths.
 const OP_BYTES_MAX: usize = 12;
 const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
@@ -179,20 +185,40 @@ fn options(dir: &Path, setup: Setup) -> Result<Options, Error> {
     Ok(options.get_options_from_string(NO_PREALLOCATION)?)
 }
 
-fn space_options(space: Space, write_buffer_bytes: usize) -> Result<Options, Error> {
+/// Returns the options of tables from which single rows are read. A program without them reads such tables too.
+fn point_read_tables() -> BlockBasedOptions {
+    let mut tables = BlockBasedOptions::default();
+    tables.set_block_cache(&Cache::new_lru_cache(BLOCK_CACHE_BYTES));
+    tables.set_bloom_filter(FILTER_BITS_PER_KEY, false);
+    tables.set_cache_index_and_filter_blocks(true);
+    // In partitions of 4 KiB, so that a miss does not read a table's whole index and filter.
+    tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    tables.set_partition_filters(true);
+    tables.set_pin_top_level_index_and_filter(true);
+    // Every read asks every table of level 0, and their number is bounded.
+    tables.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    tables
+}
+
+fn space_options(
+    space: Space,
+    write_buffer_bytes: usize,
+    point_reads: &BlockBasedOptions,
+) -> Result<Options, Error> {
     let mut options = Options::default();
-    // Each group appends its rows in the order of their keys.
-    if matches!(space, Space::Log | Space::Feed) {
-        options = options.get_options_from_string(HINT_BY_GROUP)?;
+    match space {
+        // Each group appends its rows in the order of their keys.
+        Space::Log | Space::Feed => options = options.get_options_from_string(HINT_BY_GROUP)?,
+        Space::Meta | Space::State => {
+            options.set_block_based_table_factory(point_reads);
+            options.set_max_bytes_for_level_base(STATE_BASE_BYTES);
+        }
     }
     options.set_write_buffer_size(write_buffer_bytes);
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
     options.set_level_zero_file_num_compaction_trigger(LEVEL_0_FILES);
     options.set_level_zero_slowdown_writes_trigger(4 * LEVEL_0_FILES);
     options.set_level_zero_stop_writes_trigger(6 * LEVEL_0_FILES);
-    if space == Space::State {
-        options.set_max_bytes_for_level_base(STATE_BASE_BYTES);
-    }
     match space {
         // Log rows are deleted within minutes, and batches are compact already.
         Space::Log => options.set_compression_type(DBCompressionType::None),
@@ -249,9 +275,10 @@ impl RocksEngine {
             wal::check(dir)?;
         }
         let bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
-        let mut spaces = Vec::new();
+        let (mut spaces, point_reads) = (Vec::new(), point_read_tables());
         for space in Space::ALL {
-            spaces.push(ColumnFamilyDescriptor::new(space.name(), space_options(space, bytes)?));
+            let options = space_options(space, bytes, &point_reads)?;
+            spaces.push(ColumnFamilyDescriptor::new(space.name(), options));
         }
         let options = options(dir, setup)?;
         let db = Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?);

@@ -19,7 +19,7 @@ use crate::keys::Space;
 use crate::residency::load_state;
 use crate::state_machine::Progress;
 use crate::types::{SnapshotMeta, StoredMembership};
-use crate::{failpoint, keys};
+use crate::{failpoint, index, keys};
 
 /// Replaces the group's state by the snapshot's.
 pub(crate) async fn install(
@@ -40,9 +40,9 @@ pub(crate) async fn install(
     let (state, rows) = load(received).await?;
     received = rows;
     failpoint::pass(Point::SnapshotLoaded);
-    group.disk_state().installing = true;
+    group.set_installing(true);
     let result = switch_generation(group, &mut received, state).await;
-    group.disk_state().installing = false;
+    group.set_installing(false);
     result
 }
 
@@ -66,6 +66,9 @@ async fn load(received: Received) -> Result<(State, Received), Error> {
 fn load_blocking(received: &Received) -> Result<State, Fault> {
     let Received { group, generation, revision, .. } = received;
     let (disk, bytes_max) = (&group.disk, group.event_cache_bytes);
+    let mut batch = Batch::default();
+    received.index.finish(&mut batch);
+    disk.write("write a snapshot's rows", &batch)?;
     let mut state = load_state(disk, group.config, group.id, *generation, *revision, bytes_max)?;
     if is_injected(Bug::SnapshotKeysLost) {
         state.forget_keys();
@@ -92,6 +95,9 @@ async fn switch_generation(
     };
     let mut batch = Batch::default();
     applied.put(group.id, &mut batch);
+    index::put_stamp(group.id, &applied, &mut batch);
+    let [earlier, _] = keys::other_indexes(group.id, applied.generation);
+    batch.delete_range(Space::Meta, &earlier);
     if let Some(upto) = &applied.log_id {
         group.log.purge_in_batch(upto, &mut batch);
     }

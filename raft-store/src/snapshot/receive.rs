@@ -13,7 +13,7 @@ use crate::failpoint::Point;
 use crate::group::Group;
 use crate::keys::{Generation, KeyRange, Space};
 use crate::types::SnapshotMeta;
-use crate::{checksum, failpoint, raft_bytes};
+use crate::{checksum, failpoint, index, raft_bytes};
 
 /// Writes a snapshot's rows as they arrive, and deletes them if dropped before the end.
 #[derive(Debug)]
@@ -33,6 +33,7 @@ pub struct Received {
     pub(super) generation: Generation,
     pub(super) revision: u64,
     pub(super) meta: SnapshotMeta,
+    pub(super) index: index::Builder,
     pub(super) installed: bool,
 }
 
@@ -42,6 +43,7 @@ impl Drop for Received {
             let mut batch = Batch::default();
             let prefix = state_prefix(self.group.id, self.generation);
             batch.delete_range(Space::State, &KeyRange::prefix(&prefix));
+            batch.delete_range(Space::Meta, &self.index.range());
             // If this fails, the node stops, and the next opening deletes the rows.
             self.group.disk.write("delete a snapshot's rows", &batch).ok();
         }
@@ -58,6 +60,7 @@ impl SnapshotReceiver {
         let generation = group.fresh_generation();
         Self {
             rows: Received {
+                index: index::Builder::new(group.id, generation),
                 group,
                 generation,
                 revision: 0,
@@ -118,6 +121,7 @@ impl SnapshotReceiver {
             if !is_injected(Bug::SnapshotRowLost) || !body.is_empty() {
                 batch.put(Space::State, &row, value);
             }
+            self.rows.index.add(key, value, &mut batch).map_err(Error::Row)?;
             self.count += 1;
         }
         self.rows.group.disk.write("write a snapshot's rows", &batch)?;

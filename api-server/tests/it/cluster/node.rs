@@ -259,6 +259,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         clock_bound: Duration::from_millis(250),
         disk: rowlock_node::config::DiskLimits::default(),
         event_cache_mib: 64,
+        user_cache_bytes: 64 << 20,
         archive_pinned_mib: 64,
         feed_pinned_mib: 64,
         feed_changes: 500_000,

@@ -1,0 +1,129 @@
+//! A group's index: rows that the core derives from the state, such as the user of each email address.
+//!
+//! Each replica keeps its own index, outside the state. So the index is in no snapshot, backup or digest, and a program
+//! that does not know it can open the store. Every batch that moves the applied record also writes the index rows that
+//! changed, and a *stamp* with the same position. An index whose stamp differs from the applied record is built again.
+//!
+//! The code handles these cases:
+//! - The store is of an earlier release: it has no stamp, and the index is built at the first start.
+//! - An earlier release has applied entries or installed a snapshot since: the stamp is behind. It has deleted the
+//!   replica: the index and the stamp are in the range that it deleted.
+//! - The node crashes while the index is built: the first batch deletes the stamp, and only the last writes it.
+//! - A snapshot arrives: its rows are indexed on the way, under its generation. The batch that installs it writes the
+//!   stamp. Until then, its index rows are orphans, which are deleted with its other rows.
+
+use rowlock_core::codec;
+use rowlock_core::rows::{Family, INDEX_VERSION, INDEXED_TAGS, Indexer, RowSource as _};
+use rowlock_proto::shard::ShardId;
+
+use crate::applied::Applied;
+use crate::engine::Batch;
+use crate::failpoint::Point;
+use crate::fault::{Disk, Fault};
+use crate::keys::{Generation, KeyRange, Meta, Space};
+use crate::stored_rows::StoredRows;
+use crate::{checksum, failpoint, keys, stored_rows};
+
+const BUILD: &str = "build the index";
+/// Rows between two log lines about the progress of a build: a few seconds.
+const PROGRESS_ROWS: u64 = 500_000;
+
+fn stamp(applied: &Applied) -> Vec<u8> {
+    let (term, index) = applied.log_id.map_or((0, 0), |id| (id.leader_id.term, id.index + 1));
+    let mut stamp = Vec::new();
+    checksum::wrap(INDEX_VERSION, &mut stamp, |out| {
+        out.extend_from_slice(&applied.generation.0.to_be_bytes());
+        for number in [term, index, applied.revision] {
+            out.extend_from_slice(&number.to_be_bytes());
+        }
+    });
+    stamp
+}
+
+/// Declares that the index reflects the state at `applied`, once the batch is written.
+pub(crate) fn put_stamp(group: ShardId, applied: &Applied, batch: &mut Batch) {
+    batch.put(Space::Meta, &keys::meta(group, Meta::IndexStamp), &stamp(applied));
+}
+
+/// Adds the write of an index row to the batch. `None` deletes the row.
+pub(crate) fn put(prefix: [u8; 9], key: &[u8], value: Option<&[u8]>, batch: &mut Batch) {
+    let row = [&prefix[..], key].concat();
+    match value {
+        Some(value) => batch.put(Space::Meta, &row, value),
+        None => batch.delete(Space::Meta, &row),
+    }
+}
+
+/// Builds the index of a generation from its rows, in constant memory.
+#[derive(Debug)]
+pub(crate) struct Builder {
+    prefix: [u8; 9],
+    indexer: Indexer,
+}
+
+impl Builder {
+    pub(crate) fn new(group: ShardId, generation: Generation) -> Self {
+        Self { prefix: keys::index(group, generation), indexer: Indexer::default() }
+    }
+
+    /// Indexes a row that is new in the generation.
+    pub(crate) fn add(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        batch: &mut Batch,
+    ) -> Result<(), codec::Error> {
+        let prefix = self.prefix;
+        self.indexer.add(key, value, &mut |key, value| put(prefix, key, Some(value), batch))
+    }
+
+    /// Writes the index rows that depend on all rows.
+    pub(crate) fn finish(&self, batch: &mut Batch) {
+        self.indexer.finish(&mut |key, value| put(self.prefix, key, Some(value), batch));
+    }
+
+    /// Returns the range of all index rows of the generation.
+    pub(crate) fn range(&self) -> KeyRange {
+        KeyRange::prefix(&self.prefix)
+    }
+}
+
+/// Builds the index of the state on disk, unless it is current.
+pub(crate) fn ensure(disk: &Disk, group: ShardId, applied: &Applied) -> Result<(), Fault> {
+    let stamp_key = keys::meta(group, Meta::IndexStamp);
+    if applied.log_id.is_none() || disk.get(Space::Meta, &stamp_key)? == Some(stamp(applied)) {
+        return Ok(());
+    }
+    let shard = group.0;
+    tracing::info!(shard, "building the index of users, since another release wrote this state");
+    let mut builder = Builder::new(group, applied.generation);
+    let mut stored = StoredRows::of_view(disk.view()?, group, applied.generation);
+    let (mut batch, mut rows) = (Batch::default(), 0_u64);
+    batch.delete(Space::Meta, &stamp_key);
+    batch.delete_range(Space::Meta, &builder.range());
+    for &tag in INDEXED_TAGS {
+        let mut from = vec![tag];
+        loop {
+            let page = stored.page(Family::Records, &from, &[tag + 1]);
+            let page = page.map_err(|error| error.raise(disk, BUILD))?;
+            let Some((last, _)) = page.last() else { break };
+            from = [last.as_slice(), &[0]].concat();
+            for (key, value) in &page {
+                let added = builder.add(key, value, &mut batch);
+                added.map_err(|error| stored_rows::Error::from(error).raise(disk, BUILD))?;
+                rows += 1;
+                if rows.is_multiple_of(PROGRESS_ROWS) {
+                    tracing::info!(shard, rows, "building the index of users");
+                }
+            }
+            disk.write(BUILD, &batch)?;
+            batch.clear();
+            failpoint::pass(Point::IndexPart);
+        }
+    }
+    builder.finish(&mut batch);
+    put_stamp(group, applied, &mut batch);
+    disk.write(BUILD, &batch)?;
+    tracing::info!(shard, rows, "built the index of users");
+    Ok(())
+}
