@@ -45,7 +45,7 @@ use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
 use crate::feed::{Retention, Rows, Run, Tail};
 use crate::keys::{Generation, Meta, Space};
-use crate::log::{GroupLog, Pins};
+use crate::log::{GroupLog, Pins, Transfer};
 use crate::log_writer::Syncer;
 use crate::residency::{Cache, load_state};
 use crate::state_machine::{Halted, Progress};
@@ -147,6 +147,8 @@ pub(crate) struct Group {
     pub(crate) deferral: Arc<Deferral>,
     /// The state differs from that of a majority, and must not be copied.
     pub(crate) diverged: AtomicBool,
+    /// Source of the transfers of snapshots to followers.
+    pub(crate) transfers: Transfer,
     live: RwLock<Live>,
     disk_state: Mutex<DiskState>,
     pub(crate) progress: watch::Sender<Progress>,
@@ -214,14 +216,14 @@ impl Group {
     pub(crate) fn open(parts: Parts) -> Result<Arc<Self>, Fault> {
         let Parts { id, disk, syncer, config, retention, user_cache_bytes, .. } = parts;
         let Parts { change_bytes, event_cache_bytes, checked, version_max, waker, .. } = parts;
-        let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins)?;
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
             Some(stored) => Applied::decode(&stored)
                 .map_err(|error| disk.raise("open a state", Corruption::from(error)))?,
             None => Applied::default(),
         };
-        let purged_next = log.purged().map_or(0, |purged| purged.index + 1);
         let applied_next = applied.log_id.map_or(0, |applied| applied.index + 1);
+        let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins, applied_next)?;
+        let purged_next = log.purged().map_or(0, |purged| purged.index + 1);
         if purged_next > applied_next {
             let corruption = Corruption::Purged { purged: purged_next, applied: applied_next };
             return Err(disk.raise("open a state", corruption));
@@ -254,6 +256,7 @@ impl Group {
             cuts: Cuts::default(),
             deferral: Arc::default(),
             diverged: AtomicBool::new(false),
+            transfers: Transfer::default(),
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),
                 feed: feed.usage(),

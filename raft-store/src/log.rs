@@ -21,7 +21,7 @@ use futures_util::Stream;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use pins::Sizes;
-pub use pins::{Needed, Pins};
+pub use pins::{Needed, Pins, Transfer};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::shard::ShardId;
 use tail::Tail;
@@ -38,6 +38,9 @@ use crate::{checksum, failpoint, keys, raft_bytes};
 const VERSION: u8 = 1;
 /// Size limit of one read from disk. The last entry may exceed it.
 const READ_BYTES_MAX: usize = 2 << 20;
+/// Applied entries that an opening checks. The log of a busy shard has gigabytes of earlier ones, which only a follower
+/// that lags may need. They are checked when they are read, and by the background check of the store's files.
+const APPLIED_CHECKED_MAX: u64 = 1_024;
 /// Approximate size of an entry on disk without its commands.
 const STORED_ENTRY_BYTES: usize = 34;
 /// Room for the same, with its key.
@@ -124,20 +127,28 @@ fn read_meta<T>(
 }
 
 impl GroupLog {
-    /// Reads the whole log once, to check that it is complete.
+    /// Reads the end of the log, to check that it is complete. The state on disk has the entries before `applied_next`.
     pub(crate) fn open(
         group: ShardId,
         disk: Disk,
         syncer: Syncer,
         pins: Arc<Pins>,
+        applied_next: u64,
     ) -> Result<Self, Fault> {
         let vote = read_meta(&disk, group, Meta::Vote, "vote", raft_bytes::decode_vote)?;
         let purged =
             read_meta(&disk, group, Meta::Purged, "purge mark", raft_bytes::decode_log_id)?;
         let (mut last, mut sizes) = (purged, Sizes::default());
         let mut corruption = None;
-        let start = next_index(purged.as_ref());
-        disk.scan(Space::Log, &keys::log_range(group, 0, u64::MAX), &mut |key, stored| {
+        let (mut start, mut from) = (next_index(purged.as_ref()), 0);
+        // The limit for pinned entries needs the sizes of all of them.
+        let needed =
+            pins.of(group).map_or(applied_next, |(archived, _)| archived.min(applied_next));
+        let recent = needed.saturating_sub(APPLIED_CHECKED_MAX);
+        if recent > start && disk.get(Space::Log, &keys::log(group, recent))?.is_some() {
+            (start, from) = (recent, recent);
+        }
+        disk.scan(Space::Log, &keys::log_range(group, from, u64::MAX), &mut |key, stored| {
             let checked = check_next(group, start, last, key, stored);
             match checked {
                 Ok(id) => {
@@ -177,6 +188,11 @@ impl GroupLog {
     pub(crate) fn indexes(&self) -> Range<u64> {
         let memory = self.memory();
         next_index(memory.purged.as_ref())..next_index(memory.last.as_ref())
+    }
+
+    /// Returns the approximate size of the log, without the entries that its opening skipped.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.memory().sizes.total()
     }
 
     /// Returns the last entry to delete when Raft purges up to `upto`, or `None` if all are pinned.

@@ -21,8 +21,8 @@ mod backup;
 mod install;
 mod receive;
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::{fmt, io};
 
 pub(crate) use backup::save;
@@ -40,6 +40,7 @@ use crate::engine::View;
 use crate::fault::Fault;
 use crate::group::Group;
 use crate::keys::{Generation, KeyRange, Meta, Space};
+use crate::log::Transfer;
 use crate::types::{Snapshot, SnapshotMeta, TypeConfig};
 use crate::{applied, checksum, engine, keys, raft_bytes};
 
@@ -121,6 +122,7 @@ pub struct BuiltSnapshot {
     group: ShardId,
     applied: Applied,
     diverged: bool,
+    transfers: Weak<()>,
 }
 
 impl fmt::Debug for BuiltSnapshot {
@@ -141,7 +143,8 @@ pub(crate) fn current(group: &Group) -> Result<Snapshot, Error> {
     };
     let meta = applied.meta();
     let diverged = group.diverged.load(Ordering::Relaxed);
-    let built = BuiltSnapshot { view, group: group.id, applied, diverged };
+    let transfers = group.transfers.source();
+    let built = BuiltSnapshot { view, group: group.id, applied, diverged, transfers };
     Ok(Snapshot { meta, snapshot: SnapshotData::Built(built) })
 }
 
@@ -241,6 +244,11 @@ impl SnapshotReader {
 
     pub fn meta(&self) -> SnapshotMeta {
         self.built.applied.meta()
+    }
+
+    /// Keeps the log entries after this snapshot, up to a limit, until the result is dropped.
+    pub fn begin_transfer(&self) -> Transfer {
+        Transfer::begin(&self.built.transfers)
     }
 
     /// The next chunk; `None` after the last. Reads at most one chunk from disk.

@@ -51,6 +51,8 @@ const APPLY_BYTES_MAX: usize = 1 << 20;
 /// Entries below this size, about 300 holds, are applied while the next append is synced, and delay no acknowledgement.
 /// Deferring them would move that work to the moment at which the leader needs the processor.
 const DEFERRED_BYTES_MIN: usize = 16 << 10;
+/// Size up to which a log grows while a snapshot travels.
+const TRANSFER_LOG_BYTES_MAX: u64 = 1 << 30;
 
 /// This group stopped at an entry that it could not apply. Its log is intact: `rowctl log show` shows the entry.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -522,6 +524,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             self.group.deferral.wait(first, last, &mut self.timer).await;
         }
         self.apply_some(&mut some).map_err(io::Error::other)
+    }
+
+    /// Raft purges the log only after it has built a snapshot, and tries again later if it gets no builder.
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
+        let Group { transfers, log, .. } = &*self.group;
+        let waits = !force && transfers.any() && log.bytes() < TRANSFER_LOG_BYTES_MAX;
+        (!waits).then(|| SnapshotBuilder::new(Arc::clone(&self.group)))
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use openraft::raft::SnapshotResponse;
 use rowlock_proto::v1;
+use rowlock_raft_store::log::Transfer;
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::snapshot::{self, SnapshotReader, SnapshotReceiver};
@@ -25,6 +26,8 @@ use crate::group::Group;
 
 /// Number of chunks buffered between the disk and the stream.
 const CHUNKS_READY_MAX: usize = 2;
+/// Chunks after which the receiver is known to be alive, and the snapshot to be large. The log is then kept for it.
+const CHUNKS_BEFORE_KEEPING: usize = 4 * CHUNKS_READY_MAX;
 /// Timeout for the next incoming chunk.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A receiver that accepts no chunk for this long is stuck. A dead one is detected earlier by the connection's pings.
@@ -122,25 +125,30 @@ async fn answer<T>(
     tokio::time::timeout(INSTALL_WAIT_MAX, answered).await.ok()
 }
 
-/// Reads chunk after chunk for as long as the stream takes them.
+/// Reads chunk after chunk for as long as the stream takes them. The result keeps the log until it is taken.
 fn read(
     mut reader: SnapshotReader,
     head: v1::SnapshotHead,
     chunks: &mpsc::Sender<v1::SnapshotChunk>,
     taken: &watch::Sender<()>,
-) -> Result<(), snapshot::Error> {
+) -> Result<Option<Transfer>, snapshot::Error> {
     let first = v1::SnapshotChunk { head: Some(head), ..v1::SnapshotChunk::default() };
     if chunks.blocking_send(first).is_err() {
-        return Ok(());
+        return Ok(None);
     }
+    let (mut sent, mut transfer) = (0, None);
     while let Some(data) = reader.next_chunk()? {
         let chunk = v1::SnapshotChunk { data, ..v1::SnapshotChunk::default() };
         if chunks.blocking_send(chunk).is_err() {
-            return Ok(());
+            return Ok(None);
         }
         taken.send_replace(());
+        sent += 1;
+        if sent == CHUNKS_BEFORE_KEEPING {
+            transfer = Some(reader.begin_transfer());
+        }
     }
-    Ok(())
+    Ok(transfer)
 }
 
 /// Receives a snapshot and installs it.

@@ -4,7 +4,7 @@
 //! purge mark is earlier, so any build can open it. They are deleted by a later purge.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use rowlock_proto::shard::ShardId;
 
@@ -38,6 +38,26 @@ impl Pins {
     }
 }
 
+/// Puts off the purging of a group's log while a snapshot travels. A large one takes longer than the log is kept, and
+/// its receiver would then need the next one, for ever.
+#[derive(Debug, Default)]
+pub struct Transfer(Arc<()>);
+
+impl Transfer {
+    /// Returns true if any transfer that was derived from this one is in progress.
+    pub(crate) fn any(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
+    pub(crate) fn source(&self) -> Weak<()> {
+        Arc::downgrade(&self.0)
+    }
+
+    pub(crate) fn begin(source: &Weak<()>) -> Self {
+        Self(source.upgrade().unwrap_or_default())
+    }
+}
+
 /// Sizes of a log's entries, summed in runs, so that a purge reads nothing from disk.
 #[derive(Debug, Default)]
 pub(super) struct Sizes {
@@ -52,6 +72,10 @@ impl Sizes {
         if self.open_bytes >= RUN_BYTES {
             self.runs.push_back((id, std::mem::take(&mut self.open_bytes)));
         }
+    }
+
+    pub(super) fn total(&self) -> u64 {
+        self.runs.iter().map(|(_, bytes)| bytes).sum()
     }
 
     /// Drops the runs that end before `index`.
