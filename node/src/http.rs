@@ -51,6 +51,7 @@ impl NodeState {
     /// Returns the text of /metrics. The caller holds [`Self::rendering`].
     pub(crate) fn metrics_text(&self, _turn: &OwnedMutexGuard<()>) -> String {
         self.metrics.set_access(&self.access);
+        self.metrics.set_store(self.store.engine());
         self.metrics.render(&self.groups, &self.clock, self.store.sync_totals(), &self.data)
     }
 }

@@ -17,7 +17,9 @@ use prometheus_client::registry::Registry;
 
 use rowlock_proto::build::Build;
 use rowlock_proto::version::ClusterVersion;
+use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::feed;
+use rowlock_raft_store::keys::Space;
 use rowlock_raft_store::log_writer::Totals;
 use rowlock_raft_store::residency::Residency;
 use rowlock_raft_store::row_cache;
@@ -130,6 +132,7 @@ pub(crate) struct Metrics {
     open_files_max: Gauge,
     disk_bytes: Gauge,
     disk_free_bytes: Gauge,
+    store_bytes: Family<WhatLabel, Gauge>,
     pub(crate) health: HealthMetrics,
     task_panics: Family<TaskLabel, Counter>,
     certificate_expiration: Family<CertificateLabel, Gauge>,
@@ -211,6 +214,7 @@ impl Metrics {
             open_files_max: Gauge::default(),
             disk_bytes: Gauge::default(),
             disk_free_bytes: Gauge::default(),
+            store_bytes: Family::default(),
             health: HealthMetrics::default(),
             task_panics: Family::default(),
             certificate_expiration: Family::default(),
@@ -412,6 +416,11 @@ impl Metrics {
             "Bytes that the node may still write there",
             new.disk_free_bytes.clone(),
         );
+        registry.register(
+            "store_bytes",
+            "Size of the store's table files: state, meta (mostly the index of users), log, feed",
+            new.store_bytes.clone(),
+        );
         new.health.register(&mut registry);
         registry.register(
             "task_panics",
@@ -549,6 +558,13 @@ impl Metrics {
                 &self.disk_free_bytes,
                 disk.blocks_available().saturating_mul(disk.fragment_size()),
             );
+        }
+    }
+
+    pub(crate) fn set_store(&self, engine: &dyn Engine) {
+        for space in Space::ALL {
+            let gauge = self.store_bytes.get_or_create(&WhatLabel { what: space.name() });
+            gauge.set(i64::try_from(engine.space_bytes(space)).unwrap_or(i64::MAX));
         }
     }
 

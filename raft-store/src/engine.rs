@@ -99,6 +99,10 @@ pub trait Engine: Debug + Send + Sync + 'static {
     fn check_files(&self, _pace: &mut Pace<'_>) -> Result<(), Error> {
         Ok(())
     }
+    /// Returns the size of the files with a space's rows, without the write-ahead log.
+    fn space_bytes(&self, _space: Space) -> u64 {
+        0
+    }
 }
 
 /// Consistent view of everything at one moment.

@@ -42,7 +42,7 @@ impl Cluster {
         Self::start_first(nodes, nodes)
     }
 
-    /// Starts nodes with an event cache of size 0, which evict events as soon as they can.
+    /// Starts nodes with caches of size 0, which evict events and users as soon as they can.
     pub(crate) fn start_without_cache(nodes: u64) -> Self {
         Self::start_with(nodes, nodes, 0)
     }
@@ -86,7 +86,7 @@ impl Cluster {
             clock_bound: Duration::from_millis(250),
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: self.event_cache_mib,
-            user_cache_bytes: 64 << 20,
+            user_cache_bytes: self.event_cache_mib << 20,
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,

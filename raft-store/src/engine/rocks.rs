@@ -293,7 +293,7 @@ impl RocksEngine {
 
     /// Returns the size of all table files.
     pub(crate) fn table_bytes(&self) -> u64 {
-        Space::ALL.into_iter().map(|space| self.property(space, LIVE_BYTES)).sum()
+        Space::ALL.into_iter().map(|space| self.space_bytes(space)).sum()
     }
 
     /// Returns the flush that RocksDB would start under its usual limits, given the size of the logs that it needs.
@@ -380,6 +380,10 @@ impl Engine for RocksEngine {
 
     fn check_files(&self, pace: &mut Pace<'_>) -> Result<(), Error> {
         scrub::check(&self.db, pace)
+    }
+
+    fn space_bytes(&self, space: Space) -> u64 {
+        self.property(space, LIVE_BYTES)
     }
 }
 
