@@ -9,17 +9,21 @@
 //! - An entry is evicted before its change is written: every mutable access pins the entry until the next flush. This
 //!   includes deletions, or the row on disk would come back.
 //! - Requests for keys that don't exist fill the memory: absent entries have a size too, and are evicted like others.
+//! - One huge entry pushes all others out: large entries are listed apart, so that they can be evicted first.
 //!
 //! Eviction uses the clock algorithm. A hand passes over the entries in the order of their keys. It evicts those that
 //! were not read since its last pass, so its work is proportional to evictions and reads, not to the map's size.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::mem::take;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::fault_injection::hooks;
+
+/// Size from which an entry is listed as large.
+const LARGE_BYTES_MIN: u64 = 64 << 10;
 
 /// A value of a [`Cached`] map.
 pub(crate) trait Weigh: Debug + Send + 'static {
@@ -69,6 +73,8 @@ pub(crate) struct Cached<K, V> {
     is_complete: bool,
     /// Keys of the pinned entries.
     pinned: Vec<K>,
+    /// Keys of the entries of at least [`LARGE_BYTES_MIN`].
+    large: BTreeSet<K>,
     /// The last key that eviction looked at in this pass.
     hand: Option<K>,
     bytes: u64,
@@ -76,8 +82,8 @@ pub(crate) struct Cached<K, V> {
 
 impl<K, V> Default for Cached<K, V> {
     fn default() -> Self {
-        let entries = BTreeMap::new();
-        Self { entries, is_complete: true, pinned: Vec::new(), hand: None, bytes: 0 }
+        let (entries, large) = (BTreeMap::new(), BTreeSet::new());
+        Self { entries, is_complete: true, pinned: Vec::new(), large, hand: None, bytes: 0 }
     }
 }
 
@@ -162,17 +168,47 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
 
     /// Adds what was read from disk, unless the key has an entry: memory is never behind the disk.
     pub(crate) fn load(&mut self, key: K, value: Option<V>) {
-        let entry = self.entries.entry(key).or_insert_with(|| Entry::new(value));
-        entry.weigh::<K>(&mut self.bytes);
+        self.entries.entry(key).or_insert_with(|| Entry::new(value));
+        self.weigh(key);
     }
 
     /// Adds what was read from disk to a value that is in memory only in part. This is no change of the state.
     pub(crate) fn load_more(&mut self, key: &K, add: impl FnOnce(&mut V)) {
-        let Some(entry) = self.entries.get_mut(key) else { return };
-        if let Some(value) = &mut entry.value {
+        if let Some(value) = self.entries.get_mut(key).and_then(|entry| entry.value.as_deref_mut())
+        {
             add(value);
+            self.weigh(*key);
         }
-        entry.weigh::<K>(&mut self.bytes);
+    }
+
+    /// Brings an entry's size up to date.
+    fn weigh(&mut self, key: K) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        // The map's nodes are at least half full.
+        let slot = 2 * (size_of::<K>() + size_of::<Entry<V>>());
+        let value = entry.value.as_ref().map(|it| allocation(size_of::<V>()) + it.heap_bytes());
+        let bytes = (slot + value.unwrap_or(0)) as u64;
+        self.bytes = self.bytes - entry.bytes + bytes;
+        entry.bytes = bytes;
+        if bytes >= LARGE_BYTES_MIN {
+            self.large.insert(key);
+        } else {
+            self.large.remove(&key);
+        }
+    }
+
+    fn take_entry(&mut self, key: K) -> Option<Entry<V>> {
+        let entry = self.entries.remove(&key)?;
+        self.bytes -= entry.bytes;
+        self.large.remove(&key);
+        Some(entry)
+    }
+
+    fn evict(&mut self, key: K) -> Step {
+        let Some(entry) = self.take_entry(key) else { return Step::End };
+        self.is_complete = hooks::reads_evicted_rows_as_absent();
+        let value = entry.value.map(|value| -> Box<dyn Debug + Send> { value });
+        Step::Evicted { bytes: entry.bytes, was_changed: entry.changed, value }
     }
 
     /// Returns the values that are in memory, for audits.
@@ -188,21 +224,10 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
     }
 }
 
-impl<V: Weigh> Entry<V> {
+impl<V> Entry<V> {
     fn new(value: Option<V>) -> Self {
         let (value, used) = (value.map(Box::new), Used::default());
         Self { value, bytes: 0, used, pinned: false, changed: false }
-    }
-
-    /// Brings the entry's size up to date, and the `total` that includes it.
-    fn weigh<K>(&mut self, total: &mut u64) {
-        // The map's nodes are at least half full.
-        let slot = 2 * (size_of::<K>() + size_of::<Self>());
-        let value =
-            self.value.as_ref().map_or(0, |it| allocation(size_of::<V>()) + it.heap_bytes());
-        let bytes = (slot + value) as u64;
-        *total = *total - self.bytes + bytes;
-        self.bytes = bytes;
     }
 }
 
@@ -236,6 +261,8 @@ pub(crate) trait Cache {
     fn unpin(&mut self);
     /// Moves the hand of eviction. All records of entries that were unpinned must be on disk.
     fn step(&mut self) -> Step;
+    /// Evicts one large entry that takes more than `bytes`, if there is one. The condition is that of [`Cache::step`].
+    fn evict_larger_than(&mut self, bytes: u64) -> Option<Step>;
 }
 
 impl<K: Ord + Copy + Debug, V: Weigh> Cache for Cached<K, V> {
@@ -251,10 +278,10 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cache for Cached<K, V> {
         for key in take(&mut self.pinned) {
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             entry.pinned = false;
-            entry.weigh::<K>(&mut self.bytes);
             if self.is_complete && entry.value.is_none() {
-                self.bytes -= entry.bytes;
-                self.entries.remove(&key);
+                self.take_entry(key);
+            } else {
+                self.weigh(key);
             }
         }
     }
@@ -271,11 +298,12 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cache for Cached<K, V> {
         if take(entry.used.0.get_mut()) {
             return Step::Spared;
         }
-        let (bytes, was_changed) = (entry.bytes, entry.changed);
-        let value = entry.value.take().map(|value| -> Box<dyn Debug + Send> { value });
-        self.entries.remove(&key);
-        self.bytes -= bytes;
-        self.is_complete = hooks::reads_evicted_rows_as_absent();
-        Step::Evicted { bytes, was_changed, value }
+        self.evict(key)
+    }
+
+    fn evict_larger_than(&mut self, bytes: u64) -> Option<Step> {
+        let is_larger = |entry: &Entry<V>| !entry.pinned && entry.bytes > bytes;
+        let key = *self.large.iter().find(|&key| self.entries.get(key).is_some_and(is_larger))?;
+        Some(self.evict(key))
     }
 }

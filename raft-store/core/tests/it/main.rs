@@ -12,6 +12,7 @@
 //! - `attributes`: descriptive data that no rule reads
 //! - `budgets`: daily counters of sellers
 //! - `risk`: fraud review of orders
+//! - `rows`: users on disk, behind a bounded cache
 //! - `shifts`: tills and shifts at the desk
 //! - `waiting_room`: admission, and the draw recomputed from the feed alone
 //! - `waitlist`: large waitlists of a sold-out event
@@ -32,6 +33,7 @@ mod promises;
 mod receipts;
 mod recorded;
 mod risk;
+mod rows;
 mod script;
 mod shifts;
 mod terms;

@@ -10,7 +10,7 @@ use rowlock_types::{AccountView, ConsumerView, OrganisationView, User, UserListV
 use crate::cluster::ClusterRecord;
 use crate::directory::organisations::receipt_numbers::RunningNumber;
 use crate::directory::organisations::shifts::Shift;
-use crate::directory::user_lists::{Age, RowKey};
+use crate::directory::user_lists::Age;
 use crate::directory::users::EmailHash;
 use crate::state::State;
 
@@ -98,27 +98,6 @@ impl State {
         known: &BTreeSet<BookingId>,
     ) -> UserListView {
         self.directory.paid_list(user, after, skip, limit, known)
-    }
-
-    /// Returns a page of the user list rows that were last read from shard `source` before `revision`. Rows are sorted
-    /// by user and booking, and start after the key `after`. Also returns the key to continue from, if there may be
-    /// more.
-    pub fn old_listings(
-        &self,
-        source: u32,
-        revision: u64,
-        after: Option<RowKey>,
-        limit: usize,
-    ) -> (Vec<RowKey>, Option<RowKey>) {
-        let rows = self.directory.user_lists.all().flat_map(|(&user, list)| {
-            list.rows.iter().map(move |(&booking, row)| ((user, booking), row))
-        });
-        let old = rows.filter(|(key, row)| {
-            Some(*key) > after && row.source == source && row.revision < revision
-        });
-        let found: Vec<RowKey> = old.map(|(key, _)| key).take(limit).collect();
-        let next = found.last().copied().filter(|_| found.len() == limit);
-        (found, next)
     }
 
     /// Returns all consumers of the feed, sorted by name.

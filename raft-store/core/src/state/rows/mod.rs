@@ -198,12 +198,17 @@ impl State {
         let (mut size, mut progress) = (self.cached_rows(), self.row_eviction);
         let mut evicted = Evicted::default();
         let mut caches = self.caches_mut();
+        let mut may_have_huge = true;
         for steps in 0.. {
             evicted.more = size.bytes > bytes_max && progress.pinned < size.entries;
             if !evicted.more || steps == STEPS_MAX {
                 break;
             }
-            match caches.get_mut(progress.map).map_or(Step::End, |cache| cache.step()) {
+            // An entry that takes half of the cache goes first, however often it is used.
+            let find_huge = || caches.iter_mut().find_map(|it| it.evict_larger_than(bytes_max / 2));
+            let huge = may_have_huge.then(find_huge).flatten();
+            may_have_huge = huge.is_some();
+            match huge.or_else(|| Some(caches.get_mut(progress.map)?.step())).unwrap_or(Step::End) {
                 Step::End => progress.map = (progress.map + 1) % CACHES,
                 Step::Pinned => progress.pinned += 1,
                 Step::Spared => progress.pinned = 0,

@@ -3,12 +3,12 @@
 use rowlock_proto::ids::UserId;
 
 use super::index;
-use super::read::{add_list_record, read_record};
+use super::read::add_list_record;
 use super::source::{Family, RowSource, Scan};
 use crate::codec::{AccountRecord, Error, MembershipsRecord, UserRowRecord};
 use crate::directory::organisations::audit_memberships;
 use crate::directory::user_lists::{RowKey, UserList};
-use crate::record_key::{ACCOUNT_TAG, MEMBERSHIPS_TAG, RecordKey, USER_LIST_TAG};
+use crate::record_key::{ACCOUNT_TAG, MEMBERSHIPS_TAG, RecordKey, USER_LIST_TAG, USER_TAG};
 use crate::request::PAGE_MAX;
 use crate::state::invariants::VIOLATIONS_MAX;
 
@@ -52,17 +52,20 @@ pub fn audit_rows<S: RowSource>(rows: &mut S) -> Result<Vec<String>, S::Error> {
     if !index::is_current(rows)? {
         found.push("the node's index disagrees with the records".to_owned());
     }
+    let mut users = Scan::new(Family::Records, &[USER_TAG]);
     let mut accounts = Scan::new(Family::Records, &[ACCOUNT_TAG]);
     while let Some((key, bytes)) = accounts.next(rows)? {
         let user = user_of(&key)?;
-        let is_registered = rows.get(Family::Records, &RecordKey::User(user).to_bytes())?.is_some();
+        let is_registered = users.find(rows, &RecordKey::User(user).to_bytes())?.is_some();
         AccountRecord::decode(&bytes)?.audit(user, Some(is_registered), &mut found);
         found.truncate(VIOLATIONS_MAX);
     }
+    let mut accounts = Scan::new(Family::Records, &[ACCOUNT_TAG]);
     let mut memberships = Scan::new(Family::Records, &[MEMBERSHIPS_TAG]);
     while let Some((key, bytes)) = memberships.next(rows)? {
         let user = user_of(&key)?;
-        let account = read_record(rows, RecordKey::Account(user), AccountRecord::decode)?;
+        let account = accounts.find(rows, &RecordKey::Account(user).to_bytes())?;
+        let account = account.map(AccountRecord::decode).transpose()?;
         audit_memberships(user, &MembershipsRecord::decode(&bytes)?, account.as_ref(), &mut found);
         found.truncate(VIOLATIONS_MAX);
     }

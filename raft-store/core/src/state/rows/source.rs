@@ -32,13 +32,14 @@ pub struct Scan {
     from: Vec<u8>,
     to: Vec<u8>,
     page: std::vec::IntoIter<Row>,
+    is_at_end: bool,
 }
 
 impl Scan {
     pub fn new(family: Family, prefix: &[u8]) -> Self {
         // No key is as long as this bound.
         let to = [prefix, &[u8::MAX; 64]].concat();
-        Self { family, from: prefix.to_vec(), to, page: Vec::new().into_iter() }
+        Self { family, from: prefix.to_vec(), to, page: Vec::new().into_iter(), is_at_end: false }
     }
 
     /// Skips the rows up to and including `key`, which has the prefix.
@@ -47,14 +48,33 @@ impl Scan {
     }
 
     pub fn next<S: RowSource>(&mut self, rows: &mut S) -> Result<Option<Row>, S::Error> {
-        if self.page.as_slice().is_empty() {
+        self.peek(rows)?;
+        Ok(self.page.next())
+    }
+
+    /// Skips the rows before `key`, and returns the value of `key`. Ascending keys are thus found in one pass.
+    pub fn find<S: RowSource>(
+        &mut self,
+        rows: &mut S,
+        key: &[u8],
+    ) -> Result<Option<&[u8]>, S::Error> {
+        while self.peek(rows)?.is_some_and(|(next, _)| next.as_slice() < key) {
+            self.page.next();
+        }
+        let found = self.peek(rows)?.filter(|(next, _)| next.as_slice() == key);
+        Ok(found.map(|(_, value)| value.as_slice()))
+    }
+
+    fn peek<S: RowSource>(&mut self, rows: &mut S) -> Result<Option<&Row>, S::Error> {
+        if self.page.as_slice().is_empty() && !self.is_at_end {
             let page = rows.page(self.family, &self.from, &self.to)?;
-            if let Some((last, _)) = page.last() {
-                self.from = successor(last);
+            match page.last() {
+                Some((last, _)) => self.from = successor(last),
+                None => self.is_at_end = true,
             }
             self.page = page.into_iter();
         }
-        Ok(self.page.next())
+        Ok(self.page.as_slice().first())
     }
 }
 
