@@ -48,8 +48,6 @@ pub enum Bug {
     HoldsRenewed,
     /// A snapshot lacks the keys of granted requests.
     SnapshotKeysLost,
-    /// A row of the user cache is evicted although its last change is not written yet.
-    RowEvictedUnwritten,
     /// A store that has a replica's ID is accepted as that replica, even if its disk was wiped.
     StrangerTrusted,
     /// A leader proposes commands that need a later cluster version than the one in force.
