@@ -7,7 +7,7 @@ use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, RequestKey, Slot, v1};
+use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, RequestKey, ShardId, Slot, v1};
 
 use crate::audit::AuditHead;
 use crate::client::Client;
@@ -50,24 +50,40 @@ impl fmt::Display for ReceiptNumber {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Restores {
-    /// The last revision of each backup that was restored, oldest first.
+    /// The last revision of each backup that was restored, oldest first. If the restore divided the shards, it is the
+    /// greatest revision of all.
     pub backup_revisions: Vec<u64>,
     /// The event's head at the last restore, with the revision at which the new cluster began. `None` if the shard was
     /// never restored, or last by a program that recorded no heads.
     pub head: Option<AuditHead>,
+    /// The shard that had the event before each restore, and its last revision. Empty if the node does not say.
+    origins: Vec<(ShardId, u64)>,
 }
 
 impl Restores {
+    /// Returns for each restore the revision at which the old shard ended, and the one at which the new shard began.
+    fn gaps(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.backup_revisions.iter().enumerate().map(|(number, &last)| {
+            let ended = self.origins.get(number).map_or(last, |(_, ended)| *ended);
+            (ended, last + REVISIONS_SKIPPED)
+        })
+    }
+
     /// Returns true if the old cluster made the change with this revision after its backup, so that it is lost.
     pub fn is_lost(&self, revision: u64) -> bool {
-        let skipped = |&last: &u64| (last + 1..=last + REVISIONS_SKIPPED).contains(&revision);
-        self.backup_revisions.iter().any(skipped)
+        self.gaps().any(|(ended, began)| (ended + 1..=began).contains(&revision))
     }
 
     /// Returns the revision after which the history continues: `revision` itself, unless a backup ended there.
     pub fn continues_after(&self, revision: u64) -> u64 {
-        let skip = |at: u64, &last: &u64| if at == last { at + REVISIONS_SKIPPED } else { at };
-        self.backup_revisions.iter().fold(revision, skip)
+        self.gaps().fold(revision, |at, (ended, began)| if at == ended { began } else { at })
+    }
+
+    /// Returns the shard of an earlier cluster whose feed has the event's history after `revision`. Returns `None` if
+    /// the history continues in the event's present shard.
+    pub fn shard_after(&self, revision: u64) -> Option<ShardId> {
+        let revision = self.continues_after(revision);
+        self.origins.iter().find(|(_, ended)| revision < *ended).map(|(shard, _)| *shard)
     }
 }
 
@@ -82,7 +98,9 @@ impl Client {
             let head = began.zip(now.restored_head.as_ref().try_into().ok());
             let changes = now.restored_changes;
             let head = head.map(|(revision, head)| AuditHead { head, changes, revision });
-            Ok(Restores { backup_revisions: now.backup_revisions, head })
+            let shards = now.origin_shards.into_iter().map(ShardId);
+            let origins = shards.zip(now.origin_revisions).collect();
+            Ok(Restores { backup_revisions: now.backup_revisions, head, origins })
         })
         .await
     }
@@ -151,10 +169,26 @@ mod tests {
     fn history_skips_the_lost_revisions_of_each_restore() {
         // The second backup was taken before the first restored cluster changed anything.
         let backup_revisions = vec![7, REVISIONS_SKIPPED + 7];
-        let restores = Restores { backup_revisions, head: None };
+        let restores = Restores { backup_revisions, ..Restores::default() };
         let began = 2 * REVISIONS_SKIPPED + 7;
         assert_eq!([6, 7].map(|it| restores.continues_after(it)), [6, began]);
         let lost = [7, 8, began, began + 1].map(|it| restores.is_lost(it));
         assert_eq!(lost, [false, true, true, false]);
+    }
+
+    #[test]
+    fn history_of_a_divided_shard_continues_after_the_greatest_revision() {
+        let origins = vec![(ShardId(2), 5)];
+        let restores = Restores { backup_revisions: vec![9], head: None, origins };
+        let began = REVISIONS_SKIPPED + 9;
+        assert_eq!([4, 5].map(|it| restores.continues_after(it)), [4, began]);
+        assert_eq!(
+            [5, 6, began, began + 1].map(|it| restores.is_lost(it)),
+            [false, true, true, false]
+        );
+        assert_eq!(
+            [0, 4, 5].map(|it| restores.shard_after(it)),
+            [Some(ShardId(2)), Some(ShardId(2)), None]
+        );
     }
 }

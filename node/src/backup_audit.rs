@@ -117,14 +117,19 @@ pub(crate) async fn load(
     let config = store::Config { dir: scratch.to_owned(), identity, tuning };
     let store = Store::open(config).context("open a scratch store")?;
     let mut group = store.group(shard, replica)?;
+    install(file, &mut group).await?;
+    Ok((store, group))
+}
+
+/// Installs the state of a backup's file in a group.
+pub(crate) async fn install(file: &Path, group: &mut store::Group) -> anyhow::Result<()> {
     let mut from = BufReader::new(File::open(file)?);
     let mut receiver = group.state.receive_snapshot();
     while let Some(chunk) = backup::read_chunk(&mut from)? {
         receiver.push(&chunk)?;
     }
     let (meta, data) = receiver.finish()?;
-    group.machine.install_snapshot(&meta, data).await?;
-    Ok((store, group))
+    Ok(group.machine.install_snapshot(&meta, data).await?)
 }
 
 async fn audit(

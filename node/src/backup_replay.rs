@@ -16,8 +16,10 @@ use anyhow::{Context as _, ensure};
 use openraft::EntryPayload as Payload;
 use prost::Message as _;
 use rowlock_core::codec;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ShardId, backup, v1};
 use rowlock_raft_store::audit::ChangeBytes;
+use rowlock_raft_store::snapshot::BackupPoint;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{self, Tuning};
 use rowlock_raft_store::{manual_driver, raft_bytes};
@@ -54,12 +56,19 @@ pub struct Args {
 
 /// The line of JSON that is printed at the end.
 #[derive(Debug, Serialize)]
-struct Replayed {
+pub(crate) struct Replayed {
     term: u64,
     index: u64,
     revision: u64,
     clock_ms: u64,
     cluster_version: u32,
+}
+
+impl Replayed {
+    pub(crate) const fn new(point: BackupPoint, version: ClusterVersion) -> Self {
+        let BackupPoint { term, index, revision, clock_ms } = point;
+        Self { term, index, revision, clock_ms, cluster_version: version.number() }
+    }
 }
 
 pub fn run(args: &Args) -> anyhow::Result<()> {
@@ -69,44 +78,62 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
 }
 
 async fn replay(args: &Args) -> anyhow::Result<Replayed> {
-    let mut log = BufReader::new(File::open(&args.log).context("open the log")?);
-    let mut next = || -> anyhow::Result<Option<v1::LogPart>> {
-        Ok(backup::read_chunk(&mut log)?.map(|chunk| v1::LogPart::decode(&*chunk)).transpose()?)
-    };
-    let mut part = next()?;
-    let mut tuning = Tuning {
-        flush_interval_ms: None,
-        change_bytes: ChangeBytes(grpc::change_bytes),
-        ..Tuning::default()
-    };
-    if let Some(first) = &part {
-        tuning.inventory.clock_bound_ms = first.clock_bound_ms;
+    let mut tuning = tuning();
+    if let Some(clock_bound_ms) = clock_bound_ms(&args.log)? {
+        tuning.inventory.clock_bound_ms = clock_bound_ms;
     }
     let shard = ShardId(args.shard);
     let (store, group) = backup_audit::load(&args.snapshot, &args.scratch, shard, tuning).await?;
-    let index = group.state.applied_index().context("the backup's shard has never begun")?;
-    let mut replay = Replay { group, index, until_ms: args.until_ms, unflushed_bytes: 0 };
-    while let Some(current) = part
-        && replay.part(&current).await?
-    {
-        part = next()?;
-    }
+    let mut replay = Replay::new(group)?;
+    replay.log(&args.log, args.until_ms).await?;
     let replayed = save(&replay.group.state, &args.to)?;
     store.close()?;
     Ok(replayed)
 }
 
-struct Replay {
-    group: store::Group,
+/// Returns the settings of a store in which a log is replayed.
+pub(crate) fn tuning() -> Tuning {
+    let change_bytes = ChangeBytes(grpc::change_bytes);
+    Tuning { flush_interval_ms: None, change_bytes, ..Tuning::default() }
+}
+
+fn open(log: &Path) -> anyhow::Result<BufReader<File>> {
+    Ok(BufReader::new(File::open(log).context("open the log")?))
+}
+
+fn next_part(log: &mut BufReader<File>) -> anyhow::Result<Option<v1::LogPart>> {
+    Ok(backup::read_chunk(log)?.map(|chunk| v1::LogPart::decode(&*chunk)).transpose()?)
+}
+
+/// Returns the clock bound with which a log must be applied, or `None` if the log is empty.
+pub(crate) fn clock_bound_ms(log: &Path) -> anyhow::Result<Option<u64>> {
+    Ok(next_part(&mut open(log)?)?.map(|first| first.clock_bound_ms))
+}
+
+pub(crate) struct Replay {
+    pub(crate) group: store::Group,
     /// The last entry that was passed.
-    index: u64,
-    until_ms: u64,
+    pub(crate) index: u64,
     unflushed_bytes: usize,
 }
 
 impl Replay {
+    pub(crate) fn new(group: store::Group) -> anyhow::Result<Self> {
+        let index = group.state.applied_index().context("the backup's shard has never begun")?;
+        Ok(Self { group, index, unflushed_bytes: 0 })
+    }
+
+    /// Applies the entries of a file that are new, up to the first that is stamped after `until_ms`.
+    pub(crate) async fn log(&mut self, log: &Path, until_ms: u64) -> anyhow::Result<()> {
+        let mut log = open(log)?;
+        while let Some(part) = next_part(&mut log)?
+            && self.part(&part, until_ms).await?
+        {}
+        Ok(())
+    }
+
     /// Applies the entries of a part that are new. Returns false once the time is reached.
-    async fn part(&mut self, part: &v1::LogPart) -> anyhow::Result<bool> {
+    async fn part(&mut self, part: &v1::LogPart, until_ms: u64) -> anyhow::Result<bool> {
         let mut last = 0;
         for (index, bytes) in (part.first..).zip(&part.entries) {
             last = index;
@@ -127,7 +154,7 @@ impl Replay {
             );
             if let Payload::Normal(payload) = &entry.payload {
                 let batch = codec::decode_batch(payload.bytes()).with_context(too_new)?;
-                if batch.stamp_ms > self.until_ms {
+                if batch.stamp_ms > until_ms {
                     return Ok(false);
                 }
                 let applied = manual_driver::apply(&mut self.group.machine, vec![entry]).await;
@@ -160,11 +187,5 @@ fn save(state: &StateHandle, to: &Path) -> anyhow::Result<Replayed> {
         backup::write_chunk(&chunk, &mut file).with_context(writing)?;
     }
     file.flush().with_context(writing)?;
-    Ok(Replayed {
-        term: point.term,
-        index: point.index,
-        revision: point.revision,
-        clock_ms: point.clock_ms,
-        cluster_version: state.read(|state| state.version().number())?,
-    })
+    Ok(Replayed::new(point, state.version()))
 }

@@ -20,6 +20,7 @@
 
 mod access;
 pub mod backup_audit;
+pub mod backup_divide;
 pub mod backup_replay;
 pub mod clock;
 pub mod config;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{CommandFactory as _, Parser as _};
 use rowlock_node::config::{Args, Config};
 use rowlock_node::run::DiskFull;
-use rowlock_node::{backup_audit, backup_replay, join, log, survivor};
+use rowlock_node::{backup_audit, backup_divide, backup_replay, join, log, survivor};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -25,10 +25,13 @@ fn main() -> ExitCode {
         return audit_backup();
     }
     if std::env::args_os().nth(1).is_some_and(|first| first == backup_replay::NAME) {
-        return replay_log();
+        return exit_code(backup_replay::run(&subcommand_args()));
+    }
+    if std::env::args_os().nth(1).is_some_and(|first| first == backup_divide::NAME) {
+        return exit_code(backup_divide::run(&subcommand_args()));
     }
     if std::env::args_os().nth(1).is_some_and(|first| first == survivor::NAME) {
-        return read_survivor();
+        return exit_code(survivor::run(&subcommand_args()));
     }
     let args = Args::parse();
     log::start();
@@ -68,19 +71,12 @@ fn start_again() {
     tracing::error!(%error, "start again");
 }
 
-/// Writes an error as plain text, which rowctl passes on.
-fn replay_log() -> ExitCode {
-    match backup_replay::run(&backup_replay::Args::parse_from(std::env::args_os().skip(1))) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            writeln!(std::io::stderr(), "{error:#}").ok();
-            ExitCode::FAILURE
-        }
-    }
+fn subcommand_args<T: clap::Parser>() -> T {
+    T::parse_from(std::env::args_os().skip(1))
 }
 
 fn audit_backup() -> ExitCode {
-    let args = backup_audit::Args::parse_from(std::env::args_os().skip(1));
+    let args = subcommand_args();
     log::start();
     match backup_audit::run(&args) {
         Ok(()) => ExitCode::SUCCESS,
@@ -92,9 +88,8 @@ fn audit_backup() -> ExitCode {
 }
 
 /// Writes an error as plain text, since `rowctl` passes it on.
-fn read_survivor() -> ExitCode {
-    let args = survivor::Args::parse_from(std::env::args_os().skip(1));
-    let Err(error) = survivor::run(&args) else { return ExitCode::SUCCESS };
+fn exit_code(result: anyhow::Result<()>) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
     writeln!(std::io::stderr(), "{error:#}").ok();
     ExitCode::FAILURE
 }

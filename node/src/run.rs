@@ -428,6 +428,7 @@ impl Core {
             bootstrap: config.bootstrap,
             data: config.data.as_path().into(),
             restoring: Arc::default(),
+            staging: Arc::default(),
             store: Arc::clone(&store),
             checkpointing: Arc::default(),
         })

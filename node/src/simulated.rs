@@ -22,6 +22,7 @@ use rowlock_raft_store::fault::Fault;
 use rowlock_raft_store::log_writer::Rounds;
 use rowlock_raft_store::reserve::{Level, Usage};
 use rowlock_raft_store::runtime::on_this_machine;
+use rowlock_raft_store::snapshot::Restore;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::{Incarnation, StoredMembership};
@@ -480,7 +481,8 @@ impl Node {
             receiver.push(chunk)?;
         }
         let now_ms = self.clock.wall_us() / 1_000;
-        let (vote, snapshot) = receiver.finish_as_bootstrap(members, moment_ms, now_ms)?;
+        let restore = Restore { moment_ms, now_ms, is_lossless: false };
+        let (vote, snapshot) = receiver.finish_as_bootstrap(members, restore)?;
         group.raft().install_full_snapshot(vote, snapshot).await?;
         Ok(())
     }

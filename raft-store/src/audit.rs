@@ -15,6 +15,9 @@
 //! A restore keeps a copy of each head, since the changes before it are in no feed of the new cluster. The copies are
 //! chain rows under slot numbers that no event has. Programs of cluster version 1 carry such rows along without reading
 //! them, so a restore can write them under any version.
+//!
+//! After a division, an event's earlier changes are in the feeds of other shards than its own. So every new shard gets
+//! a row for each old shard and each restore so far, and an event's slot selects among them.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -23,6 +26,7 @@ use std::sync::Arc;
 
 use rowlock_core::codec::ChainRecord;
 use rowlock_core::codec::record_key::EventNo;
+use rowlock_core::division::{self, Shards, shard_of};
 use rowlock_core::{RecordKey, codec};
 use rowlock_proto::backup::restores;
 use rowlock_proto::ids::EventId;
@@ -45,7 +49,11 @@ const AT_RESTORE: u16 = 0x8000;
 /// Slot of the rows that list the restores. Row n has the last revision of the backup that the nth restore began with.
 const RESTORES: u16 = u16::MAX;
 
-const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS < RESTORES);
+/// Added to the number of an old shard in the key of its part in a restore: see [`OldShard`].
+const OLD_SHARDS: u16 = 0xc000;
+
+const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS <= OLD_SHARDS);
+const _: () = assert!(OLD_SHARDS + SLOTS < RESTORES);
 
 /// Head of an event's audit chain, as of a revision of its shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,10 +68,41 @@ pub struct Head {
 /// The restores of a shard, and an event's chain at the last one.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Restores {
-    /// The last revision of each backup that was restored, oldest first.
+    /// The last revision of each backup that was restored, oldest first. For a division it is the greatest of all shards.
     pub backup_revisions: Vec<u64>,
+    /// The shard that had the event's slot before each restore, and that shard's last revision.
+    pub origins: Vec<(ShardId, u64)>,
     /// Empty if the event was created since.
     pub chain: ChainRecord,
+}
+
+/// A shard before a restore.
+#[derive(Clone, Copy, Debug)]
+struct OldShard {
+    /// Number of shards in its cluster.
+    shards: u32,
+    last_revision: u64,
+    /// Revision after which the restore skipped.
+    backup_revision: u64,
+}
+
+impl OldShard {
+    /// Returns `None` for the empty chain, which stands for an absent row.
+    fn of(row: ChainRecord) -> Option<Self> {
+        let shards = u32::try_from(row.changes).ok().filter(|shards| *shards > 0)?;
+        let backup_revision = u64::from_be_bytes(*row.head.first_chunk()?);
+        Some(Self { shards, last_revision: row.revision, backup_revision })
+    }
+
+    fn encode(self) -> Vec<u8> {
+        let mut head = [0; 32];
+        head[..8].copy_from_slice(&self.backup_revision.to_be_bytes());
+        ChainRecord { head, changes: self.shards.into(), revision: self.last_revision }.encode()
+    }
+
+    fn key(shard: ShardId, restore: u32) -> EventNo {
+        (OLD_SHARDS + u16::try_from(shard.0).expect("there are no more shards than slots"), restore)
+    }
 }
 
 /// Returns the head after one more change, given that change's hash.
@@ -107,13 +146,66 @@ pub(crate) fn read_restores(
     (slot, no): EventNo,
     revision: u64,
 ) -> Result<Restores, Fault> {
-    let mut backup_revisions = Vec::new();
+    let read = |no| read_head(disk, group, generation, no);
+    let mut restores = Restores { chain: read((slot + AT_RESTORE, no))?, ..Restores::default() };
     for number in 1..=restore_number(revision) {
-        let row = read_head(disk, group, generation, (RESTORES, number))?;
-        backup_revisions.extend((row.changes > 0).then_some(row.revision));
+        let old = |shard| read(OldShard::key(shard, number)).map(OldShard::of);
+        if let Some(first) = old(ShardId(0))? {
+            let shard = shard_of(slot, first.shards);
+            if let Some(old) = old(shard)? {
+                restores.backup_revisions.push(old.backup_revision);
+                restores.origins.push((shard, old.last_revision));
+            }
+        } else if let ChainRecord { changes: 1.., revision, .. } = read((RESTORES, number))? {
+            restores.backup_revisions.push(revision);
+            restores.origins.push((group, revision));
+        }
     }
-    let chain = read_head(disk, group, generation, (slot + AT_RESTORE, no))?;
-    Ok(Restores { backup_revisions, chain })
+    Ok(restores)
+}
+
+/// For the key of an event's head, returns the event's slot, and the key of the copy that a restore keeps.
+pub(crate) const fn copy_at_restore(key: RecordKey) -> Option<(u16, RecordKey)> {
+    match key {
+        RecordKey::Chain((slot, no)) if slot < SLOTS => {
+            Some((slot, RecordKey::Chain((slot + AT_RESTORE, no))))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the rows that tell every new shard of a division about this restore and all earlier ones. `ends` has the last
+/// revision of each old shard.
+pub(crate) fn division_rows<S: Shards>(
+    old: &mut S,
+    ends: &[u64],
+) -> Result<Vec<(RecordKey, Vec<u8>)>, S::Error> {
+    let shards = u32::try_from(ends.len()).unwrap_or(u32::MAX);
+    let backup_revision = ends.iter().copied().max().unwrap_or(0);
+    let mut read = |shard, no| -> Result<ChainRecord, S::Error> {
+        let key = RecordKey::Chain(no);
+        let row = old.get_old(shard, key)?.map(|bytes| ChainRecord::decode(&bytes)).transpose();
+        Ok(row
+            .map_err(|source| division::Error::Record { shard, key, source })?
+            .unwrap_or_default())
+    };
+    let (mut rows, earlier) = (Vec::new(), restore_number(backup_revision));
+    for number in 1..=earlier {
+        // Shards are never merged, so no earlier cluster had more of them.
+        for shard in (0..shards).map(ShardId) {
+            let key = OldShard::key(shard, number);
+            // A restore since the last division has a row in each shard's own list.
+            let ChainRecord { changes, revision, .. } = read(shard, (RESTORES, number))?;
+            let own = OldShard { shards, last_revision: revision, backup_revision: revision };
+            let found = OldShard::of(read(shard, key)?).or((changes > 0).then_some(own));
+            rows.extend(found.map(|it| (RecordKey::Chain(key), it.encode())));
+        }
+    }
+    for (shard, &last_revision) in (0..).map(ShardId).zip(ends) {
+        let key = RecordKey::Chain(OldShard::key(shard, earlier.saturating_add(1)));
+        rows.push((key, OldShard { shards, last_revision, backup_revision }.encode()));
+    }
+    Ok(rows)
 }
 
 /// Adds the rows to the batch that record the restore of a backup whose last revision is `revision`.
@@ -129,8 +221,8 @@ pub(crate) fn record_restore(
     let heads = KeyRange { from: row((0, 0)), to: row((AT_RESTORE, 0)) };
     disk.scan(Space::State, &heads, &mut |key, head| {
         let key = key.strip_prefix(&prefix[..]).and_then(RecordKey::from_bytes);
-        if let Some(RecordKey::Chain((slot, no))) = key {
-            batch.put(Space::State, &row((slot + AT_RESTORE, no)), head);
+        if let Some((_, RecordKey::Chain(copy))) = key.and_then(copy_at_restore) {
+            batch.put(Space::State, &row(copy), head);
         }
         ControlFlow::Continue(())
     })?;

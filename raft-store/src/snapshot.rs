@@ -18,6 +18,7 @@
 //!   leaves the old state, a crash after it the new one, and orphaned rows are deleted at the next opening.
 
 mod backup;
+mod division;
 mod install;
 mod receive;
 
@@ -26,8 +27,9 @@ use std::sync::{Arc, Weak};
 use std::{fmt, io};
 
 pub(crate) use backup::save;
-pub use backup::{BackupPoint, is_uninitialized};
+pub use backup::{BackupPoint, Restore, is_uninitialized};
 use bytes::Bytes;
+pub use division::{Divider, Round, Sink};
 pub(crate) use install::install;
 use openraft::RaftSnapshotBuilder;
 pub use receive::{Received, SnapshotReceiver};
@@ -74,6 +76,10 @@ pub enum Error {
     Row(#[source] codec::Error),
     #[error(transparent)]
     TooNew(#[from] rowlock_proto::version::TooNew),
+    #[error(transparent)]
+    Division(#[from] rowlock_core::division::Error),
+    #[error("write a chunk")]
+    Sink(#[source] io::Error),
     #[error("the shard has never begun")]
     Uninitialized,
     #[error("invalid members for a restored group: {0}")]

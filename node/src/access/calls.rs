@@ -43,6 +43,8 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::SaveSurvivorRequest>("Backup/SaveSurvivor", &[Operator]),
     audited::<v1::ClaimRestoreRequest>("Backup/ClaimRestore", &[Operator]),
     audited::<v1::RestorePart>("Backup/Restore", &[Operator]),
+    audited::<v1::StagePart>("Backup/Stage", &[Operator]),
+    audited::<v1::BeginRequest>("Backup/Begin", &[Operator]),
     audited::<v1::BackupFinished>("Backup/Finished", &[Operator]),
     audited::<v1::FollowLogRequest>("LogArchive/Follow", &[Operator]),
     // An archiver reports every few seconds.

@@ -4,11 +4,13 @@
 //! - A backup must not hold up sales: chunks are read from a view of the engine when they are asked for, beside the
 //!   thread that serves.
 //! - The shard is there already: nothing that has ever had an entry, or a vote, is begun again.
-//! - Two begin it: only the node that is first in the shard does, one shard at a time.
+//! - Two begin it: only the node that is first in the shard does, one shard at a time. `staging.rs` has the other way.
 //! - The shards come from different backups: the node is bound to one (`restored_from.rs`), and refuses any other.
 //! - This node lost its disk, and the shard lives on elsewhere: those who have it refuse this node, so it never meets
 //!   them.
 //! - The stream breaks off: what came is deleted, and the shard has still never been.
+
+mod staging;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,14 +19,17 @@ use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
+use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::v1::backup_server::Backup;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, v1};
-use rowlock_raft_store::snapshot::{self, BackupPoint, SnapshotReader, SnapshotReceiver};
+use rowlock_raft_store::snapshot::{self, BackupPoint, Restore, SnapshotReader, SnapshotReceiver};
 use rowlock_raft_store::store::Store;
 use rowlock_raft_store::types::{Incarnation, ReplicaLocation};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, Streaming};
 
+use self::staging::Staging;
 use super::cluster::blocking;
 use crate::clock::Clock;
 use crate::group::{Group, Groups};
@@ -57,6 +62,7 @@ pub(crate) struct Service {
     pub(crate) data: Arc<Path>,
     /// Locked while a shard is created from a backup.
     pub(crate) restoring: Arc<Mutex<()>>,
+    pub(crate) staging: Arc<Staging>,
     pub(crate) store: Arc<Store>,
     /// Locked while a checkpoint of the store exists.
     pub(crate) checkpointing: Arc<Mutex<()>>,
@@ -141,12 +147,8 @@ impl Backup for Service {
             Status::failed_precondition("another shard is being restored at this node")
         })?;
         self.check_unbegun(&group)?;
-        let claimed = self.claim(head.backup.clone()).await?;
-        if claimed.as_ref().map(|it| &it.id) != head.backup.as_ref().map(|it| &it.id) {
-            return Err(Status::failed_precondition(
-                "this cluster is being restored from another backup, or by a later version of rowctl",
-            ));
-        }
+        self.check_first(&group)?;
+        self.check_claim(head.backup.as_ref()).await?;
         let members = self.members(&group).await?;
         let mut receiver = group.state().receive_snapshot();
         while let Some(part) = next(&mut parts).await? {
@@ -158,19 +160,28 @@ impl Backup for Service {
         }
         // Checked again, since receiving the state took a while.
         self.check_unbegun(&group)?;
-        let map = Arc::clone(&self.map.borrow());
-        let others = map.others(self.here).map(|(node, _)| node).collect();
-        let required =
-            version::require_of(&self.versions, &self.transports, others, receiver.version());
-        required.await.map_err(|error| Status::failed_precondition(error.to_string()))?;
+        self.require_version(receiver.version()).await?;
         let (moment_ms, now_ms) = (head.moment_unix_ms, self.clock.wall_us() / 1_000);
-        let beginning =
-            blocking(move || receiver.finish_as_bootstrap(members, moment_ms, now_ms)).await?;
-        let (vote, snapshot) = beginning.map_err(|error| damaged(&error))?;
-        let installed = group.raft().install_full_snapshot(vote, snapshot).await;
-        installed.map_err(|error| Status::internal(error.to_string()))?;
-        let revision = group.state().progress().revision;
-        tracing::info!(shard = head.shard, revision, "begun with the state of a backup");
+        let restore = Restore { moment_ms, now_ms, is_lossless: false };
+        let revision = install(&group, receiver, members, restore).await?;
+        Ok(Response::new(v1::RestoreReply { revision }))
+    }
+
+    async fn stage(
+        &self,
+        request: Request<Streaming<v1::StagePart>>,
+    ) -> Result<Response<v1::StageReply>, Status> {
+        self.stage_round(request.into_inner()).await?;
+        Ok(Response::new(v1::StageReply {}))
+    }
+
+    async fn begin(
+        &self,
+        request: Request<v1::BeginRequest>,
+    ) -> Result<Response<v1::RestoreReply>, Status> {
+        // A task of its own keeps the shard locked to the end, even if the caller goes away.
+        let begun = tokio::spawn(self.clone().begin_staged(request.into_inner())).await;
+        let revision = begun.map_err(|error| Status::internal(error.to_string()))??;
         Ok(Response::new(v1::RestoreReply { revision }))
     }
 
@@ -193,19 +204,10 @@ impl Service {
 
     fn check_unbegun(&self, group: &Group) -> Result<(), Status> {
         let shard = group.shard();
-        let (epoch, first) = {
-            let map = self.map.borrow();
-            (map.record.epoch, map.preferred_leader(shard))
-        };
-        if epoch > 0 {
+        if self.map.borrow().record.epoch > 0 {
             return Err(Status::failed_precondition(
                 "nodes were added or removed already: restore a backup before the new cluster is changed",
             ));
-        }
-        if first != Some(self.here) {
-            return Err(Status::failed_precondition(format!(
-                "another node is the first of shard {shard}, and begins it"
-            )));
         }
         let is_uninitialized = {
             let watch = group.raft().metrics();
@@ -216,6 +218,35 @@ impl Service {
             return Err(Status::failed_precondition(format!("shard {shard} has begun already")));
         }
         self.check_not_bootstrapping()
+    }
+
+    fn check_first(&self, group: &Group) -> Result<(), Status> {
+        let shard = group.shard();
+        if self.map.borrow().preferred_leader(shard) != Some(self.here) {
+            return Err(Status::failed_precondition(format!(
+                "another node is the first of shard {shard}, and begins it"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Binds this node to `backup`, and refuses if it is bound to another.
+    async fn check_claim(&self, backup: Option<&v1::BackupOrigin>) -> Result<(), Status> {
+        let claimed = self.claim(backup.cloned()).await?;
+        if claimed.as_ref().map(|it| &it.id) != backup.map(|it| &it.id) {
+            return Err(Status::failed_precondition(
+                "this cluster is being restored from another backup, or by a later version of rowctl",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Refuses a cluster version that any node does not support.
+    async fn require_version(&self, version: ClusterVersion) -> Result<(), Status> {
+        let map = Arc::clone(&self.map.borrow());
+        let others = map.others(self.here).map(|(node, _)| node).collect();
+        let required = version::require_of(&self.versions, &self.transports, others, version);
+        required.await.map_err(|error| Status::failed_precondition(error.to_string()))
     }
 
     fn check_not_bootstrapping(&self) -> Result<(), Status> {
@@ -256,6 +287,28 @@ impl Service {
     }
 }
 
+/// Begins a replica with the rows that it has received, and returns its revision.
+async fn install(
+    group: &Group,
+    receiver: SnapshotReceiver,
+    members: BTreeMap<u64, ReplicaLocation>,
+    restore: Restore,
+) -> Result<u64, Status> {
+    let beginning = blocking(move || receiver.finish_as_bootstrap(members, restore)).await?;
+    let (vote, snapshot) = beginning.map_err(|error| damaged(&error))?;
+    let installed = group.raft().install_full_snapshot(vote, snapshot).await;
+    installed.map_err(|error| Status::internal(error.to_string()))?;
+    let revision = group.state().progress().revision;
+    // Raft ignores the state if this replica has voted meanwhile.
+    if revision < REVISIONS_SKIPPED {
+        return Err(Status::aborted(
+            "another replica began first, and sends its state to this one",
+        ));
+    }
+    tracing::info!(shard = group.shard().0, revision, "begun with the state of a backup");
+    Ok(revision)
+}
+
 pub(crate) fn saved_moment(point: BackupPoint) -> v1::SavedMoment {
     let BackupPoint { term, index, revision, clock_ms } = point;
     v1::SavedMoment { term, index, revision, clock_ms }
@@ -282,7 +335,7 @@ fn parts(first: v1::SavedPart, reader: SnapshotReader, source: impl Send + 'stat
     stream::once(async move { Ok(first) }).chain(rest).boxed()
 }
 
-async fn next(parts: &mut Streaming<v1::RestorePart>) -> Result<Option<v1::RestorePart>, Status> {
+async fn next<T>(parts: &mut Streaming<T>) -> Result<Option<T>, Status> {
     let next = tokio::time::timeout(CHUNK_WAIT_MAX, parts.message()).await;
     next.map_err(|_| Status::deadline_exceeded("no chunk for too long"))?
 }

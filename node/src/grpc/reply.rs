@@ -160,6 +160,8 @@ fn found_reply(found: Found) -> v1::QueryReply {
             restored_head: restores.chain.head.into_wire(),
             restored_changes: restores.chain.changes,
             backup_revisions: restores.backup_revisions,
+            origin_shards: restores.origins.iter().map(|(shard, _)| shard.0).collect(),
+            origin_revisions: restores.origins.iter().map(|(_, revision)| *revision).collect(),
         }),
         Found::Blocked(all) => Kind::Blocked(blocked(&all)),
         Found::Revenue(sums) => Kind::EventMoney(revenue(&sums)),

@@ -9,6 +9,7 @@
 //!
 //! ```text
 //! state              `State`: dispatch, sweeps over events, queries, records, eviction, invariants, injected bugs
+//! division           the records of a cluster, divided among more shards
 //! codec              the stored bytes
 //! payments           the payment fence (P6), refunds, exchanges, chargebacks
 //! tickets            transfer and admission (P7)
@@ -16,7 +17,7 @@
 //! events             `Event` with all its data, and `Context`, through which rules change it; expiry (P5)
 //! seats              who owns which seat, and the states of a booking (P1, P2)
 //! directory, feed, cluster       users and organisations; consumers; the cluster's record. They know no event
-//! outbox, request, clock, cached, small_map, dirty, table, record_key, fault_injection
+//! outbox, request, restores, clock, cached, small_map, dirty, table, record_key, fault_injection
 //! ```
 //!
 //! `state` looks up a command's event once, and passes it to the rule in a `Context`. Why a seat can't be sold twice
@@ -39,6 +40,7 @@ mod cluster;
 pub mod codec;
 pub mod directory;
 mod dirty;
+pub mod division;
 pub mod events;
 pub mod fault_injection;
 pub mod feed;
@@ -46,6 +48,7 @@ mod outbox;
 pub mod payments;
 pub mod record_key;
 mod request;
+mod restores;
 pub mod sales;
 pub mod seats;
 mod small_map;
@@ -64,6 +67,7 @@ pub use self::events::retention::{ARCHIVE_AFTER_MS, KEPT_MS, Retention};
 pub use self::events::revenue::Revenue;
 pub use self::payments::cancellation::RefundLine;
 pub use self::record_key::RecordKey;
+pub use self::restores::LosslessRestores;
 pub use self::seats::blocked::Blocked;
 pub use self::seats::booking::{Booking, Extras, Payment, Place, Places};
 pub use self::small_map::SmallMap;

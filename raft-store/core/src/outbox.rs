@@ -10,6 +10,7 @@ use crate::clock::Clock;
 use crate::dirty::{Blocks, Dirty, Marks};
 use crate::fault_injection::hooks;
 use crate::record_key::{EventNo, RecordKey};
+use crate::restores::LosslessRestores;
 
 /// The state and output of the command that is being applied. It is a separate struct, so that a rule can record a
 /// change while it mutably borrows another part of the state.
@@ -19,6 +20,8 @@ pub(crate) struct Outbox {
     /// The cluster version in force. It never goes back.
     pub version: ClusterVersion,
     pub revision: u64,
+    /// Only a restore writes this record.
+    pub lossless: LosslessRestores,
     /// Log index of the entry that is being applied.
     pub index: u64,
     pub principal: UserId,
@@ -51,6 +54,7 @@ impl Default for Outbox {
             clock: Clock::default(),
             version: ClusterVersion::V1,
             revision: 0,
+            lossless: LosslessRestores::default(),
             index: 0,
             principal: SYSTEM,
             command: CommandCode::default(),

@@ -48,6 +48,7 @@
 //! 57 slot:u16 no:u32                    its attributes; absent: none
 //! 58 slot:u16 no:u32 block:u32          attributes of some of 64 bookings; absent: none has any
 //! 59 kind:u8 id:16                      attributes of a venue (0), an organisation (1) or a name (2); absent: none
+//! 70                                    the latest restores that lost nothing; absent: none
 //! ```
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
@@ -116,6 +117,7 @@ pub enum RecordKey {
     BookingAttributes(EventNo, u32),
     /// Kind and ID of a holder that belongs to no event.
     Attributes(u8, u128),
+    LosslessRestores,
 }
 
 // Tags of the records that belong to a user. In each key the user's ID follows the tag.
@@ -156,6 +158,7 @@ impl RecordKey {
             | Self::Consumers
             | Self::Cluster
             | Self::Version
+            | Self::LosslessRestores
             | Self::Organisation(_)
             | Self::Memberships(_)
             | Self::ReceiptNumber(..)
@@ -207,6 +210,7 @@ impl RecordKey {
             Self::Consumers => out.push(22),
             Self::Cluster => out.push(34),
             Self::Version => out.push(35),
+            Self::LosslessRestores => out.push(70),
             Self::Chain(no) => event(&mut out, 23, no),
             Self::Retention(no) => event(&mut out, 25, no),
             Self::Requests(no) => event(&mut out, 28, no),
@@ -359,6 +363,7 @@ impl RecordKey {
             22 if rest.is_empty() => Self::Consumers,
             34 if rest.is_empty() => Self::Cluster,
             35 if rest.is_empty() => Self::Version,
+            70 if rest.is_empty() => Self::LosslessRestores,
             1 => {
                 let (map, part) = rest.split_first_chunk::<32>()?;
                 Self::MapPart(SeatMapHash(*map), u32::from_be_bytes(part.try_into().ok()?))

@@ -2,7 +2,7 @@
 //!
 //! One replica of a new group gets the saved state, as if its members had agreed on a log up to the backup's index and
 //! purged it. The other replicas know no members, so they can't be elected, and get the state from that replica in a
-//! snapshot, as after any absence.
+//! snapshot, as after any absence. The rows of a division (`division.rs`) go to all replicas instead.
 //!
 //! Invariants:
 //! - A saved state comes from one view, so it reflects one log index.
@@ -10,14 +10,19 @@
 //! - Revisions continue far above the backup's: see [`REVISIONS_SKIPPED`]. The old feed is missing, so consumers read
 //!   the whole state again.
 //! - A restore cancels no event by itself: see [`extend_grace_periods`].
+//! - A restore that lost nothing leaves payments, cancellations and receipt numbers alone, and consumers that had read
+//!   everything go on with the first new change.
+//! - Given the same rows and the same [`Restore`], all replicas begin with the same state.
 //! - A restore writes only records that programs of the backup's cluster version can read.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use rowlock_core::RecordKey;
-use rowlock_core::codec::{ConsumersRecord, GracePeriodRecord, ShardRecord, VersionRecord};
+use rowlock_core::codec::{
+    ConsumersRecord, GracePeriodRecord, LosslessRestoresRecord, ShardRecord, VersionRecord,
+};
 use rowlock_core::feed::consumers::{Consumer, Consumers};
+use rowlock_core::{LosslessRestores, RecordKey};
 use rowlock_proto::backup::{RESTORE_CONSUMER, REVISIONS_SKIPPED};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::lifecycle::CANCELLATION_GRACE_MS_MAX;
@@ -53,6 +58,16 @@ pub struct BackupPoint {
     pub clock_ms: u64,
 }
 
+/// The circumstances of a restore.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Restore {
+    /// The state has everything that was acknowledged before this time; 0 stands for the state's own clock.
+    pub moment_ms: u64,
+    pub now_ms: u64,
+    /// The old cluster has stopped for good, and the state has all its changes.
+    pub is_lossless: bool,
+}
+
 fn row_key(group: &Group, generation: Generation, key: RecordKey) -> Vec<u8> {
     [&state_prefix(group.id, generation)[..], &key.to_bytes()[..]].concat()
 }
@@ -79,19 +94,23 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
 
 impl SnapshotReceiver {
     /// Turns a saved state into the first snapshot of a group of `members`. Also returns the vote to install it under.
-    /// The state has everything that was acknowledged before `moment_ms`; 0 stands for the state's own clock.
-    /// `now_ms` is the time of the restore.
     pub fn finish_as_bootstrap(
         self,
         members: BTreeMap<u64, ReplicaLocation>,
-        moment_ms: u64,
-        now_ms: u64,
+        restore: Restore,
     ) -> Result<(Vote, Snapshot), Error> {
+        let (is_divided, version) = (self.is_divided, self.version());
         let (saved, SnapshotData::Received(mut received)) = self.finish()? else {
             return Err(Error::NotBuilt);
         };
         let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
-        adapt_to_new_cluster(&mut received, moment_ms, now_ms)?;
+        let mut batch = Batch::default();
+        // A division's rounds have these rows already, so that its replicas begin without a scan.
+        if !is_divided {
+            let Received { group, generation, revision, .. } = &received;
+            audit::record_restore(&group.disk, group.id, *generation, *revision, &mut batch)?;
+        }
+        adapt_to_new_cluster(&mut received, version, restore, batch)?;
         first_snapshot(received, index, members)
     }
 
@@ -132,7 +151,12 @@ fn first_snapshot(
 }
 
 /// Changes the values that must differ between the two clusters.
-fn adapt_to_new_cluster(received: &mut Received, moment_ms: u64, now_ms: u64) -> Result<(), Error> {
+fn adapt_to_new_cluster(
+    received: &mut Received,
+    version: ClusterVersion,
+    restore: Restore,
+    mut batch: Batch,
+) -> Result<(), Error> {
     let row = row_key(&received.group, received.generation, RecordKey::Shard);
     let mut record = match received.group.disk.get(Space::State, &row)? {
         Some(record) => ShardRecord::decode(&record)?,
@@ -142,14 +166,32 @@ fn adapt_to_new_cluster(received: &mut Received, moment_ms: u64, now_ms: u64) ->
     if record.revision != received.revision {
         return Err(Error::Chunk("has a revision that differs from the head's"));
     }
-    let (group, mut batch) = (&received.group, Batch::default());
-    audit::record_restore(&group.disk, group.id, received.generation, record.revision, &mut batch)?;
-    record.revision = record.revision.saturating_add(REVISIONS_SKIPPED);
+    let ended = record.revision;
+    record.revision = ended.saturating_add(REVISIONS_SKIPPED);
     received.revision = record.revision;
     batch.put(Space::State, &row, &record.encode());
-    let moment_ms = if moment_ms == 0 { record.clock_ms } else { moment_ms };
-    register_reconciliation(received, &record, moment_ms, &mut batch)?;
-    extend_grace_periods(received, now_ms, &mut batch)?;
+    let row = row_key(&received.group, received.generation, RecordKey::Consumers);
+    let mut consumers = match received.group.disk.get(Space::State, &row)? {
+        Some(record) => ConsumersRecord::decode(&record)?,
+        None => Consumers::default(),
+    };
+    if restore.is_lossless {
+        let up_to_date = consumers.by_name.values_mut().filter(|it| it.position == ended);
+        up_to_date.for_each(|consumer| consumer.position = record.revision);
+        if version >= ClusterVersion::V2 {
+            record_lossless(received, ended, &mut batch)?;
+        }
+    } else {
+        // This consumer tells API servers to compare the payments since the moment with the provider's.
+        let moment_ms = if restore.moment_ms == 0 { record.clock_ms } else { restore.moment_ms };
+        let consumer =
+            Consumer { position: record.revision, moved_ms: record.clock_ms, lease: None };
+        consumers.by_name.insert(format!("{RESTORE_CONSUMER}{moment_ms}"), consumer);
+        extend_grace_periods(received, restore.now_ms, &mut batch)?;
+    }
+    if consumers != Consumers::default() {
+        batch.put(Space::State, &row, &ConsumersRecord::encode(&consumers));
+    }
     // The new cluster has nodes of its own.
     batch.delete(Space::State, &row_key(&received.group, received.generation, RecordKey::Cluster));
     Ok(received.group.disk.write("write a snapshot's rows", &batch)?)
@@ -174,20 +216,13 @@ fn extend_grace_periods(received: &Received, now_ms: u64, batch: &mut Batch) -> 
     Ok(())
 }
 
-/// Registers the consumer that tells API servers to compare the payments since `moment_ms` with the provider's.
-fn register_reconciliation(
-    received: &Received,
-    shard: &ShardRecord,
-    moment_ms: u64,
-    batch: &mut Batch,
-) -> Result<(), Error> {
-    let row = row_key(&received.group, received.generation, RecordKey::Consumers);
-    let mut consumers = match received.group.disk.get(Space::State, &row)? {
-        Some(record) => ConsumersRecord::decode(&record)?,
-        None => Consumers::default(),
+/// Records that the restore of a shard that ended at `revision` lost nothing, so that receipt numbers go on.
+fn record_lossless(received: &Received, revision: u64, batch: &mut Batch) -> Result<(), Error> {
+    let row = row_key(&received.group, received.generation, RecordKey::LosslessRestores);
+    let run = match received.group.disk.get(Space::State, &row)? {
+        Some(record) => LosslessRestoresRecord::decode(&record)?,
+        None => LosslessRestores::default(),
     };
-    let consumer = Consumer { position: shard.revision, moved_ms: shard.clock_ms, lease: None };
-    consumers.by_name.insert(format!("{RESTORE_CONSUMER}{moment_ms}"), consumer);
-    batch.put(Space::State, &row, &ConsumersRecord::encode(&consumers));
+    batch.put(Space::State, &row, &LosslessRestoresRecord::encode(run.extended(revision)));
     Ok(())
 }

@@ -24,6 +24,8 @@ pub struct SnapshotReceiver {
     count: u64,
     crc: crc32fast::Hasher,
     ended: bool,
+    /// The rows come in the rounds of a division.
+    pub(super) is_divided: bool,
 }
 
 /// Rows under a generation that is not current. They are deleted if dropped before they are installed.
@@ -72,12 +74,19 @@ impl SnapshotReceiver {
             count: 0,
             crc: crc32fast::Hasher::new(),
             ended: false,
+            is_divided: false,
         }
     }
 
     /// Returns the cluster version of the state, which is certain once the last chunk is here.
     pub const fn version(&self) -> ClusterVersion {
         self.version
+    }
+
+    /// Prepares for the chunks of a division's next round, which amend the rows so far.
+    pub fn start_round(&mut self) {
+        (self.head, self.count, self.crc) = (None, 0, crc32fast::Hasher::new());
+        (self.ended, self.is_divided) = (false, true);
     }
 
     /// Takes the next chunk. Returns true if it was the last.
@@ -113,12 +122,15 @@ impl SnapshotReceiver {
             let (key, rest) = rest.split_at_checked(len(key_len)?).ok_or_else(too_long)?;
             let (value, rest) = rest.split_at_checked(len(value_len)?).ok_or_else(too_long)?;
             body = rest;
-            if *key == *version_key {
+            let is_deleted = self.is_divided && value.is_empty();
+            if *key == *version_key && !is_deleted {
                 self.version = VersionRecord::decode(value)?.check(self.rows.group.version_max)?;
             }
             row.truncate(prefix.len());
             row.extend_from_slice(key);
-            if !is_injected(Bug::SnapshotRowLost) || !body.is_empty() {
+            if is_deleted {
+                batch.delete(Space::State, &row);
+            } else if !is_injected(Bug::SnapshotRowLost) || !body.is_empty() {
                 batch.put(Space::State, &row, value);
             }
             self.rows.index.add(key, value, &mut batch).map_err(Error::Row)?;

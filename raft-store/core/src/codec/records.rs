@@ -24,6 +24,7 @@ use crate::events::retention::Retention;
 use crate::events::waiting_room::{Pass, WaitingRoom};
 use crate::events::waitlist::{Waiter, Waitlist};
 use crate::feed::consumers::Consumers;
+use crate::restores::LosslessRestores;
 
 /// Defines records that are one value: the type that is encoded, the type that is decoded, and the bytes to allocate.
 macro_rules! records {
@@ -67,6 +68,7 @@ records! {
     MembershipsRecord: &BTreeMap<OrganisationId, u64> => BTreeMap<OrganisationId, u64>, 64;
     /// Idempotency key of the request that created a venue or an event, or last transferred a ticket.
     RequestKeyRecord: RequestKey => RequestKey, 24;
+    LosslessRestoresRecord: LosslessRestores => LosslessRestores, 8;
     TillRecord: &Till => Till, 32;
     /// A counter of a seller's daily budgets.
     BudgetRecord: &Counter => Counter, 64;

@@ -14,6 +14,7 @@ use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::failpoint::{self, Point};
 use rowlock_raft_store::feed;
 use rowlock_raft_store::keys::{KeyRange, Space};
+use rowlock_raft_store::snapshot::Restore;
 use rowlock_raft_store::types::{Entry, ReplicaLocation, SnapshotMeta};
 use rowlock_types::{Batch, CommandKind};
 use tempfile::TempDir;
@@ -281,7 +282,8 @@ fn a_saved_state_begins_another_group() {
         let places = (1..=5)
             .map(|id| (id, ReplicaLocation { node: id, ..ReplicaLocation::default() }))
             .collect();
-        let (vote, snapshot) = receiver.finish_as_bootstrap(places, 77, 99).unwrap();
+        let restore = Restore { moment_ms: 77, now_ms: 99, is_lossless: false };
+        let (vote, snapshot) = receiver.finish_as_bootstrap(places, restore).unwrap();
         let last = snapshot.meta.last_log_id.unwrap();
         assert_eq!((last.index, last.leader_id), (moment.index, vote.leader_id));
         new.machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();

@@ -59,11 +59,12 @@ impl Series {
         self.receipts.keys().copied()
     }
 
-    /// Returns the series of the next number: the latest one, unless the shard was restored since that one began.
+    /// Returns the series of the next number: the latest one, unless a restore may have lost some of its numbers.
     fn current(&self, outbox: &Outbox) -> u64 {
         let latest = self.last.last_key_value().map_or(0, |(&(series, _), _)| series);
         let restores = restores(outbox.revision);
-        if outbox.version < ClusterVersion::V2 || latest >> RESTORES_SHIFT == restores {
+        let last_lossy = outbox.lossless.last_lossy(outbox.revision);
+        if outbox.version < ClusterVersion::V2 || latest >> RESTORES_SHIFT >= last_lossy {
             return latest;
         }
         // The random bits tell two restores apart even if the backup's clock is ahead of both.

@@ -23,10 +23,11 @@ use crate::codec::{
     AccountRecord, AttributesRecord, BlockOfAddressNotes, BlockOfAttributes, BlockOfBarcodes,
     BlockOfBookings, BlockOfBuyers, BlockOfExtras, BlockOfNotes, BlockOfRefusals, BlockOfRisk,
     BlockOfSeats, BlockOfTerms, BlockedRecord, BudgetRecord, BuyerRulesRecord, ClusterRow,
-    ConsumersRecord, Error, EventRecord, GracePeriodRecord, LifecycleRecord, MapPartRecord,
-    MembershipsRecord, OrganisationRecord, ReceiptNumberRecord, RequestKeyRecord, RequestsRecord,
-    RetentionRecord, RiskLimitsRecord, ShardRecord, ShiftRecord, TermsRecord, TillRecord,
-    UserListRecord, UserRecord, UserRowRecord, VenueRecord, VersionRecord,
+    ConsumersRecord, Error, EventRecord, GracePeriodRecord, LifecycleRecord,
+    LosslessRestoresRecord, MapPartRecord, MembershipsRecord, OrganisationRecord,
+    ReceiptNumberRecord, RequestKeyRecord, RequestsRecord, RetentionRecord, RiskLimitsRecord,
+    ShardRecord, ShiftRecord, TermsRecord, TillRecord, UserListRecord, UserRecord, UserRowRecord,
+    VenueRecord, VersionRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::user_lists::UserList;
@@ -38,6 +39,7 @@ use crate::events::waiting_room::close::waiting_room_keys;
 use crate::events::{buyers, risk};
 use crate::feed::consumers::Consumers;
 use crate::record_key::{BOOKINGS_PER_BLOCK, EventNo, RecordKey, SEATS_PER_BLOCK};
+use crate::restores::LosslessRestores;
 use crate::seats::blocked::Blocked;
 use crate::seats::ownership::StoredSeats;
 
@@ -85,6 +87,10 @@ impl State {
                 ClusterRow::encode(&self.cluster)
             }
             RecordKey::Version => VersionRecord::encode(self.outbox.version)?,
+            RecordKey::LosslessRestores => {
+                let run = self.outbox.lossless;
+                (run != LosslessRestores::default()).then(|| LosslessRestoresRecord::encode(run))?
+            }
             RecordKey::MapPart(map, part) => {
                 let map = self.venues.maps.get(&map)?;
                 MapPartRecord::encode(map.parts, map.data.get(&part)?)
@@ -229,6 +235,9 @@ impl State {
             RecordKey::Consumers => self.consumers = ConsumersRecord::decode(bytes)?,
             RecordKey::Cluster => self.cluster = ClusterRow::decode(bytes)?,
             RecordKey::Version => self.outbox.version = VersionRecord::decode(bytes)?,
+            RecordKey::LosslessRestores => {
+                self.outbox.lossless = LosslessRestoresRecord::decode(bytes)?;
+            }
             RecordKey::MapPart(hash, part) => {
                 let record = MapPartRecord::decode(bytes)?;
                 let map = self.venues.maps.entry(hash).or_default();
@@ -448,7 +457,7 @@ impl State {
         self.events.values().for_each(Event::assert_whole);
         assert!(self.archived.is_empty(), "an event in the archive is read back before");
         let mut keys = BTreeSet::from([RecordKey::Shard, RecordKey::Consumers, RecordKey::Cluster]);
-        keys.insert(RecordKey::Version);
+        keys.extend([RecordKey::Version, RecordKey::LosslessRestores]);
         for (&hash, map) in &self.venues.maps {
             keys.extend(map.data.keys().map(|&part| RecordKey::MapPart(hash, part)));
         }

@@ -1,0 +1,304 @@
+//! Divides the records of a cluster among as many or more shards. A slot belongs to shard `slot % shards`, so a new
+//! shard may get slots from every old one.
+//!
+//! A record's new shard and value depend on no record that can change later. So a division can be brought up to date
+//! with only the records that changed. The code handles these failures:
+//! - Revisions or time would go back for some slot: every new shard gets the greatest revision and clock of all.
+//! - A user's list would ignore its bookings' new shards: each row is rewritten to name the new one.
+//! - A till would be counted twice, or miss later sales: its sums stay in the shard of the same number, and the
+//!   additional shards get it open and empty.
+//! - An event or a venue would lack its seat map: each brings its own along. Shards may have cut one map into different
+//!   parts, so a new shard takes all parts from one. Maps that nothing uses are left behind.
+//! - A consumer that begins with the next change would miss the first ones: it is registered in every shard that gets
+//!   slots from one of its shards.
+//! - The backup's files are mixed up, so that two events could get one number: a record of a foreign slot is refused.
+//! - The shards were saved while the cluster version was being raised: all get the greatest.
+//!
+//! Memberships, list rows and late webhooks keep their old revisions, which are below all new ones. Memory grows with
+//! the number of events and venues, and with nothing else.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_proto::ids::{SeatMapHash, TicketId};
+use rowlock_proto::shard::{SLOTS, ShardId, Slot};
+use rowlock_proto::version::ClusterVersion;
+use rowlock_types::shifts::Till;
+
+use crate::codec::{
+    self, ConsumersRecord, EventRecord, LosslessRestoresRecord, ShardRecord, TillRecord,
+    UserRowRecord, VenueRecord, VersionRecord,
+};
+use crate::feed::consumers::{Consumer, Consumers};
+use crate::record_key::RecordKey;
+use crate::restores::LosslessRestores;
+
+/// Reason why records can't be divided.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{from} shards can't become {to}: the new number must be from {from} to {SLOTS}")]
+    Count { from: u32, to: u32 },
+    #[error("record {key:?} of shard {shard}")]
+    Record { shard: ShardId, key: RecordKey, source: codec::Error },
+    #[error(
+        "shard {shard} has the record {key:?}, which belongs to shard {owner} of {shards}: a shard is missing, or \
+         they are out of order"
+    )]
+    Misplaced { shard: ShardId, key: RecordKey, owner: ShardId, shards: u32 },
+}
+
+/// The records of the old shards, and those of the new ones.
+pub trait Shards {
+    type Error: From<Error>;
+
+    fn get_old(&mut self, shard: ShardId, key: RecordKey) -> Result<Option<Vec<u8>>, Self::Error>;
+    /// Writes a record, or deletes it if `value` is `None`.
+    fn put_new(
+        &mut self,
+        shard: ShardId,
+        key: RecordKey,
+        value: Option<&[u8]>,
+    ) -> Result<(), Self::Error>;
+}
+
+/// A division in progress.
+#[derive(Debug)]
+pub struct Division {
+    from: u32,
+    to: u32,
+    /// IDs of the events and venues so far. The key of a `RequestKey` record does not tell them from tickets.
+    events_and_venues: BTreeSet<u128>,
+    /// Seat maps that the new shards have.
+    maps: BTreeSet<(ShardId, SeatMapHash)>,
+}
+
+/// Where a record goes.
+enum Destination {
+    Slot(u16),
+    Tills,
+    /// The record is left behind, or written by another step.
+    Nowhere,
+}
+
+/// Returns the shard of a slot in a cluster of `shards`.
+pub fn shard_of(slot: u16, shards: u32) -> ShardId {
+    ShardId(u32::from(slot) % shards)
+}
+
+fn read<S: Shards, T>(
+    shards: &mut S,
+    shard: ShardId,
+    key: RecordKey,
+    decode: fn(&[u8]) -> Result<T, codec::Error>,
+) -> Result<Option<T>, S::Error> {
+    let record = shards.get_old(shard, key)?.map(|bytes| decode(&bytes)).transpose();
+    Ok(record.map_err(|source| Error::Record { shard, key, source })?)
+}
+
+impl Division {
+    pub fn new(from: u32, to: u32) -> Result<Self, Error> {
+        if from == 0 || to < from || to > u32::from(SLOTS) {
+            return Err(Error::Count { from, to });
+        }
+        Ok(Self { from, to, events_and_venues: BTreeSet::new(), maps: BTreeSet::new() })
+    }
+
+    /// Writes a record of the old `shard` to the new shards; `None` stands for a record that was deleted. A shard's
+    /// records must come in the order of their keys.
+    pub fn move_record<S: Shards>(
+        &mut self,
+        shards: &mut S,
+        shard: ShardId,
+        key: RecordKey,
+        value: Option<&[u8]>,
+    ) -> Result<(), S::Error> {
+        let slot = match self.destination(key) {
+            Destination::Slot(slot) => slot,
+            Destination::Tills => return self.move_till(shards, shard, key, value),
+            Destination::Nowhere => return Ok(()),
+        };
+        let (owner, to) = (shard_of(slot, self.from), shard_of(slot, self.to));
+        let value = match (value, owner == shard) {
+            (Some(value), true) => value,
+            (Some(_), false) => {
+                return Err(Error::Misplaced { shard, key, owner, shards: self.from }.into());
+            }
+            (None, true) => return shards.put_new(to, key, None),
+            (None, false) => return Ok(()),
+        };
+        let damaged = |source| Error::Record { shard, key, source };
+        if let RecordKey::UserList(_, Some(booking)) = key {
+            let mut row = UserRowRecord::decode(value).map_err(damaged)?;
+            row.source = shard_of(booking.slot().number(), self.to).0;
+            return shards.put_new(to, key, Some(&UserRowRecord::encode(&row)));
+        } else if let RecordKey::Venue(id) = key {
+            self.events_and_venues.insert(id.0);
+            let map = VenueRecord::decode(value).map_err(damaged)?.map;
+            self.copy_map(shards, shard, to, map)?;
+        } else if let RecordKey::Event(_) = key {
+            let record = EventRecord::decode(value).map_err(damaged)?;
+            self.events_and_venues.insert(record.event.0);
+            self.copy_map(shards, shard, to, record.spec.map)?;
+        }
+        shards.put_new(to, key, Some(value))
+    }
+
+    /// A new record needs an arm here. Its slot is the one to which clients send its commands.
+    fn destination(&self, key: RecordKey) -> Destination {
+        let of_id = |id: u128| Slot::of(&id.to_be_bytes());
+        let slot = match key {
+            // `merge_shard_records` writes these.
+            RecordKey::Shard
+            | RecordKey::Consumers
+            | RecordKey::Version
+            | RecordKey::LosslessRestores => return Destination::Nowhere,
+            // The new cluster has nodes of its own.
+            RecordKey::Cluster => return Destination::Nowhere,
+            // A map follows its events and venues.
+            RecordKey::MapPart(..) => return Destination::Nowhere,
+            // These rows describe restores, and belong to the code that keeps the audit chains.
+            RecordKey::Chain((SLOTS.., _)) => return Destination::Nowhere,
+            RecordKey::Till(..) => return Destination::Tills,
+            RecordKey::Event((slot, _))
+            | RecordKey::Seats((slot, _), _)
+            | RecordKey::Bookings((slot, _), _)
+            | RecordKey::Refusals((slot, _), _)
+            | RecordKey::Blocked((slot, _))
+            | RecordKey::Extras((slot, _), _)
+            | RecordKey::Lifecycle((slot, _))
+            | RecordKey::Terms((slot, _))
+            | RecordKey::BookingTerms((slot, _), _)
+            | RecordKey::Doors((slot, _), _)
+            | RecordKey::Money((slot, _), _)
+            | RecordKey::WaitingRoom((slot, _))
+            | RecordKey::WaitingRoomEntries((slot, _), _)
+            | RecordKey::WaitingRoomLeft((slot, _), _)
+            | RecordKey::WaitingRoomPasses((slot, _), _)
+            | RecordKey::Waitlist((slot, _))
+            | RecordKey::Waiters((slot, _), _)
+            | RecordKey::Chain((slot, _))
+            | RecordKey::Retention((slot, _))
+            | RecordKey::Requests((slot, _))
+            | RecordKey::Buyers((slot, _), _)
+            | RecordKey::GracePeriod((slot, _))
+            | RecordKey::Risk((slot, _), _)
+            | RecordKey::AddressNotes((slot, _), _)
+            | RecordKey::Imports((slot, _), _)
+            | RecordKey::EventAttributes((slot, _))
+            | RecordKey::BookingAttributes((slot, _), _) => return Destination::Slot(slot),
+            RecordKey::Venue(venue) => venue.slot(),
+            RecordKey::User(user)
+            | RecordKey::Account(user)
+            | RecordKey::UserList(user, _)
+            | RecordKey::Memberships(user) => user.slot(),
+            RecordKey::Organisation(seller)
+            | RecordKey::ReceiptNumber(seller, ..)
+            | RecordKey::Shift(seller, _)
+            | RecordKey::Budget(_, seller, _) => seller.slot(),
+            RecordKey::Attributes(_, id) => of_id(id),
+            RecordKey::RequestKey(id) if self.events_and_venues.contains(&id) => of_id(id),
+            RecordKey::RequestKey(ticket) => TicketId(ticket).slot(),
+        };
+        Destination::Slot(slot.number())
+    }
+
+    /// A shift opens its till in every old shard, so each of them can open it in a share of the additional ones.
+    fn move_till<S: Shards>(
+        &self,
+        shards: &mut S,
+        shard: ShardId,
+        key: RecordKey,
+        value: Option<&[u8]>,
+    ) -> Result<(), S::Error> {
+        shards.put_new(shard, key, value)?;
+        let empty = value.map(|_| TillRecord::encode(&Till::default()));
+        let mut additional = (shard.0 + self.from..self.to).step_by(self.from as usize);
+        additional.try_for_each(|to| shards.put_new(ShardId(to), key, empty.as_deref()))
+    }
+
+    fn copy_map<S: Shards>(
+        &mut self,
+        shards: &mut S,
+        shard: ShardId,
+        to: ShardId,
+        map: SeatMapHash,
+    ) -> Result<(), S::Error> {
+        if self.maps.insert((to, map)) {
+            for key in (0..).map(|part| RecordKey::MapPart(map, part)) {
+                let Some(part) = shards.get_old(shard, key)? else { break };
+                shards.put_new(to, key, Some(&part))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the records that each shard has one of, and returns the cluster version of the new shards.
+    ///
+    /// A consumer's position is the new shard's revision if it has acknowledged every change of the shard's sources, and
+    /// is lower otherwise. It has no lease.
+    pub fn merge_shard_records<S: Shards>(
+        &self,
+        shards: &mut S,
+    ) -> Result<ClusterVersion, S::Error> {
+        let (mut clock_ms, mut revision, mut leases) = (0, 0, 0);
+        let (mut version, mut lossless) = (ClusterVersion::V1, LosslessRestores::default());
+        let (mut events_created, mut old) = (BTreeMap::new(), BTreeMap::new());
+        for shard in (0..self.from).map(ShardId) {
+            let Some(record) = read(shards, shard, RecordKey::Shard, ShardRecord::decode)? else {
+                continue;
+            };
+            clock_ms = record.clock_ms.max(clock_ms);
+            revision = record.revision.max(revision);
+            events_created.extend(record.events_created);
+            let consumers = read(shards, shard, RecordKey::Consumers, ConsumersRecord::decode)?;
+            let consumers = consumers.unwrap_or_default();
+            leases = consumers.leases.max(leases);
+            old.insert(shard, (record.revision, consumers.by_name));
+        }
+        // A shard to which no command was applied may have a version all the same.
+        for shard in (0..self.from).map(ShardId) {
+            let found = read(shards, shard, RecordKey::Version, VersionRecord::decode)?;
+            version = found.map_or(version, |found| found.max(version));
+            let key = RecordKey::LosslessRestores;
+            let found = read(shards, shard, key, LosslessRestoresRecord::decode)?;
+            lossless = found.unwrap_or_default().max(lossless);
+        }
+        for to in (0..self.to).map(ShardId) {
+            let slots = (0..SLOTS).skip(to.0 as usize).step_by(self.to as usize);
+            let counted = slots.clone().filter_map(|it| Some((it, *events_created.get(&it)?)));
+            let record = ShardRecord { clock_ms, revision, events_created: counted.collect() };
+            shards.put_new(to, RecordKey::Shard, Some(&record.encode()))?;
+            let sources: BTreeSet<ShardId> = slots.map(|slot| shard_of(slot, self.from)).collect();
+            let sources: Vec<_> = sources.iter().filter_map(|shard| old.get(shard)).collect();
+            let consumers = Consumers { by_name: merge_consumers(&sources, &record), leases };
+            let is_stored = consumers != Consumers::default();
+            let consumers = is_stored.then(|| ConsumersRecord::encode(&consumers));
+            shards.put_new(to, RecordKey::Consumers, consumers.as_deref())?;
+            shards.put_new(to, RecordKey::Version, VersionRecord::encode(version).as_deref())?;
+            if lossless != LosslessRestores::default() {
+                let record = LosslessRestoresRecord::encode(lossless);
+                shards.put_new(to, RecordKey::LosslessRestores, Some(&record))?;
+            }
+        }
+        Ok(version)
+    }
+}
+
+/// Merges the consumers of old shards, each given with its revision, for the new shard `merged`.
+fn merge_consumers(
+    sources: &[&(u64, BTreeMap<String, Consumer>)],
+    merged: &ShardRecord,
+) -> BTreeMap<String, Consumer> {
+    let names: BTreeSet<&String> = sources.iter().flat_map(|(_, all)| all.keys()).collect();
+    let merge = |name: &String| {
+        let mut consumer =
+            Consumer { position: merged.revision, moved_ms: merged.clock_ms, lease: None };
+        for (revision, all) in sources {
+            let position = all.get(name).map_or(0, |it| it.position);
+            if position < *revision {
+                consumer.position = consumer.position.min(position);
+            }
+        }
+        (name.clone(), consumer)
+    };
+    names.into_iter().map(merge).collect()
+}
