@@ -14,6 +14,7 @@ const CORE_LAYERS: &[&str] = &[
     "cached",
     "clock",
     "request",
+    "restores",
     "outbox",
     "cluster",
     "feed",
@@ -24,6 +25,7 @@ const CORE_LAYERS: &[&str] = &[
     "tickets",
     "payments",
     "codec",
+    "division",
     "state",
 ];
 
