@@ -12,6 +12,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use rowlock_proto::NodeId;
+use rowlock_proto::placement::parse_zone;
 use rowlock_proto::shard::SLOTS;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::feed::Retention;
@@ -116,6 +117,8 @@ pub struct Args {
     pub disk: DiskLimits,
     #[command(flatten)]
     pub check: CheckPace,
+    #[command(flatten)]
+    pub placement: Placement,
     /// PEM file with the certificate of the CA that signs the certificates of nodes, API servers and operators.
     /// `rowctl cert` makes all of them. The files are read again when they change.
     #[arg(long, requires_all = ["tls_cert", "tls_key"])]
@@ -195,6 +198,19 @@ impl Default for CheckPace {
     fn default() -> Self {
         Self { check_interval_seconds: 60, check_mib_per_second: 8 }
     }
+}
+
+/// Settings for the placement of replicas.
+#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
+pub struct Placement {
+    /// The availability zone or rack of this node, such as eu-west-1a. The replicas of a shard are kept in different
+    /// zones. It may be given or changed at any start; `rowctl cluster rebalance` then moves the replicas.
+    #[arg(long, env = "ROWLOCK_ZONE", value_name = "NAME", value_parser = parse_zone)]
+    pub zone: Option<String>,
+    /// Rebuild the replicas of a node elsewhere once it has been unreachable for this long, such as 1800. Give all
+    /// nodes the same value [default: never].
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=31_536_000))]
+    pub rebuild_after_seconds: Option<u64>,
 }
 
 /// Certificate files, and whether callers without TLS are accepted too.
@@ -303,6 +319,7 @@ pub struct Config {
     pub feed_changes: u64,
     pub archive_pinned_mib: u32,
     pub check: CheckPace,
+    pub placement: Placement,
     /// `None`: there is no TLS.
     pub tls: Option<TlsConfig>,
 }
@@ -380,6 +397,7 @@ impl TryFrom<Args> for Config {
             feed_changes: args.feed_changes,
             archive_pinned_mib: args.archive_pinned_mib,
             check: args.check,
+            placement: args.placement,
             tls,
         })
     }

@@ -26,7 +26,7 @@ use crate::grpc;
 use crate::health::Health;
 use crate::meta::{Map, Shard};
 use crate::metrics::Metrics;
-use crate::net::{Factory, Transports};
+use crate::net::{Factory, Peers, Transports};
 use crate::version::Versions;
 
 const HEARTBEAT_MS: u64 = 100;
@@ -114,6 +114,7 @@ impl Opener {
         &self,
         map: &Map,
         versions: &Arc<Versions>,
+        peers: Option<&Arc<Peers>>,
         tasks: &mut JoinSet<()>,
     ) -> anyhow::Result<()> {
         if map.record.epoch > 0 {
@@ -132,6 +133,7 @@ impl Opener {
                     transports: Arc::clone(&self.transports),
                     members: founders(shard, map),
                     versions: Arc::clone(versions),
+                    peers: peers.cloned(),
                     others: map.others(self.here).map(|(node, _)| node).collect(),
                 };
                 let shutdown = self.shutdown.clone();
@@ -222,6 +224,8 @@ struct Bootstrap {
     transports: Arc<Transports>,
     members: BTreeMap<u64, ReplicaLocation>,
     versions: Arc<Versions>,
+    /// `None` in a simulation, which has no cluster record.
+    peers: Option<Arc<Peers>>,
     /// All other nodes of the cluster.
     others: Vec<NodeId>,
 }
@@ -239,6 +243,12 @@ impl Bootstrap {
         let connected =
             await_founders(&self.transports, self.here, self.incarnation, members).await;
         let Some(members) = connected else { return };
+        // Nobody refuses an empty node whose replicas have moved away, and two such would be a majority of founders.
+        if let Some(peers) = &self.peers
+            && peers.know_a_record().await
+        {
+            return;
+        }
         match self.begin(version, members).await {
             Ok(()) => tracing::info!(%shard, %version, "begun"),
             Err(error) => {

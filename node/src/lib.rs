@@ -44,6 +44,7 @@ mod moves;
 mod net;
 mod open_files;
 mod panics;
+mod record_keeper;
 mod restored_from;
 pub mod run;
 pub mod simulated;

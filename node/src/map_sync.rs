@@ -43,6 +43,8 @@ pub(crate) fn own_record(groups: &Groups) -> Option<ClusterRecord> {
 pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> Map {
     let mut now = before.clone();
     now.stores.clear();
+    now.reached.clear();
+    now.zones.retain(|&node, _| node == peers.here());
     let epoch = Some(now.record.epoch);
     let cluster = &before.layout.cluster.0[..];
     let asked = peers.all_members().into_iter().map(|(id, mut node)| async move {
@@ -56,6 +58,8 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
             Ok(reply) if reply.cluster != cluster || reply.node != id.0 => {}
             Ok(reply) => {
                 now.stores.insert(id, reply.store);
+                now.zones.insert(id, reply.zone);
+                now.reached.extend(reply.reached);
                 now.learn(reply.record, &reply.led);
             }
             Err(status) => now.is_shut_out |= is_removal_of(&status, peers.here()),

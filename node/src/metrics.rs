@@ -84,6 +84,11 @@ struct BuildLabels {
     commit: &'static str,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ZoneLabel {
+    zone: String,
+}
+
 /// Every metric of the process.
 #[derive(Debug)]
 pub(crate) struct Metrics {
@@ -102,6 +107,8 @@ pub(crate) struct Metrics {
     leader: Family<ShardLabel, Gauge>,
     halted: Family<ShardLabel, Gauge>,
     build_info: Family<BuildLabels, Gauge>,
+    zone_info: Family<ZoneLabel, Gauge>,
+    pub(crate) node_rebuilds: Counter,
     cluster_version: Family<ShardLabel, Gauge>,
     cluster_version_max: Gauge,
     replica_damaged: Family<ShardLabel, Gauge>,
@@ -184,6 +191,8 @@ impl Metrics {
             leader: Family::default(),
             halted: Family::default(),
             build_info: Family::default(),
+            zone_info: Family::default(),
+            node_rebuilds: Counter::default(),
             cluster_version: Family::default(),
             cluster_version_max: Gauge::default(),
             replica_damaged: Family::default(),
@@ -289,6 +298,16 @@ impl Metrics {
             "build_info",
             "Always 1: the labels name the program",
             new.build_info.clone(),
+        );
+        registry.register(
+            "zone_info",
+            "Always 1: the label is the node's zone, or empty",
+            new.zone_info.clone(),
+        );
+        registry.register(
+            "node_rebuilds",
+            "Dead nodes whose replicas this node had rebuilt elsewhere",
+            new.node_rebuilds.clone(),
         );
         registry.register(
             "cluster_version",
@@ -577,6 +596,10 @@ impl Metrics {
             }
         }
         set(&self.plain_connections, access.plain_connections() as u64);
+    }
+
+    pub(crate) fn set_zone(&self, zone: &str) {
+        self.zone_info.get_or_create(&ZoneLabel { zone: zone.to_owned() }).set(1);
     }
 
     /// Renders the text of /metrics. Gauges are sampled from the groups now.

@@ -49,6 +49,7 @@ use crate::metrics::Metrics;
 use crate::moves::{Mover, Replicas};
 use crate::net::{self, LocalNode, Peers, Transports};
 use crate::panics::Panics;
+use crate::record_keeper::RecordKeeper;
 use crate::version::Versions;
 use crate::{grpc, http, open_files, survivor};
 
@@ -221,13 +222,16 @@ impl Core {
     async fn run(self) -> anyhow::Result<()> {
         let Self { config, access, grpc, metrics_addr, stop, released, loaded } = self;
         let started = Instant::now();
-        let map = match meta::load_record(&config.data).context("read the cluster's record")? {
+        let mut map = match meta::load_record(&config.data).context("read the cluster's record")? {
             Some(record) => Map::of_record(Layout::of(&config), record),
             None => Map::at_bootstrap(&config),
         };
+        let zone = config.placement.zone.clone().unwrap_or_default();
+        map.zones.insert(config.node, zone.clone());
         let (map_sender, current) = watch::channel(Arc::new(map.clone()));
         let clock = Arc::new(Clock::default());
         let metrics = Arc::new(Metrics::new());
+        metrics.set_zone(&zone);
         let mut tasks = JoinSet::new();
         // Ends all tasks of the node, once its leaders have moved to other nodes.
         let shutdown = CancellationToken::new();
@@ -297,7 +301,7 @@ impl Core {
         let checks = Arc::clone(&integrity);
         supervise(&mut tasks, panics, "integrity", move || Arc::clone(&checks).run());
         if config.bootstrap {
-            opener.bootstrap(&map, &versions, &mut tasks).await?;
+            opener.bootstrap(&map, &versions, Some(&peers), &mut tasks).await?;
         }
         if let Some(unix_us) = saved::read(&config.data) {
             clock.restore(unix_us);
@@ -361,6 +365,17 @@ impl Core {
         supervise(&mut tasks, panics, "mover", move || {
             let (mover, stopped) = (Arc::clone(&mover), stopped.clone());
             async move { mover.run(stopped).await }
+        });
+        let keeper = RecordKeeper {
+            groups: Arc::clone(&groups),
+            map: current.clone(),
+            rebuild_after: config.placement.rebuild_after_seconds.map(Duration::from_secs),
+            rebuilds: metrics.node_rebuilds.clone(),
+        };
+        let stopped = stop.clone();
+        supervise(&mut tasks, panics, "record-keeper", move || {
+            let (keeper, stopped) = (keeper.clone(), stopped.clone());
+            async move { stopped.run_until_cancelled(keeper.run()).await.unwrap_or_default() }
         });
         let leads = (Arc::clone(&groups), Arc::clone(&clock), current.clone(), Arc::clone(&peers));
         // It ends before the others: a node that stops must not ask for the shards that it has just transferred.

@@ -279,7 +279,7 @@ impl Node {
             transports.set(there, Some(Arc::new(Simulated { network, here, there })));
         }
         if config.bootstrap {
-            opener.bootstrap(&map, &versions, &mut tasks).await?;
+            opener.bootstrap(&map, &versions, None, &mut tasks).await?;
         }
         let pulse =
             Pulse { health: Arc::clone(&health), store: Arc::clone(&store), disk: Arc::default() };

@@ -4,7 +4,8 @@
 //! (`batch`), all with the feature `grpc`; the ids and how they are written ([`ids`]), slots ([`shard`]), the error
 //! codes ([`error_code`]), the states of a booking ([`BookingState`]), in which steps money is charged ([`currency`]),
 //! the bytes of a seat map ([`seat_map`]) and of a backup's files ([`backup`]), the names by which programs are told
-//! what to log ([`log`]), and the versions of clusters ([`version`]) and programs ([`build`]).
+//! what to log ([`log`]), and the versions of clusters ([`version`]) and programs ([`build`]), and where replicas
+//! belong (`placement`).
 //! Must not: depend on anything of ours but the derive macros, or open files and connections.
 //!
 //! Invariants:
@@ -21,6 +22,8 @@ pub mod currency;
 pub mod error_code;
 pub mod ids;
 pub mod log;
+#[cfg(feature = "grpc")]
+pub mod placement;
 #[cfg(feature = "grpc")]
 mod rounded_share;
 pub mod seat_map;

@@ -136,6 +136,8 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("peers", peers.collect::<Vec<_>>().join(",")),
         ("shards", config.shards.to_string()),
         ("replicas", config.replicas.to_string()),
+        ("zone", config.placement.zone.clone().unwrap_or_default()),
+        ("rebuild-after-seconds", or_default(config.placement.rebuild_after_seconds)),
         ("bootstrap", config.bootstrap.to_string()),
         ("clock-bound-ms", config.clock_bound_ms().to_string()),
         ("disk-reserve-mib", or_default(config.disk.disk_reserve_mib)),

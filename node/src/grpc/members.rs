@@ -10,29 +10,27 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::ReadPolicy;
-use prost::Message as _;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::members_server::Members;
 use rowlock_proto::v1::{ClusterRecord, LookRequest};
-use rowlock_proto::{NodeId, RequestKey, ShardId, v1};
-use rowlock_types::{Command, CommandKind, SYSTEM};
-use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout};
+use rowlock_proto::version::ClusterVersion;
+use rowlock_proto::{NodeId, ShardId, v1};
+use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use crate::access::is_removal_of;
-use crate::group::{Answer, AnswerTo, Body, Call, Group, Groups};
+use crate::group::{Group, Groups};
 use crate::integrity::{repair, store_health};
 use crate::map_sync::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::meta::record::{self, Refused};
 use crate::meta::{CurrentMap, Map};
 use crate::moves::{Replicas, committed_members};
 use crate::net::{LocalNode, Peers};
+use crate::record_keeper::{CHANGE_WAIT_MAX, off_thread, propose};
 
-/// Timeouts of a change of the record, and of other nodes that are asked.
-const CHANGE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Timeouts of other nodes that are asked.
 const PASS_ON_WAIT_MAX: Duration = Duration::from_secs(10);
 const LOOK_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Attempts at a change: others may change the record at the same time.
@@ -64,6 +62,8 @@ impl Members for Service {
             replicas: map.layout.replicas,
             clock_bound_ms: map.layout.clock_bound_ms,
             store: Some(store_health(&self.groups, self.here.incarnation.0)),
+            zone: map.zone(self.here.node).unwrap_or_default().to_owned(),
+            reached: map.zones.keys().map(|node| node.0).collect(),
         }))
     }
 
@@ -163,6 +163,12 @@ impl Service {
         for _ in 0..TRIES {
             let now = self.latest(group, change).await?;
             let mut next = now.clone();
+            // An operator may come before the first record has the zones, and must not take away its placement.
+            if now.epoch == 0 && group.state().version() >= ClusterVersion::V2 {
+                let map = Arc::clone(&self.map.borrow());
+                let zones = poll_peers(&map, &self.groups, &self.peers).await.zones;
+                off_thread(&mut next, move |it| record::observe(it, &zones)).await?;
+            }
             let node = self.decide(change, &mut next).await?;
             if next == now {
                 return Ok(v1::ChangeReply { record: Some(now), node });
@@ -188,7 +194,11 @@ impl Service {
         match kept {
             Some(record) => Ok(record),
             None => {
-                self.check_first(change).await?;
+                // A rebalance avoids nodes that are down, and under version 2 none of them runs an earlier program.
+                let is_rebalance = matches!(change, Change::Place(_));
+                if !is_rebalance || group.state().version() < ClusterVersion::V2 {
+                    self.check_first(change).await?;
+                }
                 let record = self.map.borrow().record.clone();
                 Ok(record)
             }
@@ -247,17 +257,21 @@ impl Service {
     /// another's place, and 0 for other changes.
     async fn decide(&self, change: &Change, next: &mut ClusterRecord) -> Result<u64, Status> {
         let decided = match change {
-            Change::Add(v1::AddNode { addr }) => record::add(next, addr),
-            Change::Drain(v1::DrainNode { node, undo }) => {
-                record::drain(next, *node, *undo).map(|()| 0)
+            Change::Add(v1::AddNode { addr }) => {
+                let addr = addr.clone();
+                off_thread(next, move |it| record::add(it, &addr)).await?
+            }
+            &Change::Drain(v1::DrainNode { node, undo }) => {
+                off_thread(next, move |it| record::drain(it, node, undo)).await?.map(|()| 0)
             }
             Change::Remove(v1::RemoveNode { node }) => {
                 let map = Arc::clone(&self.map.borrow());
                 let shards = shards_on(&poll_peers(&map, &self.groups, &self.peers).await, *node)?;
                 let is_unused = shards == 0 && !self.is_up(NodeId(*node));
+                let node = *node;
                 let removed = match is_unused {
-                    true => record::remove_unused(next, *node),
-                    false => record::remove(next, *node, shards),
+                    true => off_thread(next, move |it| record::remove_unused(it, node)).await?,
+                    false => record::remove(next, node, shards),
                 };
                 removed.map(|()| 0)
             }
@@ -272,7 +286,8 @@ impl Service {
                     let map = poll_peers(&map, &self.groups, &self.peers).await;
                     check_without(&map, NodeId(*node), |node| self.is_up(node))?;
                 }
-                record::replace(next, *node, addr)
+                let (node, addr) = (*node, addr.clone());
+                off_thread(next, move |it| record::replace(it, node, &addr)).await?
             }
             Change::Repair(v1::RepairNode { node, stores }) => {
                 let map = Map { record: next.clone(), ..Map::clone(&self.map.borrow()) };
@@ -286,11 +301,18 @@ impl Service {
             Change::Move(v1::MoveReplica { shard, from, to }) => {
                 record::move_replica(next, *shard, *from, *to).map(|()| 0)
             }
+            Change::Place(v1::PlaceShards { shards }) => {
+                shards.iter().try_for_each(|shard| record::place(next, shard)).map(|()| 0)
+            }
             Change::SetAddress(v1::SetAddress { node, addr }) => {
                 record::set_address(next, *node, addr).map(|()| 0)
             }
         };
-        decided.map_err(|refused: Refused| Status::failed_precondition(refused.to_string()))
+        decided.map_err(|refused: Refused| {
+            let is_race = matches!(refused, Refused::Changed(_));
+            let code = if is_race { Code::Aborted } else { Code::FailedPrecondition };
+            Status::new(code, refused.to_string())
+        })
     }
 }
 
@@ -328,30 +350,4 @@ fn shards_on(map: &Map, node: u64) -> Result<usize, Status> {
         )));
     }
     Ok(map.shards.iter().filter(|shard| shard.replica_on(NodeId(node)).is_some()).count())
-}
-
-/// Replaces the record of this epoch. Returns false if there is another one by now.
-async fn propose(group: &Group, epoch: u64, next: &ClusterRecord) -> Result<bool, Status> {
-    let (sender, answer) = oneshot::channel();
-    let record = next.encode_to_vec();
-    let since = Instant::now();
-    let bytes = record.len();
-    let kind = CommandKind::SetClusterRecord { epoch, record };
-    group.propose(Call {
-        id: 0,
-        bytes,
-        body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
-        since,
-        deadline: since + CHANGE_WAIT_MAX,
-        event_loaded: false,
-        answer_to: AnswerTo::One(sender),
-        trace: None,
-    });
-    match answer.await {
-        Ok(Answer { body: Body::Reply(_), .. }) => Ok(true),
-        Ok(Answer { body: Body::Refusal(_), .. }) => Ok(false),
-        Ok(Answer { body: Body::Retry(_) | Body::Found(_), .. }) | Err(_) => {
-            Err(Status::unavailable("the change may have been made or not: ask for it again"))
-        }
-    }
 }

@@ -207,6 +207,7 @@ mod tests {
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: crate::config::CheckPace::default(),
+            placement: crate::config::Placement::default(),
             tls: None,
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_proto::placement::zone_of;
 use rowlock_proto::v1::{
     ClusterNode, ClusterRecord, Placement, ShardMember, ShardMembers, StoreHealth,
 };
@@ -63,11 +64,16 @@ pub(crate) struct Map {
     pub(crate) is_shut_out: bool,
     /// Health of the stores of the other nodes that answered the last poll. `None`: the node's program does not say.
     pub(crate) stores: BTreeMap<NodeId, Option<StoreHealth>>,
+    /// Zones of this node and of those that answered the last poll. Empty: the node has none.
+    pub(crate) zones: BTreeMap<NodeId, String>,
+    /// Nodes that those nodes reach in turn.
+    pub(crate) reached: BTreeSet<u64>,
 }
 
 impl Map {
     /// Returns the initial map, which every node computes from the same settings. Replica `i` of shard `s` is on the
-    /// node at position `(s + i) mod N`, which spreads leaders and load.
+    /// node at position `(s + i) mod N`, which spreads leaders and load. Zones are not known yet: the first record
+    /// corrects the placement for them.
     pub(crate) fn at_bootstrap(config: &Config) -> Self {
         Self::with_spares(config, 0)
     }
@@ -94,8 +100,7 @@ impl Map {
         let node = |(node, addr): (&NodeId, &String)| ClusterNode {
             node: node.0,
             addr: addr.clone(),
-            draining: false,
-            discarded_stores: Vec::new(),
+            ..ClusterNode::default()
         };
         let record = ClusterRecord {
             epoch: 0,
@@ -103,13 +108,7 @@ impl Map {
             last_node: all.last().map_or(0, |node| node.0),
             placements,
         };
-        Self {
-            layout: Layout::of(config),
-            record,
-            shards,
-            is_shut_out: false,
-            stores: BTreeMap::new(),
-        }
+        Self { shards, ..Self::of_record(Layout::of(config), record) }
     }
 
     /// Returns the map of a reconfigured cluster. The actual replicas are unknown until their leaders report them.
@@ -121,6 +120,8 @@ impl Map {
             shards: (0..layout.shards).map(shard).collect(),
             is_shut_out: false,
             stores: BTreeMap::new(),
+            zones: BTreeMap::new(),
+            reached: BTreeSet::new(),
         }
     }
 
@@ -151,6 +152,18 @@ impl Map {
     pub(crate) fn addr(&self, node: NodeId) -> Option<&str> {
         let known = self.record.nodes.iter().find(|known| known.node == node.0);
         known.map(|known| known.addr.as_str())
+    }
+
+    /// Returns the zone that a node reports, or else the recorded one.
+    pub(crate) fn zone(&self, node: NodeId) -> Option<&str> {
+        let reported = self.zones.get(&node).map(String::as_str);
+        reported.or_else(|| zone_of(&self.record, node.0)).filter(|zone| !zone.is_empty())
+    }
+
+    /// Returns the nodes that did not answer the last poll.
+    pub(crate) fn down(&self) -> BTreeSet<u64> {
+        let nodes = self.record.nodes.iter().map(|node| node.node);
+        nodes.filter(|&node| !self.zones.contains_key(&NodeId(node))).collect()
     }
 
     /// Returns the incarnations of a node's stores that an operator had repaired.
@@ -232,6 +245,7 @@ mod tests {
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: crate::config::CheckPace::default(),
+            placement: crate::config::Placement::default(),
             tls: None,
         })
     }

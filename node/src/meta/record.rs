@@ -1,4 +1,4 @@
-//! Operators' changes to the cluster record, and the placement of replicas that follows from them.
+//! Changes to the cluster record, and the placement of replicas that follows from them.
 //!
 //! Pure: takes a record and a requested change, and returns the next record or the reason against it. The record only
 //! says where replicas *should* be; `moves` moves them.
@@ -6,11 +6,13 @@
 //! Invariants:
 //! - No node id is used twice.
 //! - A shard's number of replicas never changes, and they are all on different nodes.
-//! - Replicas and preferred leaders are spread evenly over the nodes that are not draining.
+//! - Every placement but an operator's own comes from the planner (`rowlock_proto::placement`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_proto::v1::{ClusterNode, ClusterRecord};
+use rowlock_proto::NodeId;
+use rowlock_proto::placement::{is_leaving, plan};
+use rowlock_proto::v1::{ClusterNode, ClusterRecord, PlaceShard};
 
 use crate::config::NODES_MAX;
 
@@ -42,6 +44,12 @@ pub(crate) enum Refused {
     IsThere { shard: u32, node: u64 },
     #[error("node {0} is being drained")]
     Draining(u64),
+    #[error("node {0} counts as dead until it answers again")]
+    Dead(u64),
+    #[error("the placement of shard {0} has changed meanwhile")]
+    Changed(u32),
+    #[error("shard {shard} needs {replicas} different nodes")]
+    Replicas { shard: u32, replicas: usize },
 }
 
 fn node(record: &mut ClusterRecord, id: u64) -> Result<&mut ClusterNode, Refused> {
@@ -64,25 +72,29 @@ fn node_at(record: &ClusterRecord, addr: &str) -> Option<u64> {
     record.nodes.iter().find(|node| node.addr == addr).map(|node| node.node)
 }
 
-fn add_at(record: &mut ClusterRecord, addr: &str) -> Result<u64, Refused> {
+/// Adds a node, which is taken to be in `zone` until it reports its own.
+fn add_at(record: &mut ClusterRecord, addr: &str, zone: String) -> Result<u64, Refused> {
     if record.last_node >= NODES_MAX {
         return Err(Refused::NoIdsLeft);
     }
     record.last_node += 1;
-    let node =
-        ClusterNode { node: record.last_node, addr: addr.to_owned(), ..ClusterNode::default() };
-    record.nodes.push(node);
+    let (node, awaited) = (record.last_node, has_zones(record));
+    let addr = addr.to_owned();
+    record.nodes.push(ClusterNode { node, addr, zone, awaited, ..ClusterNode::default() });
     Ok(record.last_node)
 }
 
-/// Adds a node at an address, unless there is one already. Returns its id.
+/// Adds a node at an address, unless there is one already. Returns its id. In a cluster with zones, the node gets
+/// replicas only once its own zone is known.
 pub(crate) fn add(record: &mut ClusterRecord, addr: &str) -> Result<u64, Refused> {
     check_addr(addr)?;
     if let Some(node) = node_at(record, addr) {
         return Ok(node);
     }
-    let node = add_at(record, addr)?;
-    rebalance(record);
+    let node = add_at(record, addr, String::new())?;
+    if !has_zones(record) {
+        rebalance(record);
+    }
     Ok(node)
 }
 
@@ -92,7 +104,7 @@ fn replicas(record: &ClusterRecord) -> usize {
 }
 
 fn check_enough_nodes(record: &ClusterRecord, without: u64) -> Result<(), Refused> {
-    let left = record.nodes.iter().filter(|node| !node.draining && node.node != without).count();
+    let left = record.nodes.iter().filter(|node| !is_leaving(node) && node.node != without).count();
     let replicas = replicas(record);
     if left < replicas {
         return Err(Refused::TooFewNodes { node: without, left, replicas });
@@ -145,8 +157,9 @@ pub(crate) fn replace(record: &mut ClusterRecord, lost: u64, addr: &str) -> Resu
     if let Some(other) = node_at(record, addr).filter(|&other| other != lost) {
         return Err(Refused::AddrTaken(other));
     }
+    let zone = node(record, lost)?.zone.clone();
+    let new_id = add_at(record, addr, zone)?;
     record.nodes.retain(|node| node.node != lost);
-    let new_id = add_at(record, addr)?;
     for position in record.placements.iter_mut().flat_map(|placement| &mut placement.nodes) {
         if *position == lost {
             *position = new_id;
@@ -173,9 +186,7 @@ pub(crate) fn move_replica(
     from: u64,
     to: u64,
 ) -> Result<(), Refused> {
-    if node(record, to)?.draining {
-        return Err(Refused::Draining(to));
-    }
+    check_target(record, to)?;
     let placement = usize::try_from(shard).ok().and_then(|it| record.placements.get_mut(it));
     let nodes = &mut placement.ok_or(Refused::NoShard(shard))?.nodes;
     match (nodes.iter().position(|&it| it == from), nodes.contains(&to)) {
@@ -199,71 +210,74 @@ pub(crate) fn set_address(record: &mut ClusterRecord, id: u64, addr: &str) -> Re
     Ok(())
 }
 
-/// Moves replicas off draining and removed nodes, and balances the load with as few moves as possible.
-fn rebalance(record: &mut ClusterRecord) {
-    let eligible = record.nodes.iter().filter(|node| !node.draining);
-    let mut load: BTreeMap<u64, usize> = eligible.map(|node| (node.node, 0)).collect();
-    for position in record.placements.iter().flat_map(|placement| &placement.nodes) {
-        load.entry(*position).and_modify(|load| *load += 1);
+/// Gives a shard the placement `after`, unless it has changed since the caller saw it as `before`.
+pub(crate) fn place(record: &mut ClusterRecord, change: &PlaceShard) -> Result<(), Refused> {
+    let PlaceShard { shard, before, after } = change;
+    let position = usize::try_from(*shard).ok().filter(|&it| it < record.placements.len());
+    let position = position.ok_or(Refused::NoShard(*shard))?;
+    let now = &record.placements[position].nodes;
+    if now == after {
+        return Ok(());
     }
-    for placement in &mut record.placements {
-        for position in 0..placement.nodes.len() {
-            if load.contains_key(&placement.nodes[position]) {
-                continue;
-            }
-            let others = load.iter().filter(|(node, _)| !placement.nodes.contains(node));
-            let Some(to) = others.min_by_key(|&(_, load)| *load).map(|(&node, _)| node) else {
-                continue;
-            };
-            placement.nodes[position] = to;
-            load.entry(to).and_modify(|load| *load += 1);
-        }
+    if now != before {
+        return Err(Refused::Changed(*shard));
     }
-    let most_and_least_loaded = |load: &BTreeMap<u64, usize>| {
-        let most = load.iter().max_by_key(|&(_, load)| *load)?;
-        let least = load.iter().min_by_key(|&(_, load)| *load)?;
-        (most.1 - least.1 > 1).then_some((*most.0, *least.0))
-    };
-    while let Some((most, least)) = most_and_least_loaded(&load) {
-        // The most loaded node must have a shard that the least loaded one lacks.
-        let mut all = record.placements.iter_mut().map(|placement| &mut placement.nodes);
-        let one = all.find(|nodes| nodes.contains(&most) && !nodes.contains(&least));
-        let Some(position) = one.and_then(|it| it.iter_mut().find(|node| **node == most)) else {
-            break;
-        };
-        *position = least;
-        load.entry(most).and_modify(|load| *load -= 1);
-        load.entry(least).and_modify(|load| *load += 1);
+    if after.len() != before.len() || after.iter().collect::<BTreeSet<_>>().len() != before.len() {
+        return Err(Refused::Replicas { shard: *shard, replicas: before.len() });
     }
-    rebalance_leaders(record);
+    for &to in after.iter().filter(|node| !before.contains(node)) {
+        check_target(record, to)?;
+    }
+    record.placements[position].nodes.clone_from(after);
+    Ok(())
 }
 
-/// Spreads the preferred leaders evenly over the nodes.
-fn rebalance_leaders(record: &mut ClusterRecord) {
-    let mut leads: BTreeMap<u64, usize> = BTreeMap::new();
-    for first in record.placements.iter().filter_map(|placement| placement.nodes.first()) {
-        *leads.entry(*first).or_default() += 1;
+fn check_target(record: &mut ClusterRecord, id: u64) -> Result<(), Refused> {
+    match node(record, id)? {
+        ClusterNode { draining: true, .. } => Err(Refused::Draining(id)),
+        ClusterNode { dead: true, .. } => Err(Refused::Dead(id)),
+        ClusterNode { .. } => Ok(()),
     }
-    let count = |leads: &BTreeMap<u64, usize>, node| leads.get(&node).copied().unwrap_or(0);
-    loop {
-        let mut all = record.placements.iter_mut().map(|placement| &mut placement.nodes);
-        let swapped = all.find_map(|nodes| {
-            let first = *nodes.first()?;
-            let fewer = |&node: &u64| count(&leads, node) + 1 < count(&leads, first);
-            let position = nodes.iter().position(fewer)?;
-            nodes.swap(0, position);
-            Some((first, nodes[0]))
-        });
-        let Some((before, now)) = swapped else { return };
-        leads.entry(before).and_modify(|leads| *leads -= 1);
-        *leads.entry(now).or_default() += 1;
+}
+
+/// Returns true if [`observe`] would change a node.
+pub(crate) fn is_outdated(record: &ClusterRecord, zones: &BTreeMap<NodeId, String>) -> bool {
+    record.nodes.iter().any(|node| {
+        let reported = zones.get(&NodeId(node.node));
+        reported.is_some_and(|zone| *zone != node.zone || node.awaited || node.dead)
+    })
+}
+
+/// Records the `zones` of the nodes that answer. Replicas move if the cluster is new, or if a node answers that was
+/// awaited or dead. Another zone alone moves nothing: an operator may be halfway through renaming them.
+pub(crate) fn observe(record: &mut ClusterRecord, zones: &BTreeMap<NodeId, String>) {
+    let (mut down, mut has_arrived) = (BTreeSet::new(), false);
+    for node in &mut record.nodes {
+        let Some(zone) = zones.get(&NodeId(node.node)) else {
+            down.insert(node.node);
+            continue;
+        };
+        has_arrived |= node.awaited || node.dead;
+        (node.zone, node.awaited, node.dead) = (zone.clone(), false, false);
     }
+    let is_new = record.epoch == 0 && down.is_empty() && has_zones(record);
+    if is_new || has_arrived {
+        record.placements = plan(record, &down);
+    }
+}
+
+fn has_zones(record: &ClusterRecord) -> bool {
+    record.nodes.iter().any(|node| !node.zone.is_empty())
+}
+
+/// Plans as if all nodes were up: one that was just added may not be started yet.
+fn rebalance(record: &mut ClusterRecord) {
+    record.placements = plan(record, &BTreeSet::new());
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
+    use rowlock_proto::placement::most_in_one_zone;
     use rowlock_proto::v1::Placement;
 
     use super::*;
@@ -298,7 +312,7 @@ mod tests {
         for what in [0, 1] {
             let loads = load.values().map(|load| load[what]);
             let (most, least) = (loads.clone().max().unwrap(), loads.min().unwrap());
-            assert!(most - least <= 1 + what, "{load:?}");
+            assert!(most - least <= 1, "{load:?}");
         }
     }
 
@@ -330,6 +344,69 @@ mod tests {
             assert_eq!(add(&mut after, "h1:1"), Ok(5), "an id is not used twice");
             check(&after);
         }
+    }
+
+    /// Lets the nodes report a zone for each letter. A node with `-` does not answer.
+    fn report(record: &mut ClusterRecord, zones: &str) {
+        let zones = (1..).map(NodeId).zip(zones.chars().map(String::from));
+        let zones = zones.filter(|(_, zone)| zone != "-").collect();
+        assert!(is_outdated(record, &zones));
+        observe(record, &zones);
+        assert!(!is_outdated(record, &zones));
+    }
+
+    fn is_spread(record: &ClusterRecord) -> bool {
+        record.placements.iter().all(|it| most_in_one_zone(record, &it.nodes) == 1)
+    }
+
+    #[test]
+    fn zones_move_replicas_by_themselves_only_in_a_new_cluster() {
+        for (epoch, zones, moves) in [(0, "aabbcc", 6), (0, "aabbc-", 0), (1, "aabbcc", 0)] {
+            let before = ClusterRecord { epoch, ..record(6, 6) };
+            let mut after = before.clone();
+            report(&mut after, zones);
+            assert_eq!((moved(&before, &after), is_spread(&after)), (moves, moves > 0));
+        }
+    }
+
+    #[test]
+    fn added_drained_and_replaced_nodes_keep_replicas_in_different_zones() {
+        let mut record = record(3, 12);
+        let on = |record: &ClusterRecord, node: u64| {
+            assert!(is_spread(record), "{record:?}");
+            record.placements.iter().filter(|it| it.nodes.contains(&node)).count()
+        };
+        report(&mut record, "abc");
+        assert_eq!((add(&mut record, "h4:1"), add(&mut record, "h5:1")), (Ok(4), Ok(5)));
+        assert_eq!(on(&record, 4), 0, "its zone is not known yet");
+        report(&mut record, "abca-");
+        assert_eq!([1, 4, 5].map(|node| on(&record, node)), [6, 6, 0]);
+        report(&mut record, "abcab");
+        drain(&mut record, 1, false).unwrap();
+        assert_eq!([1, 4, 5].map(|node| on(&record, node)), [0, 12, 6]);
+        assert_eq!(replace(&mut record, 3, "h3:1"), Ok(6));
+        assert_eq!(on(&record, 6), 12);
+        drain(&mut record, 1, true).unwrap();
+        report(&mut record, "ab-abd");
+        assert_eq!([1, 4, 6].map(|node| on(&record, node)), [6, 6, 12]);
+    }
+
+    #[test]
+    fn placement_is_replaced_only_if_it_is_valid_and_based_on_the_current_one() {
+        let mut record = record(5, 1);
+        record.nodes[4].dead = true;
+        let mut place = |shard, before: &[u64], after: &[u64]| {
+            place(&mut record, &PlaceShard { shard, before: before.into(), after: after.into() })
+        };
+        let three = Err(Refused::Replicas { shard: 0, replicas: 3 });
+        assert_eq!(place(0, &[1, 2, 3], &[1, 2, 2]), three);
+        assert_eq!(place(0, &[1, 2, 3], &[1, 2, 3, 3]), three);
+        assert_eq!(place(0, &[1, 2, 3], &[1, 2, 9]), Err(Refused::NoNode(9)));
+        assert_eq!(place(0, &[1, 2, 3], &[1, 2, 5]), Err(Refused::Dead(5)));
+        assert_eq!(place(1, &[1, 2, 3], &[1, 2, 4]), Err(Refused::NoShard(1)));
+        assert_eq!(place(0, &[1, 2, 3], &[4, 2, 1]), Ok(()));
+        assert_eq!(place(0, &[1, 2, 3], &[4, 2, 1]), Ok(()));
+        assert_eq!(place(0, &[1, 2, 3], &[3, 2, 1]), Err(Refused::Changed(0)));
     }
 
     #[test]

@@ -251,6 +251,10 @@ impl ReplicaHosts for Mover {
         self.map.borrow().addr(node).unwrap_or_default().to_owned()
     }
 
+    fn zone(&self, node: NodeId) -> Option<String> {
+        self.map.borrow().zone(node).map(str::to_owned)
+    }
+
     fn is_discarded(&self, node: NodeId, store: Incarnation) -> bool {
         self.map.borrow().discarded_stores(node).contains(&store.0)
     }
@@ -269,6 +273,10 @@ pub(crate) trait ReplicaHosts: Sync {
     ) -> impl Future<Output = Option<(ReplicaId, Incarnation)>> + Send;
 
     fn addr(&self, node: NodeId) -> String;
+
+    fn zone(&self, _node: NodeId) -> Option<String> {
+        None
+    }
 
     /// Returns true if an operator has discarded this store of a node.
     fn is_discarded(&self, _node: NodeId, _store: Incarnation) -> bool {
@@ -358,6 +366,7 @@ fn step_input(group: &Group, hosts: &impl ReplicaHosts) -> Option<StepInput> {
         |(&id, location): (&u64, &ReplicaLocation)| (ReplicaId(id), NodeId(location.node));
     let discarded =
         members.nodes().filter(|(_, at)| hosts.is_discarded(NodeId(at.node), at.incarnation));
+    let nodes = members.nodes().map(|(_, at)| NodeId(at.node));
     let view = View {
         here: group.replica(),
         voters: members.nodes().filter(|(id, _)| voters.contains(id)).map(location).collect(),
@@ -365,6 +374,7 @@ fn step_input(group: &Group, hosts: &impl ReplicaHosts) -> Option<StepInput> {
         is_joint: sets.len() > 1,
         ready,
         discarded: discarded.map(|(&id, _)| ReplicaId(id)).collect(),
+        zones: nodes.filter_map(|node| Some((node, hosts.zone(node)?))).collect(),
     };
     Some(StepInput { view, at: *members.log_id() })
 }

@@ -12,12 +12,14 @@
 //! - A leader that dies in a joint configuration: its successor completes that change before it starts another.
 //! - A voter removed before its replacement is promoted: no voter is removed while a wanted node has none.
 //! - A healthy voter removed before a failed one, so that one more failure stops the shard: the failed one goes first.
+//! - Two voters in one zone halfway through several moves: each new voter replaces one of the fullest zone.
 //! - A new set of voters without a responsive majority, which could commit nothing: that change is not proposed.
 //! - A learner that loses its disk, and whose node the others then refuse: its old replica is removed first.
 //! - An unresponsive node: it is skipped, and the existing replicas stay.
 //! - A replica in a discarded store: it is removed before anything else, so that its node can replace the store. This
 //!   is the one voter that goes before its replacement is there, and the remaining ones need a responsive majority.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::{NodeId, ReplicaId};
@@ -36,6 +38,8 @@ pub(crate) struct View {
     pub(crate) ready: BTreeSet<ReplicaId>,
     /// Members in stores that an operator has discarded.
     pub(crate) discarded: BTreeSet<ReplicaId>,
+    /// Zones of the members' nodes, of those that have one.
+    pub(crate) zones: BTreeMap<NodeId, String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -71,10 +75,18 @@ impl View {
         ready.min_by_key(|(_, node)| rank(node)).map(|(&id, _)| id)
     }
 
-    /// Returns the voter to remove next: failed ones first, the leader last.
-    fn next_to_remove(&self, wanted: &[NodeId]) -> Option<ReplicaId> {
+    /// Returns the voter to remove next: failed ones first, then one of the fullest zone, and the leader last.
+    fn next_to_remove(&self, wanted: &[NodeId], incoming: Option<NodeId>) -> Option<ReplicaId> {
+        let sharing = |node: &NodeId| {
+            let all = self.voters.values().chain(&incoming);
+            let zone = self.zones.get(node);
+            all.filter(|&it| it != node && zone.is_some() && self.zones.get(it) == zone).count()
+        };
         let unwanted = self.voters.iter().filter(|(_, node)| !wanted.contains(node));
-        unwanted.map(|(&id, _)| id).min_by_key(|id| (*id == self.here, self.ready.contains(id)))
+        let next = unwanted.min_by_key(|&(id, node)| {
+            (self.ready.contains(id), Reverse(sharing(node)), *id == self.here)
+        });
+        next.map(|(&id, _)| id)
     }
 
     /// Makes these replicas the voters, if a majority of them is ready.
@@ -107,7 +119,6 @@ pub(crate) fn next_step(
         Some(&old) => return Step::RemoveLearners(BTreeSet::from([old])),
         None => {}
     }
-    let outgoing = view.next_to_remove(wanted);
     let missing: Vec<NodeId> =
         wanted.iter().copied().filter(|&node| !view.has_voter_on(node)).collect();
     for &node in &missing {
@@ -127,7 +138,7 @@ pub(crate) fn next_step(
         if !view.ready.contains(&replica) {
             return Step::Wait;
         }
-        return match outgoing {
+        return match view.next_to_remove(wanted, Some(node)) {
             // A sole voter has nobody to transfer leadership to until the new replica is promoted.
             Some(outgoing) if outgoing == view.here && view.voters.len() > 1 => {
                 view.transfer_leadership(wanted)
@@ -141,7 +152,7 @@ pub(crate) fn next_step(
     if !missing.is_empty() {
         return Step::Wait;
     }
-    match outgoing {
+    match view.next_to_remove(wanted, None) {
         Some(outgoing) if outgoing == view.here => return view.transfer_leadership(wanted),
         Some(outgoing) => return view.set_voters(voters().filter(|&id| id != outgoing)),
         None => {}
@@ -178,6 +189,7 @@ mod tests {
                 is_joint: false,
                 ready: (1..=replicas).map(ReplicaId).collect(),
                 discarded: BTreeSet::new(),
+                zones: BTreeMap::new(),
             };
             Self { view, nodes: (1..=nodes).map(has).collect(), old: BTreeSet::new(), next_id: 100 }
         }
@@ -347,6 +359,21 @@ mod tests {
         };
         assert!(first.contains(&ReplicaId(2)) && !first.contains(&ReplicaId(3)), "{first:?}");
         world.converge(&[1, 4, 5], true);
+    }
+
+    #[test]
+    fn voters_stay_in_different_zones_while_all_of_them_move() {
+        for wanted in [[4, 5, 6], [6, 5, 4], [5, 4, 3]] {
+            let mut world = World::new(6, 3);
+            world.view.zones = (1..).map(NodeId).zip("abcabc".chars().map(String::from)).collect();
+            let is_done = (0..30).any(|_| {
+                let step = world.take_step(&wanted.map(NodeId), false);
+                let zones = world.view.voters.values().map(|node| &world.view.zones[node]);
+                assert_eq!(zones.collect::<BTreeSet<_>>().len(), 3, "{:?}", world.view);
+                step == Step::Done
+            });
+            assert!(is_done);
+        }
     }
 
     #[test]

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::repair_client::RepairClient;
@@ -19,6 +21,8 @@ use super::transport::{Transport, Transports};
 use crate::group::Groups;
 use crate::meta::Map;
 use crate::panics::Panics;
+
+const LOOK_WAIT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 struct PeerEntry {
@@ -136,6 +140,16 @@ impl Peers {
     /// Returns a client for any address, such as a node's new one. Returns `None` if the address is invalid.
     pub(crate) fn members_at(&self, addr: &str) -> Option<MembersClient<Channel>> {
         channel(addr, self.tls.as_ref()).ok().map(MembersClient::new)
+    }
+
+    /// Returns true if another node says that the cluster was reconfigured.
+    pub(crate) async fn know_a_record(&self) -> bool {
+        let asked = self.all_members().into_iter().map(|(_, mut node)| async move {
+            let asked = node.look(v1::LookRequest { epoch: Some(0) });
+            let reply = tokio::time::timeout(LOOK_WAIT_MAX, asked).await.ok()?.ok()?.into_inner();
+            reply.record.filter(|_| reply.cluster[..] == self.here.layout.cluster.0)
+        });
+        join_all(asked).await.iter().any(Option::is_some)
     }
 
     /// Returns true if the two nodes are connected.
