@@ -24,6 +24,7 @@ pub mod members;
 pub mod output;
 pub mod playground;
 pub mod publish;
+pub mod rebalance;
 pub mod socket;
 pub mod token;
 pub mod upgrade;

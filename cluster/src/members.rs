@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use anyhow::Context as _;
 use futures_util::future::join_all;
+use rowlock_proto::placement::{fullest_zone, is_leaving, most_in_one_zone, zone_of};
 use rowlock_proto::v1;
 
 use crate::admin;
@@ -18,7 +20,7 @@ const NOTE_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Default)]
 pub struct View {
     pub cluster: String,
-    /// The newest record that any node has.
+    /// The newest record that any node has, with the zones that nodes report now.
     pub record: v1::ClusterRecord,
     /// Nodes that answer.
     pub up: BTreeSet<u64>,
@@ -73,7 +75,9 @@ impl View {
     pub fn of(map: &v1::ClusterMap, said: Vec<v1::LookReply>) -> Self {
         let cluster = map.cluster.iter().map(|byte| format!("{byte:02x}")).collect();
         let mut view = Self { cluster, ..Self::default() };
+        let mut zones = BTreeMap::new();
         for reply in said {
+            zones.insert(reply.node, reply.zone);
             view.up.insert(reply.node);
             if let Some(record) = reply.record
                 && (view.record.nodes.is_empty() || record.epoch > view.record.epoch)
@@ -87,7 +91,42 @@ impl View {
                 }
             }
         }
+        for node in &mut view.record.nodes {
+            if let Some(zone) = zones.remove(&node.node) {
+                node.zone = zone;
+            }
+        }
         view
+    }
+
+    pub fn zone(&self, node: u64) -> Option<String> {
+        zone_of(&self.record, node).map(str::to_owned)
+    }
+
+    /// Returns the nodes that do not answer.
+    pub fn down(&self) -> BTreeSet<u64> {
+        self.record.nodes.iter().map(|it| it.node).filter(|it| !self.up.contains(it)).collect()
+    }
+
+    /// Returns the new nodes that get their share once they have reported their zone.
+    pub fn awaited(&self) -> impl Iterator<Item = &u64> {
+        self.record.nodes.iter().filter(|it| it.awaited && !is_leaving(it)).map(|it| &it.node)
+    }
+
+    pub fn leader(&self, shard: u32) -> Option<u64> {
+        self.shards.get(&shard).map(|(leader, _)| *leader)
+    }
+
+    /// Returns the nodes that have a vote in the shard. Empty if no leader reports them.
+    pub fn voters(&self, shard: u32) -> Vec<u64> {
+        let members = self.shards.get(&shard).into_iter().flat_map(|(_, led)| &led.members);
+        members.filter(|member| member.votes).map(|member| member.node).collect()
+    }
+
+    /// Returns true if the shard's voters are on the nodes that should have them.
+    pub fn is_placed(&self, shard: u32) -> bool {
+        let (voters, wanted) = (self.voters(shard), self.wanted(shard));
+        voters.len() == wanted.len() && wanted.iter().all(|node| voters.contains(node))
     }
 
     /// Says why these shards are not where they should be.
@@ -96,7 +135,8 @@ impl View {
             return advice;
         }
         let wanted = shards.iter().flat_map(|&shard| self.wanted(shard));
-        let down: Vec<_> = wanted.filter(|node| !self.up.contains(node)).collect();
+        let down: Vec<_> =
+            wanted.chain(self.awaited()).filter(|node| !self.up.contains(node)).collect();
         let waiting = format!("waiting for {}", majority::named("shard", shards));
         match down.is_empty() {
             true => waiting,
@@ -118,12 +158,9 @@ impl View {
     pub fn standing(&self, shard: u32) -> Standing {
         let wanted = self.wanted(shard);
         let Some((_, members)) = self.shards.get(&shard) else { return Standing::NoLeader };
-        let voters = members.members.iter().filter(|member| member.votes);
-        let there: BTreeSet<u64> = voters.map(|member| member.node).collect();
-        let is_there = there == wanted.iter().copied().collect();
         if let Some(&down) = wanted.iter().find(|node| !self.up.contains(node)) {
             Standing::NodeDown(down)
-        } else if is_there {
+        } else if self.is_placed(shard) {
             Standing::Sound
         } else {
             let learners = members.members.iter().filter(|member| !member.votes);
@@ -135,6 +172,41 @@ impl View {
     pub fn is_on(&self, shard: u32, node: u64) -> bool {
         let members = self.shards.get(&shard).map(|(_, members)| &members.members);
         members.is_none_or(|members| members.iter().any(|member| member.node == node))
+    }
+}
+
+/// Asks the leader of a shard to hand it over, unless `to` leads it already.
+pub async fn transfer(view: &View, shard: u32, to: u64) -> anyhow::Result<()> {
+    let (leader, _) = view.shards.get(&shard).with_context(|| match view.all().last() {
+        Some(last) if shard <= last => format!("shard {shard} has no leader now"),
+        Some(_) | None => format!("there is no shard {shard}"),
+    })?;
+    if *leader == to {
+        return Ok(());
+    }
+    let known = view.record.nodes.iter().find(|node| node.node == *leader);
+    let addr = &known.with_context(|| format!("node {leader} has no address"))?.addr;
+    let request = v1::TransferLeaderRequest { shard, to_node: to };
+    let asked = admin::node(addr).await?.transfer_leader(request).await;
+    asked.map_err(admin::status_error)?;
+    Ok(())
+}
+
+/// Warns if a change has put more replicas of a shard into one zone than `before` had.
+pub fn warn_of_zones(before: &View, changed: &v1::ChangeReply, output: Output) {
+    let record = &before.record;
+    let mut worse = BTreeMap::<&str, Vec<u32>>::new();
+    for (shard, after) in (0..).zip(changed.record.iter().flat_map(|it| &it.placements)) {
+        let most = most_in_one_zone(record, before.wanted(shard));
+        if let Some((zone, _)) = fullest_zone(record, &after.nodes).filter(|it| it.1 > most) {
+            worse.entry(zone).or_default().push(shard);
+        }
+    }
+    for (zone, shards) in worse {
+        let shards = majority::named("shard", &shards);
+        output.note(&format!(
+            "warning: zone {zone} gets more than one replica of {shards}, so its failure may stop sales: see rowctl doctor"
+        ));
     }
 }
 

@@ -1,5 +1,7 @@
 //! `rowctl group`: where the replicas of each shard are, and where they should be.
 
+use std::time::{Duration, Instant};
+
 use anyhow::Context as _;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
@@ -7,9 +9,12 @@ use serde::Serialize;
 
 use super::Context;
 use super::node::is_sound;
-use crate::members::{Standing, View, wait};
+use crate::members::{Standing, View, transfer, wait, warn_of_zones};
 use crate::output::table;
 use crate::{admin, majority};
+
+/// Time for a new cluster to record its zones. Under cluster version 1 it never does.
+const FIRST_RECORD_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -29,7 +34,8 @@ enum Action {
     Show { shard: u32 },
     /// Move a replica to another node.
     ///
-    /// The new replica gets its vote once it has everything. Sales go on meanwhile.
+    /// The new replica gets its vote once it has everything. Sales go on meanwhile. A move that puts more replicas of
+    /// the shard into one zone is made with a warning.
     ///
     /// Example: rowctl --endpoints 10.0.0.1:6800 group move 5 --from 1 --to 4
     #[command(verbatim_doc_comment)]
@@ -80,9 +86,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let endpoints = context.endpoints()?;
     match args.action {
         Action::List { wait: false } => list(context, &View::read(&endpoints).await?),
-        Action::List { wait: true } => {
-            list(context, &wait(&endpoints, "shards in their places", is_sound).await?)
-        }
+        Action::List { wait: true } => list(context, &settled(&endpoints).await?),
         Action::Show { shard } => {
             let view = View::read(&endpoints).await?;
             let replicas = replicas(&view, shard)?;
@@ -91,7 +95,8 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
         }
         Action::Move { shard, from, to, no_wait } => {
             let moved = Change::Move(v1::MoveReplica { shard, from, to });
-            admin::change(&endpoints, moved).await?;
+            let before = View::read(&endpoints).await?;
+            warn_of_zones(&before, &admin::change(&endpoints, moved).await?, context.output);
             if no_wait {
                 return list(context, &View::read(&endpoints).await?).map(|_| true);
             }
@@ -107,20 +112,17 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     }
 }
 
-async fn transfer(view: &View, shard: u32, to: u64) -> anyhow::Result<()> {
-    let (leader, _) = view.shards.get(&shard).with_context(|| match view.all().last() {
-        Some(last) if shard <= last => format!("shard {shard} has no leader now"),
-        Some(_) | None => format!("there is no shard {shard}"),
-    })?;
-    if *leader == to {
-        return Ok(());
+/// Waits for all moves, also for those that are planned only once the zone of a new node or cluster is known.
+async fn settled(endpoints: &[String]) -> anyhow::Result<View> {
+    let what = "shards in their places";
+    let is_done = |view: &View, shard| is_sound(view, shard) && view.awaited().next().is_none();
+    let view = wait(endpoints, what, is_done).await?;
+    if view.record.epoch > 0 || view.record.nodes.iter().all(|node| node.zone.is_empty()) {
+        return Ok(view);
     }
-    let known = view.record.nodes.iter().find(|node| node.node == *leader);
-    let addr = &known.with_context(|| format!("node {leader} has no address"))?.addr;
-    let request = v1::TransferLeaderRequest { shard, to_node: to };
-    let asked = admin::node(addr).await?.transfer_leader(request).await;
-    asked.map_err(admin::status_error)?;
-    Ok(())
+    let began = Instant::now();
+    let is_recorded = |view: &View| view.record.epoch > 0 || began.elapsed() > FIRST_RECORD_WAIT;
+    wait(endpoints, what, |view, shard| is_recorded(view) && is_done(view, shard)).await
 }
 
 fn state(standing: Standing) -> String {
@@ -135,13 +137,11 @@ fn state(standing: Standing) -> String {
 
 fn shards(view: &View) -> Vec<Shard> {
     let shard = |id| {
-        let known = view.shards.get(&id);
-        let members = known.into_iter().flat_map(|(_, members)| &members.members);
         let standing = view.standing(id);
         Shard {
             id,
-            leader: known.map(|(leader, _)| *leader),
-            nodes: members.filter(|member| member.votes).map(|member| member.node).collect(),
+            leader: view.leader(id),
+            nodes: view.voters(id),
             wanted: view.wanted(id).to_vec(),
             sound: standing == Standing::Sound,
             state: state(standing),

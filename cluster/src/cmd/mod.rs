@@ -4,6 +4,7 @@ pub mod audit;
 pub mod backup;
 pub mod cert;
 pub mod clock;
+pub mod cluster;
 pub mod completion;
 pub mod crowd;
 pub mod debug;
@@ -94,6 +95,8 @@ pub enum Command {
     ///
     /// A group keeps one shard, on several nodes.
     Group(group::Args),
+    /// Rebalance replicas and leaders over zones and nodes.
+    Cluster(cluster::Args),
     /// Show how far an upgrade is, and finalise it.
     Upgrade(upgrade::Args),
     /// Check the nodes' files, compare replicas, and check every invariant.
@@ -234,6 +237,7 @@ async fn run(command: Command, context: Context) -> anyhow::Result<bool> {
         Command::Clock(args) => clock::run(&context, &args).await,
         Command::Node(args) => node::run(&args, &context).await,
         Command::Group(args) => group::run(&args, &context).await,
+        Command::Cluster(args) => cluster::run(&args, &context).await,
         Command::Upgrade(args) => upgrade::run(&args, &context).await,
         Command::Verify => verify::run(&context).await,
         Command::Log(args) => log::run(&args, &context).await,

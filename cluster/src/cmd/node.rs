@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::Context;
 use crate::certs::{Authority, write_secret};
-use crate::members::{Standing, View, wait};
+use crate::members::{Standing, View, wait, warn_of_zones};
 use crate::output::table;
 use crate::{admin, majority};
 
@@ -33,7 +33,8 @@ enum Action {
     List,
     /// Add a node, and say how to start it.
     ///
-    /// Its share of all replicas moves there once it runs. Adding the same address again changes nothing.
+    /// Its share of all replicas moves there once it runs, as far as its --zone allows. Adding the same address again
+    /// changes nothing.
     ///
     /// Example: rowctl --endpoints 10.0.0.1:6800 node add 10.0.0.4:6800
     #[command(verbatim_doc_comment)]
@@ -125,6 +126,9 @@ struct Node {
     addr: String,
     up: bool,
     draining: bool,
+    /// True if its replicas were placed elsewhere, since it did not answer for too long.
+    dead: bool,
+    zone: Option<String>,
     /// Shards that have a replica there.
     replicas: usize,
     /// Shards that should have one.
@@ -181,7 +185,8 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
         }
         &Action::Drain { node, undo, no_wait } => {
             let drain = Change::Drain(v1::DrainNode { node, undo });
-            admin::change(&endpoints, drain).await?;
+            let before = View::read(&endpoints).await?;
+            warn_of_zones(&before, &admin::change(&endpoints, drain).await?, context.output);
             if !undo && !no_wait {
                 let has_left = |view: &View, shard| !view.is_on(shard, node);
                 wait(&endpoints, "shards that have left", has_left).await?;
@@ -248,6 +253,9 @@ fn expect(context: &Context, reply: &v1::ChangeReply, addr: &str) -> anyhow::Res
     // The other nodes let anybody in, too.
     let is_open = context.tls()?.is_none() && !listen(addr).ip().is_loopback();
     let open = if is_open { " --let-anybody-in" } else { "" };
+    let has_zones = reply.record.iter().flat_map(|it| &it.nodes).any(|it| !it.zone.is_empty());
+    let zone =
+        if has_zones { "\n\nAdd --zone NAME, since the other nodes have zones." } else { "" };
     let expected = Expected {
         node,
         addr: addr.to_owned(),
@@ -260,7 +268,7 @@ fn expect(context: &Context, reply: &v1::ChangeReply, addr: &str) -> anyhow::Res
         let Expected { node, addr, token, start } = it;
         format!(
             "Node {node} is expected at {addr}. Make a token for it, where the cluster's CA is:\n\n  {token}\n\nCopy the file \
-             to the new machine, and start the node with it:\n\n  {start}\n\nIts replicas follow by themselves: rowctl group \
+             to the new machine, and start the node with it:\n\n  {start}{zone}\n\nIts replicas follow by themselves: rowctl group \
              list --wait"
         )
     })
@@ -366,6 +374,8 @@ fn nodes(view: &View) -> Vec<Node> {
             addr: node.addr.clone(),
             up: view.up.contains(&id),
             draining: node.draining,
+            dead: node.dead,
+            zone: view.zone(id),
             replicas: count(&has),
             wanted: count(&|shard| view.wanted(shard).contains(&id)),
             leads: count(&|shard| view.shards.get(&shard).is_some_and(|(leader, _)| *leader == id)),
@@ -377,6 +387,7 @@ fn nodes(view: &View) -> Vec<Node> {
 fn text(nodes: &[Node]) -> String {
     let row = |node: &Node| {
         let state = match (node.up, node.draining) {
+            (false, _) if node.dead => "dead",
             (false, _) => "down",
             (true, true) => "draining",
             (true, false) => "up",
@@ -384,9 +395,13 @@ fn text(nodes: &[Node]) -> String {
         let Node { id, addr, replicas, wanted, leads, .. } = node;
         let cells = [id.to_string(), addr.clone(), state.to_owned()];
         let counts = [replicas, wanted, leads].map(usize::to_string);
-        cells.into_iter().chain(counts).collect()
+        let zone = node.zone.clone().unwrap_or_else(|| "-".to_owned());
+        cells.into_iter().chain(counts).chain([zone]).collect()
     };
-    table(&["NODE", "ADDRESS", "STATE", "REPLICAS", "WANTED", "LEADS"], nodes.iter().map(row))
+    table(
+        &["NODE", "ADDRESS", "STATE", "REPLICAS", "WANTED", "LEADS", "ZONE"],
+        nodes.iter().map(row),
+    )
 }
 
 /// Returns true if nothing is left to move.
@@ -405,9 +420,9 @@ mod tests {
         let words = |line: usize| {
             shown.lines().nth(line).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(words(1), "1 h:1 up 2 2 1");
-        assert_eq!(words(3), "3 h:3 draining 2 1 0");
-        assert_eq!(words(4), "4 h:4 up 1 1 0");
+        assert_eq!(words(1), "1 h:1 up 2 2 1 -");
+        assert_eq!(words(3), "3 h:3 draining 2 1 0 -");
+        assert_eq!(words(4), "4 h:4 up 1 1 0 -");
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rowlock_proto::placement::parse_zone;
 use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
@@ -39,6 +40,9 @@ pub struct Args {
     /// Replicas of each shard [default: 3, or as many as there are nodes].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=7))]
     replicas: Option<u32>,
+    /// Zones, which the nodes get in turn: a,b,c, or one for each, a,a,b,b,c,c [default: those of the last start].
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_zone)]
+    zones: Vec<String>,
     /// Cluster version at which a new playground begins, to rehearse an upgrade [default: the newest].
     #[arg(
         long,
@@ -141,6 +145,12 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         let reason = format!("{replicas} replicas need as many nodes; there are {}", args.nodes);
         return Err(Usage(reason).into());
     }
+    if args.zones.len() as u64 > args.nodes {
+        let zones = args.zones.len();
+        let reason =
+            format!("--zones has {zones} names for {} nodes: add --nodes {zones}", args.nodes);
+        return Err(Usage(reason).into());
+    }
     let plain = match &args.restore {
         Some(location) => Some(tokio::select! {
             plain = Box::pin(source::prepare(location, &args.source, context.output)) => plain?,
@@ -157,6 +167,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         apis: args.apis,
         shards: args.shards,
         replicas,
+        zones: args.zones,
         http_port: args.http_port,
         initial_version: args.initial_cluster_version,
         grpc_port: args.grpc_port,

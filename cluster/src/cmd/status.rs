@@ -6,6 +6,7 @@ use rowlock_proto::v1;
 use serde::Serialize;
 
 use super::Context;
+use crate::members::View;
 use crate::output::table;
 use crate::{admin, majority, upgrade};
 
@@ -34,6 +35,7 @@ pub(crate) struct Node {
     clock_error_us: Option<u64>,
     clock_checked: Option<bool>,
     pub(crate) leads: usize,
+    zone: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -73,13 +75,24 @@ pub async fn run(context: &Context) -> anyhow::Result<bool> {
         let Some(Some(first)) = known.get(&node.node) else { return (node.node, None) };
         (node.node, Some(admin::status(&node.addr).await.unwrap_or_else(|_| first.clone())))
     });
-    let later = futures_util::future::join_all(again).await.into_iter().collect();
-    let status = build(&map, &later).with_lag_behind(&known);
+    let alive = map.nodes.iter().filter(|node| matches!(known.get(&node.node), Some(Some(_))));
+    let looks = futures_util::future::join_all(alive.map(|node| admin::look(&node.addr)));
+    let (later, looks) = tokio::join!(futures_util::future::join_all(again), looks);
+    let view = View::of(&map, looks.into_iter().flatten().collect());
+    let status =
+        build(&map, &later.into_iter().collect()).with_lag_behind(&known).with_zones(&view);
     context.output.show(&status, text)?;
     Ok(status.problems.is_empty())
 }
 
 impl Status {
+    pub(crate) fn with_zones(mut self, view: &View) -> Self {
+        for node in &mut self.nodes {
+            node.zone = view.zone(node.id);
+        }
+        self
+    }
+
     /// Measures lag against the revisions of an earlier round. Within one round, a slow leader answers last and so with
     /// the highest revision, and its healthy followers would seem to be behind.
     pub(crate) fn with_lag_behind(mut self, earlier: &Known) -> Self {
@@ -151,6 +164,7 @@ pub(crate) fn build(
             leads: status.map_or(0, |status| {
                 status.replicas.iter().filter(|replica| replica.role == "leader").count()
             }),
+            zone: None,
         }
     });
     let shards = map.shards.iter().map(|entry| {
@@ -206,7 +220,17 @@ pub(crate) fn build(
 pub(crate) fn text(status: &Status) -> String {
     let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
     let nodes = table(
-        &["NODE", "ADDRESS", "ALIVE", "LEADS", "UPTIME_MS", "CLOCK_CHECKED", "VERSION", "COMMIT"],
+        &[
+            "NODE",
+            "ADDRESS",
+            "ALIVE",
+            "LEADS",
+            "UPTIME_MS",
+            "CLOCK_CHECKED",
+            "VERSION",
+            "COMMIT",
+            "ZONE",
+        ],
         status.nodes.iter().map(|node| {
             vec![
                 node.id.to_string(),
@@ -217,6 +241,7 @@ pub(crate) fn text(status: &Status) -> String {
                 node.clock_checked.map_or_else(|| "-".to_owned(), |checked| checked.to_string()),
                 node.version.clone().unwrap_or_else(|| "-".to_owned()),
                 node.commit.clone().unwrap_or_else(|| "-".to_owned()),
+                node.zone.clone().unwrap_or_else(|| "-".to_owned()),
             ]
         }),
     );

@@ -256,7 +256,9 @@ impl Facts {
 
     /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.
     pub(crate) fn status(&self) -> Status {
-        status::build(&self.map, &self.later.known()).with_lag_behind(&self.earlier.known())
+        status::build(&self.map, &self.later.known())
+            .with_lag_behind(&self.earlier.known())
+            .with_zones(&self.view)
     }
 }
 

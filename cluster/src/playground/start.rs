@@ -33,6 +33,8 @@ pub struct Request {
     /// `None`: as many as the cluster has; for a new one, one for each node.
     pub shards: Option<u32>,
     pub replicas: u32,
+    /// Zones that the nodes get in turn. Empty: those of the last start.
+    pub zones: Vec<String>,
     pub http_port: u16,
     /// Cluster version of a new cluster. `None`: the newest.
     pub initial_version: Option<u32>,
@@ -118,9 +120,12 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
             );
             return Err(Usage(reason).into());
         }
-        // All nodes start together, so TLS can be switched on or off here.
-        if plan.tls != request.tls {
+        // All nodes start together, so TLS can be switched on or off here, and zones can change.
+        if plan.tls != request.tls || !request.zones.is_empty() {
             plan.tls = request.tls;
+            if !request.zones.is_empty() {
+                plan.zones.clone_from(&request.zones);
+            }
             state::write_plan(directory, &plan)?;
         }
         return Ok(plan);
@@ -134,6 +139,7 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
         shards: saved.or(request.shards).unwrap_or(u32::try_from(request.nodes)?),
         restoring: saved.is_some(),
         replicas: request.replicas,
+        zones: request.zones.clone(),
         grpc_port: request.grpc_port,
         tls: request.tls,
     };
@@ -147,6 +153,7 @@ async fn start_all(
     plan: &mut Plan,
     running: &mut Running,
 ) -> anyhow::Result<()> {
+    let is_new = !directory.node(1).exists();
     for id in 1..=plan.nodes {
         let pid = spawn_node(directory, plan, id, request.initial_version).await?;
         running.nodes.push(NodeProcess { id, pid, grpc: plan.grpc(id) });
@@ -164,6 +171,9 @@ async fn start_all(
         state::write_plan(directory, plan)?;
     }
     serving(directory, plan).await?;
+    if is_new && !plan.zones.is_empty() {
+        crate::rebalance::finish_placement(&plan.endpoints(), Output::Table).await;
+    }
     for number in 0..request.apis {
         let port = u64::from(request.http_port) + number;
         let http = format!("127.0.0.1:{port}");
@@ -203,6 +213,7 @@ async fn spawn_node(
         // Safe at every start: a group that has begun is not bootstrapped again.
         args.push("--bootstrap".to_owned());
     }
+    args.extend(plan.zone(id).map(|zone| format!("--zone={zone}")));
     args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));
     process::spawn(&process::beside("rowlock-node")?, &args, &directory.node_log(id)).await

@@ -46,6 +46,9 @@ pub struct Plan {
     pub nodes: u64,
     pub shards: u32,
     pub replicas: u32,
+    /// Zones that the nodes get in turn. They may change at a later start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub zones: Vec<String>,
     pub grpc_port: u16,
     /// True until the restore of a backup is complete.
     #[serde(default)]
@@ -58,6 +61,10 @@ pub struct Plan {
 impl Plan {
     pub fn grpc(&self, node: u64) -> String {
         format!("127.0.0.1:{}", u64::from(self.grpc_port) + node - 1)
+    }
+
+    pub fn zone(&self, node: u64) -> Option<&String> {
+        self.zones.iter().cycle().nth(usize::try_from(node - 1).ok()?)
     }
 
     /// Returns the value of the nodes' `--peers`.

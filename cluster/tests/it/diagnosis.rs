@@ -16,7 +16,7 @@ use crate::shop::{Shop, event, text, token};
 use crate::{http_client, require_servers, rowctl};
 
 /// Returns the first value that `attempt` gives. Its error says what it is waiting for.
-fn eventually<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
+pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
         match attempt() {

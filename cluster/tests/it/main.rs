@@ -35,6 +35,7 @@ mod tls_migration;
 mod upgrade;
 mod usage;
 mod user_lists;
+mod zones;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

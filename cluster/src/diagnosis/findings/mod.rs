@@ -2,9 +2,11 @@
 //!
 //! The checks run in the order of cause and effect. A finding marks the nodes and shards that it explains, and later
 //! checks skip those: a dead node is one finding, not one for each replica, clock and move that it affects.
-//! [`nodes`] and [`shards`] have the faults that stop or endanger sales, [`upkeep`] what lies ahead.
+//! [`nodes`] and [`shards`] have the faults that stop or endanger sales, [`placement`] and [`upkeep`] what
+//! lies ahead.
 
 mod nodes;
+mod placement;
 mod shards;
 #[cfg(test)]
 pub(super) mod tests;
@@ -156,11 +158,14 @@ impl Report {
             checks.silent_replicas();
             checks.lagging_replicas();
             checks.overloaded_shards();
+            checks.zone_majorities();
+            checks.nodes_without_zone();
             checks.archives();
             checks.processes();
             checks.versions();
             checks.consumers();
             checks.backup();
+            checks.too_few_shards();
         }
         let mut findings = checks.findings;
         findings.sort_by_key(|finding| finding.severity);

@@ -291,6 +291,38 @@ fn move_is_stuck_if_its_target_is_down_or_it_takes_too_long() {
     check(old, &["move-stuck 4"], "3 hours ago");
 }
 
+/// Gives the record a node for each letter, which is its zone. `-` is a node without a zone.
+fn zones(facts: &mut Facts, zones: &str) {
+    let node = |(node, zone): (u64, char)| v1::ClusterNode {
+        node,
+        zone: zone.to_string().replace('-', ""),
+        ..Default::default()
+    };
+    facts.view.record.nodes = (1..).zip(zones.chars()).map(node).collect();
+    facts.view.up = (1..=zones.len() as u64).collect();
+    facts.view.record.placements.resize(4, v1::Placement { nodes: NODES.into() });
+}
+
+#[test]
+fn majority_in_one_zone_is_a_fault_if_a_rebalance_mends_it() {
+    check(|facts| zones(facts, "abc"), &[], "healthy");
+    check(|facts| zones(facts, "----"), &[], "healthy");
+    check(|facts| zones(facts, "aabc"), &["zone-majority"], "rowctl cluster rebalance");
+    check(|facts| zones(facts, "aabc"), &["zone-majority"], "zone a has the majority of shards 0");
+    check(|facts| zones(facts, "aabb"), &["?zone-majority"], "a: nodes 1, 2; b: nodes 3, 4");
+    check(|facts| zones(facts, "ab-"), &["?no-zone 3"], "--zone NAME");
+}
+
+#[test]
+fn fewer_shards_than_nodes_are_advice_unless_the_others_are_draining() {
+    check(|facts| zones(facts, "-----"), &["?too-few-shards"], "at most 4 of the 5 nodes");
+    let draining = |facts: &mut Facts| {
+        zones(facts, "-----");
+        facts.view.record.nodes[4].draining = true;
+    };
+    check(draining, &[], "healthy");
+}
+
 #[test]
 fn full_queue_is_an_overload() {
     let overload = |facts: &mut Facts| {

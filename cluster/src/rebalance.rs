@@ -1,0 +1,279 @@
+//! Spreads replicas over zones and nodes, and leaders over nodes, as `rowlock_proto::placement` plans it.
+//!
+//! It changes the cluster record for a few shards at a time, and their leaders move the replicas as in a drain. The code
+//! handles these failures:
+//! - This process ends: the moves that have begun go on, and the next run waits for them and plans the rest.
+//! - Somebody else changes a placement: each change names the one that it is based on, and a refusal ends in a new plan.
+//! - A node goes down: there is a new plan, which leaves its shards alone. An old replica votes until the new one does.
+//! - A shard has no majority, or no leader: nothing is changed.
+//! - A node can't lead, as with an alarm: the other moves are made, and this one is reported.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use rowlock_proto::placement;
+use rowlock_proto::v1::change_request::Change;
+use rowlock_proto::v1::{PlaceShard, PlaceShards};
+use serde::Serialize;
+
+use crate::admin;
+use crate::majority::{self, named};
+use crate::members::{self, View};
+use crate::output::Output;
+
+/// Number of shards that move at a time, unless the operator says otherwise.
+pub const PARALLEL: u16 = 2;
+/// Number of plans after which the cluster counts as changing too often.
+const PLANS_MAX: usize = 20;
+/// Time for all shards to report their members, as after an election.
+const LEADERS_WAIT_MAX: Duration = Duration::from_secs(30);
+const TRANSFER_WAIT_MAX: Duration = Duration::from_secs(15);
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    Replica,
+    Leader,
+}
+
+/// The move of a replica or a leadership from one node to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Move {
+    pub shard: u32,
+    pub kind: Kind,
+    pub from: u64,
+    pub to: u64,
+}
+
+impl std::fmt::Display for Move {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { shard, kind, from, to } = self;
+        let what = if *kind == Kind::Replica { "replica" } else { "leader" };
+        write!(f, "shard {shard}: {what} from node {from} to node {to}")
+    }
+}
+
+/// The change of one shard.
+#[derive(Clone, Debug)]
+struct Step {
+    place: PlaceShard,
+    moves: Vec<Move>,
+}
+
+/// The changes that balance a cluster.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// The cluster as it was seen, with the planned placements in its record.
+    pub view: View,
+    steps: Vec<Step>,
+    /// Reasons why shards can't get to their placements.
+    pub problems: BTreeMap<u32, String>,
+}
+
+impl Plan {
+    /// Plans for the cluster at `endpoints`, once all its shards have a leader.
+    pub async fn read(endpoints: &[String]) -> anyhow::Result<Self> {
+        let deadline = Instant::now() + LEADERS_WAIT_MAX;
+        loop {
+            let view = View::read(endpoints).await?;
+            if let Some(advice) = majority::advice(&view.lost) {
+                bail!("nothing is rebalanced without a majority: {advice}");
+            }
+            let silent: Vec<u32> = view.all().filter(|it| !view.shards.contains_key(it)).collect();
+            if silent.is_empty() {
+                return Ok(Self::of(view));
+            }
+            let shards = named("shard", &silent);
+            ensure!(Instant::now() < deadline, "there is no leader of {shards}: run rowctl doctor");
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    fn of(mut view: View) -> Self {
+        let down = view.down();
+        let planned = placement::plan(&view.record, &down);
+        let (mut steps, mut problems) = (Vec::new(), BTreeMap::new());
+        for (shard, after) in (0..).zip(&planned) {
+            let (before, after) = (view.wanted(shard).to_vec(), after.nodes.clone());
+            let voters = view.voters(shard);
+            if let Some(node) = after.iter().find(|it| down.contains(it) && !voters.contains(it)) {
+                let why = format!("its replica moves to node {node}, which does not answer");
+                problems.insert(shard, why);
+                continue;
+            }
+            let replicas = placement::moves(&view.record, &voters, &after).into_iter();
+            let replicas = replicas.map(|(from, to)| Move { shard, kind: Kind::Replica, from, to });
+            let leader = view.leader(shard).zip(after.first().copied());
+            let leader = leader.filter(|(from, to)| from != to && !down.contains(to));
+            let leader = leader.map(|(from, to)| Move { shard, kind: Kind::Leader, from, to });
+            let moves: Vec<Move> = replicas.chain(leader).collect();
+            if !moves.is_empty() || before != after {
+                steps.push(Step { place: PlaceShard { shard, before, after }, moves });
+            }
+        }
+        // Moves that are under way come first, and then the shards that one zone's failure would stop.
+        steps.sort_by_key(|Step { place, .. }| {
+            let is_safe = placement::majority_zone(&view.record, &place.before).is_none();
+            (view.is_placed(place.shard), is_safe)
+        });
+        view.record.placements = planned;
+        Self { view, steps, problems }
+    }
+
+    pub fn moves(&self) -> Vec<Move> {
+        self.steps.iter().flat_map(|step| &step.moves).copied().collect()
+    }
+}
+
+/// A rebalance in progress.
+struct Run<'a> {
+    endpoints: &'a [String],
+    parallel: usize,
+    output: Output,
+    made: Vec<Move>,
+    /// Reasons why leaderships were not transferred.
+    refused: BTreeMap<u32, String>,
+}
+
+/// Carries out `plan`, and further ones until nothing is left to do. Returns the moves that were made, and the last
+/// plan, which has the result.
+pub async fn run(
+    endpoints: &[String],
+    mut plan: Plan,
+    parallel: u16,
+    output: Output,
+) -> anyhow::Result<(Vec<Move>, Plan)> {
+    let (parallel, refused) = (usize::from(parallel.max(1)), BTreeMap::new());
+    let mut run = Run { endpoints, parallel, output, made: Vec::new(), refused };
+    for _ in 0..PLANS_MAX {
+        run.refused.retain(|&shard, _| plan.steps.iter().any(|it| it.place.shard == shard));
+        plan.steps.retain(|step| !run.refused.contains_key(&step.place.shard));
+        if plan.steps.is_empty() {
+            plan.problems.extend(run.refused);
+            return Ok((run.made, plan));
+        }
+        run.follow(&plan).await?;
+        plan = Plan::read(endpoints).await?;
+    }
+    bail!("nodes or leaders keep changing, so the rebalance does not end: run rowctl doctor")
+}
+
+/// Balances a cluster that has just begun, and returns it. It serves either way, so a failure is only noted.
+pub async fn finish_placement(endpoints: &[String], output: Output) -> Option<View> {
+    let balanced = async {
+        let plan = Plan::read(endpoints).await?;
+        // Leaders find their preferred nodes by themselves.
+        if plan.steps.iter().all(|it| it.moves.iter().all(|it| it.kind == Kind::Leader)) {
+            return Ok::<_, anyhow::Error>(plan.view);
+        }
+        output.note("the cluster serves; spreading its replicas over the zones and nodes");
+        Ok(run(endpoints, plan, u16::MAX, output).await?.1.view)
+    };
+    let unfinished = |error: anyhow::Error| {
+        output.note(&format!(
+            "the replicas are not spread yet: {error:#}. Run rowctl cluster rebalance"
+        ));
+    };
+    Box::pin(balanced).await.map_err(unfinished).ok()
+}
+
+impl Run<'_> {
+    /// Takes the steps of a plan. Returns early if the plan is outdated.
+    async fn follow(&mut self, plan: &Plan) -> anyhow::Result<()> {
+        let all = self.made.len() + plan.moves().len();
+        for steps in plan.steps.chunks(self.parallel) {
+            let Some(epoch) = self.submit(steps).await? else { return Ok(()) };
+            let is_outdated = |view: &View| {
+                let is_changed = |step: &Step| view.wanted(step.place.shard) != step.place.after;
+                !plan.view.up.is_subset(&view.up)
+                    || (view.record.epoch >= epoch && steps.iter().any(is_changed))
+            };
+            let shards: BTreeSet<u32> = steps.iter().map(|step| step.place.shard).collect();
+            let is_done = |view: &View, shard: u32| {
+                let is_there = view.record.epoch >= epoch && view.is_placed(shard);
+                !shards.contains(&shard) || is_there || is_outdated(view)
+            };
+            let view = members::wait(self.endpoints, "shards in their places", is_done).await?;
+            if is_outdated(&view) {
+                return Ok(());
+            }
+            for &next in steps.iter().flat_map(|step| &step.moves) {
+                if next.kind == Kind::Leader
+                    && let Err(error) = self.transfer(next).await
+                {
+                    let why = format!("node {} does not lead it: {error:#}", next.to);
+                    self.refused.insert(next.shard, why);
+                    continue;
+                }
+                self.made.push(next);
+                self.output.note(&format!("{}/{all} {next}", self.made.len()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the placements of `steps`, and returns the epoch that has them. `None`: one has changed meanwhile.
+    async fn submit(&self, steps: &[Step]) -> anyhow::Result<Option<u64>> {
+        let places = steps.iter().map(|step| &step.place);
+        let shards: Vec<PlaceShard> = places.filter(|it| it.before != it.after).cloned().collect();
+        if shards.is_empty() {
+            return Ok(Some(0));
+        }
+        match admin::change(self.endpoints, Change::Place(PlaceShards { shards })).await {
+            Ok(reply) => Ok(Some(reply.record.map_or(0, |record| record.epoch))),
+            Err(error) if error.to_string().contains("has changed meanwhile") => {
+                tokio::time::sleep(PAUSE).await;
+                Ok(None)
+            }
+            // The answer of a node that does not know this change.
+            Err(error) if error.to_string().contains("no change is named") => bail!(
+                "a node runs an earlier version, which can't rebalance: upgrade it first, or use rowctl group move"
+            ),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The preferred leader asks for its shard by itself, but not after an operator's transfer.
+    async fn transfer(&self, Move { shard, to, .. }: Move) -> anyhow::Result<()> {
+        let deadline = Instant::now() + TRANSFER_WAIT_MAX;
+        loop {
+            let view = View::read(self.endpoints).await?;
+            match members::transfer(&view, shard, to).await {
+                Err(_) if Instant::now() < deadline => tokio::time::sleep(PAUSE).await,
+                ended => return ended,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::members::tests::view;
+
+    fn moves(view: View) -> Vec<String> {
+        Plan::of(view).moves().iter().map(Move::to_string).collect()
+    }
+
+    #[test]
+    fn plan_begins_with_the_move_under_way_and_empties_a_draining_node() {
+        let mut view = view();
+        view.record.placements[1].nodes = vec![2, 1, 4];
+        let expected =
+            ["shard 1: replica from node 3 to node 4", "shard 0: replica from node 3 to node 4"];
+        assert_eq!(moves(view), expected);
+    }
+
+    #[test]
+    fn move_to_a_node_that_is_down_is_a_problem_and_is_not_waited_for() {
+        let mut view = view();
+        view.record.nodes[2].draining = false;
+        view.record.placements[1].nodes = vec![2, 1, 4];
+        view.up.remove(&4);
+        let plan = Plan::of(view);
+        assert!(plan.steps.is_empty(), "{plan:?}");
+        assert_eq!(plan.problems[&1], "its replica moves to node 4, which does not answer");
+    }
+}
