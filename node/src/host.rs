@@ -247,6 +247,7 @@ impl Bootstrap {
         if let Some(peers) = &self.peers
             && peers.know_a_record().await
         {
+            tracing::info!(%shard, "the cluster was reconfigured, so the shard has begun before");
             return;
         }
         match self.begin(version, members).await {

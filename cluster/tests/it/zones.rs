@@ -8,7 +8,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rowlock_client::types::{BookingId, EventId, UserId};
 use rowlock_client::{Client, key};
+use rowlock_cluster::admin;
 use rowlock_cluster::workload::setup;
+use rowlock_proto::v1;
 use serde_json::{Value, json};
 
 use crate::diagnosis::{await_diagnosis, eventually};
@@ -149,8 +151,8 @@ fn await_replicas(cluster: &[&str], expected: &Value) {
     });
 }
 
-#[test]
-fn p10_new_and_dead_nodes_get_and_lose_their_replicas_without_a_command() {
+#[tokio::test]
+async fn p10_new_and_dead_nodes_get_and_lose_their_replicas_without_a_command() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let (port, flags) = (ports::reserve(5), "--rebuild-after-seconds 2");
@@ -158,7 +160,7 @@ fn p10_new_and_dead_nodes_get_and_lose_their_replicas_without_a_command() {
     let endpoints = founders.endpoints();
     let cluster = ["--endpoints", endpoints.as_str()];
     let start = |(node, zone)| founders.start(node, zone);
-    let [_first, _second, third, _fourth] = [(1, "a"), (2, "c"), (3, "c"), (4, "b")].map(start);
+    let [_first, second, third, _fourth] = [(1, "a"), (2, "c"), (3, "c"), (4, "b")].map(start);
     await_replicas(&cluster, &json!([2, 1, 1, 2]));
 
     drop(third);
@@ -166,6 +168,17 @@ fn p10_new_and_dead_nodes_get_and_lose_their_replicas_without_a_command() {
     assert_eq!(shown(&["node", "list"], &cluster)[2]["dead"], true);
     let _third = start((3, "c"));
     await_replicas(&cluster, &json!([2, 1, 1, 2]));
+
+    // Node 2 began shard 1, and must not do so again on an empty disk.
+    drop(second);
+    await_replicas(&cluster, &json!([2, 0, 2, 2]));
+    std::fs::remove_dir_all(dir.path().join("node-2")).unwrap();
+    let _second = start((2, "c"));
+    logged(&dir.path().join("node-2.log"), &["the shard has begun before"]);
+    await_replicas(&cluster, &json!([2, 1, 1, 2]));
+    let mut first = admin::diagnosis(&founders.addr(1)).await.unwrap();
+    let metrics = first.metrics(v1::MetricsRequest {}).await.unwrap().into_inner().text;
+    assert!(metrics.contains("rowlock_zone_info{zone=\"a\"} 1"), "{metrics}");
 
     let addr = founders.addr(5);
     assert_eq!(shown(&["node", "add", &addr], &cluster)["node"], 5);
