@@ -14,7 +14,7 @@ use crate::http::idempotency::Request;
 use crate::http::rate_limit::{self, Policy};
 use crate::http::{Caller, IdempotencyKey};
 use crate::passwords::{self, BYTES_MAX};
-use crate::{organisations, personal_data};
+use crate::{issuer_accounts, organisations, personal_data};
 
 /// Data that a user registers with.
 #[derive(Clone)]
@@ -181,6 +181,8 @@ pub async fn delete(app: &App, caller: &Caller, password: String) -> Result<(), 
         app.sessions.invalidate(user);
         deleted.map_err(|error| Problem::from(error).after_side_effect())?;
     }
+    let unlinked = Box::pin(issuer_accounts::delete_links(app, user)).await;
+    unlinked.map_err(|error| Problem::from(error).after_side_effect())?;
     let forgotten = app.inventory.forget_user_list(user).await;
     forgotten.map_err(|error| Problem::from(error).after_side_effect())?;
     Ok(())

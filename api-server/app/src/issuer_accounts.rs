@@ -8,7 +8,9 @@
 //! - Somebody gets a new account for an unverified address, and its owner takes it over by a password reset: such a
 //!   link ends when a password is set.
 //! - The server dies halfway, or two first sign-ins race: the link is written first, and the next try finishes the rest.
-//! - The account was deleted: its id is never given out again, so the link opens nothing. The next sign-in replaces it.
+//! - The account is deleted: so are its links. The account lists them, and each is listed before it is written.
+//! - A sign-in joins an account while that is deleted: whichever of the two finishes last removes the link.
+//! - A link has moved on to another account: deleting the first account leaves it alone.
 
 use api_base::problem::Problem;
 use rowlock_client::accounts::LinkPurpose;
@@ -28,6 +30,48 @@ use crate::tokens::oidc::{ExternalUser, Profile};
 /// Attributes of a link: the account, and a mark if the link was made on an address that the issuer had not verified.
 const USER: &str = "user";
 const UNVERIFIED: &str = "unverified";
+
+/// Returns the holder that lists an account's links. Its keys are the hashes of their names, in hexadecimal.
+fn links_of(user: UserId) -> Holder {
+    Holder::name("oidc-links", &user.to_string())
+}
+
+/// Deletes the links of a deleted account. It can be repeated.
+pub(crate) async fn delete_links(app: &App, user: UserId) -> Result<(), Error> {
+    let listed = app.fresh_attributes(links_of(user)).await?;
+    for (name, _) in listed.iter() {
+        if let Ok(hash) = u128::from_str_radix(name, 16) {
+            let own = AttributePatch::default().only_if(USER, Some(&user.to_string()));
+            let (link, patch) =
+                (Holder::Name(hash.to_be_bytes()), own.remove(USER).remove(UNVERIFIED));
+            match app.set_attributes(link, patch, user).await {
+                Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => {}
+                deleted => deleted?,
+            }
+        }
+        app.set_attributes(links_of(user), AttributePatch::default().remove(name), user).await?;
+    }
+    Ok(())
+}
+
+/// Lists a link with its account, and then writes it.
+async fn write_link(
+    app: &App,
+    user: UserId,
+    link: Holder,
+    patch: AttributePatch,
+) -> Result<(), Error> {
+    let Holder::Name(hash) = link else { unreachable!("a link is a name") };
+    let listing = AttributePatch::default().set(&format!("{:032x}", u128::from_be_bytes(hash)), 1);
+    app.set_attributes(links_of(user), listing.clone(), user).await?;
+    app.set_attributes(link, patch, user).await?;
+    if app.inventory.account(user).await?.value.deleted {
+        // The deletion may have removed the listing before the link was there.
+        app.set_attributes(links_of(user), listing, user).await?;
+        delete_links(app, user).await?;
+    }
+    Ok(())
+}
 
 /// Returns the issuer at which users can sign in.
 pub fn code_flow(app: &App) -> Result<&CodeFlow, Problem> {
@@ -86,7 +130,7 @@ async fn account_of(app: &App, external: &ExternalUser) -> Result<(UserEntry, u3
     };
     let link_to = |id: UserId| {
         let patch = AttributePatch::default().only_if(USER, link.get(USER)).set(USER, id);
-        app.set_attributes(holder, patch.set_or_remove(UNVERIFIED, (!is_verified).then_some(1)), id)
+        write_link(app, id, holder, patch.set_or_remove(UNVERIFIED, (!is_verified).then_some(1)))
     };
     if let Some(entry) = found(app.inventory.user_by_email(&email).await)? {
         let account = app.inventory.account(entry.id).await?.value;

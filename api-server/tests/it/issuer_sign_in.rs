@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
+use api_app::attributes::Holder;
 use api_app::tokens::code_flow::CodeFlow;
 use api_base::outbound::Outbound;
 use api_base::query::{Query, encode};
@@ -226,6 +227,34 @@ async fn link_of_a_deleted_account_opens_neither_it_nor_the_next_account_of_its_
     issuer.sign_in(&server, json!({})).await.problem(409, "email-taken");
     let fresh = issuer.sign_in(&server, json!({"email": "ann@elsewhere.example"})).await;
     assert!(![user_of(&first), user_of(&next)].contains(&user_of(&fresh)));
+}
+
+#[tokio::test]
+async fn deleting_an_account_deletes_its_links_but_not_one_that_moved_to_another_account() {
+    let (issuer, server) = Issuer::start("client_secret_basic").await;
+    let moving = json!({"sub": "moving", "email_verified": false});
+    issuer.sign_in(&server, moving).await;
+    assert_eq!(server.post("/auth/password-reset", "", json!({"email": ANN})).await.status, 202);
+    let token = account_emails::token(&server.until_emails(2).await, "reset-password");
+    let reset = json!({"token": token, "password": "correct horse"});
+    assert_eq!(server.post("/auth/password-reset/confirm", "", reset).await.status, 204);
+    let moved = issuer.sign_in(&server, json!({"sub": "moving", "email": "bo@example.org"})).await;
+    let ann = issuer.sign_in(&server, json!({})).await;
+    assert_eq!(user_of(&issuer.sign_in(&server, json!({"sub": "work"})).await), user_of(&ann));
+    let linked = async |sub: &str| {
+        let link =
+            server.cluster.attributes(Holder::name("oidc", &format!("{}#{sub}", issuer.url)));
+        link.await.unwrap().iter().map(|(_, value)| value.to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(linked("work").await, [user_of(&ann)]);
+
+    let (token, body) = (ann.text_at("/accessToken"), json!({"password": "correct horse"}));
+    let deleted = server.call_with(Method::DELETE, "/users/me", token, "", Some(body)).await;
+    assert_eq!(deleted.status, 204, "{}", deleted.text);
+    assert!(linked("ann").await.is_empty() && linked("work").await.is_empty());
+    assert_eq!(linked("moving").await, [user_of(&moved)]);
+    let listed = server.cluster.attributes(Holder::name("oidc-links", user_of(&ann)));
+    assert!(listed.await.unwrap().is_empty());
 }
 
 #[tokio::test]
