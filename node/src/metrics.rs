@@ -99,6 +99,8 @@ pub(crate) struct Metrics {
     batch_commands: Histogram,
     entry_seconds: Histogram,
     queue_wait_seconds: Histogram,
+    accounts_scanned: Family<ShardLabel, Counter>,
+    accounts_collected: Family<ShardLabel, Counter>,
     shard_entries: Family<ShardLabel, Counter>,
     shard_queue_wait: Family<ShardLabel, Counter<f64, AtomicU64>>,
     queue_length: Family<ShardLabel, Gauge>,
@@ -157,6 +159,8 @@ pub(crate) struct GroupMetrics {
     pub(crate) batch_commands: Histogram,
     pub(crate) entry_seconds: Histogram,
     pub(crate) queue_wait_seconds: Histogram,
+    pub(crate) accounts_scanned: Counter,
+    pub(crate) accounts_collected: Counter,
     pub(crate) entries: Counter,
     pub(crate) waited_seconds: Counter<f64, AtomicU64>,
     pub(crate) busiest: Arc<Busiest>,
@@ -183,6 +187,8 @@ impl Metrics {
             batch_commands: Histogram::new(exponential_buckets(1.0, 2.0, 12)),
             entry_seconds: Histogram::new(exponential_buckets(0.000_25, 2.0, 14)),
             queue_wait_seconds: Histogram::new(exponential_buckets(0.000_25, 2.0, 16)),
+            accounts_scanned: Family::default(),
+            accounts_collected: Family::default(),
             shard_entries: Family::default(),
             shard_queue_wait: Family::default(),
             queue_length: Family::default(),
@@ -255,6 +261,16 @@ impl Metrics {
             "queue_wait_seconds",
             "From the arrival of an entry's first command to its proposal: what waiting for locks is elsewhere",
             new.queue_wait_seconds.clone(),
+        );
+        registry.register(
+            "accounts_scanned",
+            "Accounts that this node, as leader, searched for expired sessions and links",
+            new.accounts_scanned.clone(),
+        );
+        registry.register(
+            "sessions_and_links_collected",
+            "Expired sessions and links that this node, as leader, had deleted",
+            new.accounts_collected.clone(),
         );
         registry.register(
             "shard_entries",
@@ -477,6 +493,8 @@ impl Metrics {
             batch_commands: self.batch_commands.clone(),
             entry_seconds: self.entry_seconds.clone(),
             queue_wait_seconds: self.queue_wait_seconds.clone(),
+            accounts_scanned: self.accounts_scanned.get_or_create_owned(&ShardLabel { shard }),
+            accounts_collected: self.accounts_collected.get_or_create_owned(&ShardLabel { shard }),
             entries: self.shard_entries.get_or_create_owned(&ShardLabel { shard }),
             waited_seconds: self.shard_queue_wait.get_or_create_owned(&ShardLabel { shard }),
             busiest: Arc::new(Busiest::new(tokio::time::Instant::now())),

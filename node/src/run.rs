@@ -36,7 +36,7 @@ use tonic::transport::server::{Connected as _, TcpIncoming};
 use crate::access::{Access, AuthorizeLayer, disconnect_removed, incoming};
 use crate::clock::{Checker, Clock, Remote, saved};
 use crate::config::Config;
-use crate::group::{Groups, Sweeper};
+use crate::group::{Collector, Groups, Sweeper};
 use crate::health::{Handover, Health};
 use crate::host::{self, LogLength, Opener};
 use crate::integrity::{self, Integrity, repair};
@@ -327,6 +327,9 @@ impl Core {
         let sweeper = Sweeper { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
         let stopped = shutdown.clone();
         supervise(&mut tasks, panics, "sweeper", move || sweeper.clone().run(stopped.clone()));
+        let collector = Collector { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
+        let stopped = shutdown.clone();
+        supervise(&mut tasks, panics, "collector", move || collector.clone().run(stopped.clone()));
         let handover = Handover {
             health: Arc::clone(&health),
             groups: Arc::clone(&groups),

@@ -33,7 +33,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clock::{Checker, Clock, OffsetEstimate, PeerTime, Time, TimeSource};
 use crate::config::Config;
-use crate::group::{Groups, Sweeper};
+use crate::group::{Collector, Groups, Sweeper};
 use crate::grpc;
 use crate::health::{Handover, Health};
 use crate::host::{self, LogLength, Opener};
@@ -512,6 +512,11 @@ impl Node {
             let mut applied = group.state().watch();
             while sweeper.sweep(&group) && applied.changed().await.is_ok() {}
         }
+    }
+
+    /// Collects the expired sessions and links that are on disk, as a real node does in the background.
+    pub async fn collect_accounts(&self) {
+        Collector { groups: Arc::clone(&self.groups), clock: Arc::clone(&self.clock) }.pass().await;
     }
 
     /// Triggers a snapshot of `shard` and the purge of its log. Returns true if it was triggered.

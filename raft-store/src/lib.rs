@@ -20,6 +20,7 @@ mod applied;
 pub mod audit;
 mod backlog;
 pub mod checksum;
+pub mod collection;
 mod cut;
 pub mod deferral;
 pub mod engine;

@@ -18,8 +18,8 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use rowlock_core::codec::ShardRecord;
-use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, event_prefixes};
+use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, RETENTION_TAG, event_prefixes};
+use rowlock_core::codec::{RetentionRecord, ShardRecord};
 use rowlock_core::events::eviction::Left;
 use rowlock_core::rows::{CACHED_TAGS, audit_rows};
 use rowlock_core::{RecordKey, State, codec};
@@ -153,17 +153,20 @@ fn load_event(
         .map_err(|error| disk.raise("read an event back", Corruption::State(error)))
 }
 
-/// Loads the rows of one range into the state, as they are read.
-fn load_rows(state: &mut State, disk: &Disk, prefix: &[u8], range: &KeyRange) -> Result<(), Fault> {
+/// Passes the rows of one range to `load`, as they are read.
+fn load_rows(
+    disk: &Disk,
+    prefix: &[u8],
+    range: &KeyRange,
+    mut load: impl FnMut(RecordKey, &[u8]) -> Result<(), codec::Error>,
+) -> Result<(), Fault> {
     let mut corruption = None;
     disk.scan(Space::State, range, &mut |key, bytes| {
         let loaded = key
             .strip_prefix(prefix)
             .and_then(RecordKey::from_bytes)
             .ok_or(Corruption::Key)
-            .and_then(|key| {
-                state.load_record(key, bytes).map_err(|source| Corruption::Record { key, source })
-            });
+            .and_then(|key| load(key, bytes).map_err(|source| Corruption::Record { key, source }));
         match loaded {
             Ok(()) => ControlFlow::Continue(()),
             Err(found) => {
@@ -190,15 +193,28 @@ pub(crate) fn load_state(
     let mut state = state.map_err(|error| error.raise(disk, "load a state"))?;
     let raise = |corruption: Corruption| disk.raise("load a state", corruption);
     let prefix = keys::generation(group, generation);
+    let mut archived = BTreeSet::new();
+    let retention = KeyRange::prefix(&[&prefix[..], &[RETENTION_TAG]].concat());
+    load_rows(disk, &prefix, &retention, |key, bytes| {
+        let is_archived = RetentionRecord::decode(bytes)?.is_archived();
+        archived.extend(key.event().filter(|_| is_archived));
+        Ok(())
+    })?;
+    let mut load = |key: RecordKey, bytes: &[u8]| {
+        if key.event().is_some_and(|no| archived.contains(&no)) {
+            state.load_archived_record(key, bytes)
+        } else {
+            state.load_record(key, bytes)
+        }
+    };
     let mut from = prefix.to_vec();
     for tag in BODY_TAGS.iter().chain(CACHED_TAGS).collect::<BTreeSet<_>>() {
         let to = [&prefix[..], &[*tag]].concat();
-        load_rows(&mut state, disk, &prefix, &KeyRange { from, to })?;
+        load_rows(disk, &prefix, &KeyRange { from, to }, &mut load)?;
         from = [&prefix[..], &[*tag + 1]].concat();
     }
     let KeyRange { to, .. } = KeyRange::prefix(&prefix);
-    load_rows(&mut state, disk, &prefix, &KeyRange { from, to })?;
-    state.evict_all_archived();
+    load_rows(disk, &prefix, &KeyRange { from, to }, &mut load)?;
     for no in state.event_numbers() {
         load_event(&mut state, disk, group, generation, no)?;
         drop(state.evict_over(bytes_max));

@@ -23,12 +23,13 @@ use openraft::{EntryPayload as Payload, OptionalSend};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::rows::Missing;
 use rowlock_core::{AUDIT_EVERY, State, codec};
-use rowlock_proto::ids::EventId;
+use rowlock_proto::ids::{EventId, UserId};
 use rowlock_proto::version::{ClusterVersion, TooNew};
 use rowlock_types::{Batch, Change, CommandKind, Subject};
 use tokio::sync::watch;
 use tokio::time::Sleep;
 
+use crate::collection::AccountPage;
 use crate::deferral::Unacknowledged;
 use crate::engine::Pace;
 use crate::failpoint::Point;
@@ -275,6 +276,11 @@ impl StateHandle {
     /// Returns the shard's restores, with the audit chain that an event had at the last one.
     pub fn restores(&self, event: (u16, u32)) -> Result<audit::Restores, residency::Error> {
         self.group.restores(event)
+    }
+
+    /// Reads a page of accounts from disk, beginning at `from`, and finds those that have garbage at `now_ms`. Blocks.
+    pub fn account_page(&self, from: UserId, now_ms: u64) -> Result<AccountPage, residency::Error> {
+        self.group.account_page(from, now_ms)
     }
 
     /// Returns the feed's disk usage as of the last flush.

@@ -47,6 +47,21 @@ fn token(reply: &Reply) -> &str {
 }
 
 #[tokio::test]
+async fn session_and_link_of_a_user_who_stays_away_leave_the_disk() {
+    const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+    let server = Server::new();
+    let first = register(&server).await;
+    server.until_emails(1).await;
+    server.cluster.advance(29 * DAY_MS);
+    assert_eq!(server.cluster.collect_accounts().await, 1);
+    let second = refresh(&server, first.text_at("/refreshToken"), "").await;
+    server.cluster.advance(30 * DAY_MS);
+    assert_eq!(server.cluster.collect_accounts().await, 0);
+    refresh(&server, token(&second), "").await.problem(401, "session-ended");
+    assert_eq!(login(&server, PASSWORD).await.status, 200);
+}
+
+#[tokio::test]
 async fn a_refresh_token_is_used_once() {
     let server = Server::new();
     let first = register(&server).await.text_at("/refreshToken").to_owned();

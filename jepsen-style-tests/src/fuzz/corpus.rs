@@ -36,6 +36,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v1-zones.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-buyer-rules.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-budgets.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v2-collection.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-grace-period.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-adjustments.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-attributes.txt"),

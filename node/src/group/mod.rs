@@ -20,6 +20,7 @@
 mod busiest;
 mod call;
 mod cold_queue;
+mod collector;
 mod condition;
 mod consumers;
 mod feed;
@@ -51,6 +52,7 @@ pub(crate) use busiest::Busiest;
 pub(crate) use call::{
     Answer, AnswerTo, Answers, Body, Call, Connection, Position, Retry, Trace, connection,
 };
+pub(crate) use collector::Collector;
 pub(crate) use condition::Condition;
 pub(crate) use consumers::ConsumerLag;
 pub(crate) use feed::{Batch as FeedBatch, Feed};

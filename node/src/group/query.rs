@@ -269,6 +269,13 @@ impl Query {
             Self::Account(user) => Wanted::Account(*user),
             Self::Memberships(user) => Wanted::Memberships(*user),
             Self::UserList { user, .. } | Self::PaidList { user, .. } => Wanted::UserList(*user),
+            Self::ReceiptNumbers { seller, booking, .. } => {
+                Wanted::ReceiptNumbers(*seller, *booking)
+            }
+            Self::Shifts { seller, .. } => Wanted::Shifts(*seller),
+            Self::RequestKey(subject) => Wanted::RequestKey(*subject),
+            Self::Attributes(holder) => Wanted::attributes(*holder)?,
+            Self::SeatMap { map, part } => Wanted::MapPart(*map, *part),
             _ => return None,
         })
     }

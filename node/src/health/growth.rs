@@ -142,6 +142,7 @@ pub(super) const fn grows(command: &Kind) -> bool {
         )
         // Background work, much of which frees space.
         | Kind::ExpireDue { .. }
+        | Kind::CollectAccounts { .. }
         | Kind::Life(Life::Tend { .. } | Life::Collect { .. })
         | Kind::Queue(Queue::Step { .. })
         | Kind::UserList(UserList::Apply { .. } | UserList::Forget { .. })

@@ -13,6 +13,8 @@ pub const SESSION_MS_MAX: u64 = 400 * 24 * 60 * 60 * 1_000;
 /// Limits of a link's lifetime.
 pub const LINK_MS_MIN: u64 = 60_000;
 pub const LINK_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1_000;
+/// Most accounts that one `CollectAccounts` names. Every replica has to read them from disk.
+pub const COLLECT_ACCOUNTS_MAX: usize = 64;
 /// Longest password hash, in bytes.
 const PASSWORD_HASH_BYTES_MAX: usize = 512;
 /// Longest name, role or scope of an API key, in bytes.
@@ -114,6 +116,13 @@ fn check_lifetime(what: &str, ms: u64, min_ms: u64, max_ms: u64) -> Result<(), R
         return Ok(());
     }
     Err(invalid(format!("{what} lasts {min_ms} to {max_ms} ms")))
+}
+
+pub(crate) fn check_collection(users: &[UserId]) -> Result<(), Refusal> {
+    if (1..=COLLECT_ACCOUNTS_MAX).contains(&users.len()) {
+        return Ok(());
+    }
+    Err(invalid(format!("a collection names 1 to {COLLECT_ACCOUNTS_MAX} accounts")))
 }
 
 impl AccountCommand {

@@ -266,6 +266,11 @@ pub enum CommandKind {
     /// Users' lists of their bookings in all shards.
     UserList(UserListCommand),
     Account(AccountCommand),
+    /// Drops the expired sessions and links of these accounts.
+    #[wire(skip)]
+    CollectAccounts {
+        users: Vec<UserId>,
+    },
     /// Organisations: people who sell together.
     Organisation(OrganisationCommand),
     /// Replaces the cluster record, if its epoch is still `epoch`.
@@ -434,6 +439,7 @@ impl CommandKind {
             Self::Consumer(_)
             | Self::UserList(_)
             | Self::Account(_)
+            | Self::CollectAccounts { .. }
             | Self::Organisation(_)
             | Self::PutSeatMapPart { .. }
             | Self::PutVenue { .. }
@@ -566,6 +572,7 @@ impl CommandKind {
             Self::Terms(terms) => terms.check(),
             Self::UserList(list) => list.check(),
             Self::Account(account) => account.check(),
+            Self::CollectAccounts { users } => crate::accounts::check_collection(users),
             Self::Organisation(organisation) => organisation.check(),
             Self::SetClusterRecord { record, .. } => check_cluster_record(record),
             Self::RedeemTicket { door, .. } => text("door", door, NAME_BYTES_MAX),

@@ -157,6 +157,7 @@ commands! {
     302 "note-account-address" 57 => NoteAccountAddress { booking, email } since V2,
     330 "import-orders" 66 => ImportOrders { event, orders } since V2,
     350 "set-attributes" 70 => SetAttributes { holder, patch } since V2,
+    370 "collect-accounts" 80 => CollectAccounts { users } since V2,
     236 "set-cluster-record" 46 => SetClusterRecord { epoch, record },
     270 "raise-version" 48 => RaiseVersion { version } since V2,
 

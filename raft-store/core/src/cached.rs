@@ -88,6 +88,11 @@ impl<K, V> Default for Cached<K, V> {
 }
 
 impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
+    /// Returns true if no entry is on disk only.
+    pub(crate) const fn is_complete(&self) -> bool {
+        self.is_complete
+    }
+
     /// Returns true if the key is known to be present or absent.
     pub(crate) fn knows(&self, key: &K) -> bool {
         self.is_complete || self.entries.contains_key(key)

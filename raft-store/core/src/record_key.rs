@@ -126,6 +126,14 @@ pub const ACCOUNT_TAG: u8 = 12;
 pub const USER_LIST_TAG: u8 = 24;
 pub const MEMBERSHIPS_TAG: u8 = 27;
 
+// Tags of the records that belong to a seller. In each key the seller's ID follows the tag.
+pub const RECEIPT_NUMBER_TAG: u8 = 31;
+pub const SHIFT_TAG: u8 = 33;
+
+pub const RETENTION_TAG: u8 = 25;
+pub const REQUEST_KEY_TAG: u8 = 36;
+pub const ATTRIBUTES_TAG: u8 = 59;
+
 /// Tags of the records that belong to an event. In each key the event's number follows the tag, so one scan for each
 /// tag reads an event back.
 pub const EVENT_TAGS: [u8; 27] = [

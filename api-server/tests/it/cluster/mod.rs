@@ -117,6 +117,14 @@ impl Cluster {
         self.site.state().await.read(query).unwrap()
     }
 
+    /// Makes one pass of the collection of sessions and links. Returns the number of accounts that still have any.
+    pub(crate) async fn collect_accounts(&self) -> usize {
+        self.site.collect_accounts().await;
+        let state = self.site.state().await;
+        state.flush().unwrap();
+        state.account_page(UserId(0), u64::MAX).unwrap().with_garbage.len()
+    }
+
     /// Returns the revision of the last change.
     pub(crate) async fn revision(&self) -> u64 {
         self.read(State::revision).await

@@ -169,6 +169,12 @@ impl LocalNode {
         self.node().await.raise_version(SHARD, ClusterVersion::NEWEST).await.unwrap();
     }
 
+    pub(super) async fn collect_accounts(&self) {
+        let node = self.node().await;
+        node.flush().unwrap();
+        node.collect_accounts().await;
+    }
+
     /// Returns the state, with everything done that is due by now.
     pub(super) async fn state(&self) -> StateHandle {
         self.node().await.state(SHARD).unwrap()

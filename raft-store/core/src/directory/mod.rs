@@ -9,12 +9,12 @@ pub(crate) mod users;
 
 use std::collections::BTreeMap;
 
-use rowlock_proto::ids::{OrganisationId, UserId};
+use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
 use rowlock_types::User;
 
 use self::accounts::Account;
 use self::organisations::budgets::Budgets;
-use self::organisations::receipt_numbers::Series;
+use self::organisations::receipt_numbers::{LastNumbers, Numbers};
 use self::organisations::shifts::{Shifts, Tills};
 use self::organisations::{Memberships, Organisation};
 use self::user_lists::UserList;
@@ -34,11 +34,13 @@ pub(crate) struct Directory {
     pub organisations: BTreeMap<OrganisationId, Organisation>,
     /// Index from this shard's users to their organisations. It may be stale.
     pub memberships: Cached<UserId, Memberships>,
-    /// Receipt numbers, by seller. Receipts without an organisation are stored under ID 0.
-    pub series: BTreeMap<OrganisationId, Series>,
+    /// Receipt numbers, by seller and booking. Receipts without an organisation are stored under ID 0.
+    pub receipt_numbers: Cached<(OrganisationId, BookingId), Numbers>,
+    /// They are derived from the receipt numbers, and stored in the node's index.
+    pub last_numbers: Cached<OrganisationId, LastNumbers>,
     pub budgets: Budgets,
     pub tills: Tills,
-    pub shifts: BTreeMap<OrganisationId, Shifts>,
+    pub shifts: Cached<OrganisationId, Shifts>,
 }
 
 impl Directory {

@@ -1,5 +1,5 @@
 //! Attributes: descriptive data, which no rule reads. Those of events and bookings are part of their event
-//! (`events/attributes.rs`), and leave memory with it.
+//! (`events/attributes.rs`), and leave memory with it. The others are read from disk on demand.
 //!
 //! The code handles these failures:
 //! - A patch arrives twice: the second changes nothing, and succeeds even if its condition is false by then. An event
@@ -13,6 +13,7 @@ use rowlock_types::{Answer, ChangeKind, Command, OrganisationChange, Reply};
 
 use super::events::Handle;
 use super::{State, event_no_of};
+use crate::cached::{Weigh, allocation};
 use crate::record_key::RecordKey;
 use crate::request::require;
 
@@ -20,6 +21,25 @@ use crate::request::require;
 const VENUE: u8 = 0;
 const ORGANISATION: u8 = 1;
 const NAME: u8 = 2;
+
+impl Weigh for Attributes {
+    fn heap_bytes(&self) -> usize {
+        let pair = |(key, value): (&str, &str)| {
+            size_of::<(String, String)>() + allocation(key.len()) + allocation(value.len())
+        };
+        self.iter().map(pair).sum()
+    }
+}
+
+/// Returns the kind and ID in the key of a holder's record, or `None` if its attributes are part of an event.
+pub(super) const fn row_of(holder: Holder) -> Option<(u8, u128)> {
+    match holder {
+        Holder::Event(_) | Holder::Booking(_) => None,
+        Holder::Venue(id) => Some((VENUE, id.0)),
+        Holder::Organisation(id) => Some((ORGANISATION, id.0)),
+        Holder::Name(hash) => Some((NAME, u128::from_be_bytes(hash))),
+    }
+}
 
 impl State {
     /// Returns a holder's attributes; an unknown holder has none. A booking's event must not be cold.
@@ -29,9 +49,9 @@ impl State {
             Holder::Booking(id) => self
                 .whole_event_at(event_no_of(id.locator()))
                 .and_then(|event| event.booking_attributes.get(event.find_booking(id).ok()?.seq())),
-            Holder::Venue(id) => self.attributes.get(&(VENUE, id.0)),
-            Holder::Organisation(id) => self.attributes.get(&(ORGANISATION, id.0)),
-            Holder::Name(hash) => self.attributes.get(&(NAME, u128::from_be_bytes(hash))),
+            Holder::Venue(_) | Holder::Organisation(_) | Holder::Name(_) => {
+                row_of(holder).and_then(|row| self.attributes.get(&row))
+            }
         };
         found.cloned().unwrap_or_default()
     }
@@ -43,7 +63,7 @@ impl State {
         holder: Holder,
         patch: &AttributePatch,
     ) -> Answer {
-        let ((kind, id), change) = match holder {
+        let change = match holder {
             Holder::Event(_) => {
                 let mut context = self.event_context(found)?;
                 return context.apply_once(command, |it| it.set_event_attributes(patch));
@@ -53,16 +73,17 @@ impl State {
             }
             Holder::Venue(venue) => {
                 require(self.venues.by_id.contains_key(&venue), ErrorCode::VenueNotFound)?;
-                ((VENUE, venue.0), Some(ChangeKind::VenuePut { venue }))
+                Some(ChangeKind::VenuePut { venue })
             }
             Holder::Organisation(organisation) => {
                 let exists = self.directory.organisations.contains_key(&organisation);
                 require(exists, ErrorCode::OrganisationNotFound)?;
                 let change = OrganisationChange::Changed { organisation };
-                ((ORGANISATION, organisation.0), Some(ChangeKind::Organisation(change)))
+                Some(ChangeKind::Organisation(change))
             }
-            Holder::Name(hash) => ((NAME, u128::from_be_bytes(hash)), None),
+            Holder::Name(_) => None,
         };
+        let (kind, id) = row_of(holder).expect("holders in events were handled above");
         let mut attributes = self.attributes(holder);
         if attributes.apply(patch, BYTES_MAX)? {
             if attributes.is_empty() {

@@ -126,6 +126,9 @@ impl State {
             CommandKind::Account(account) => {
                 self.directory.apply_account_command(outbox, principal, account)
             }
+            CommandKind::CollectAccounts { users } => {
+                Ok(self.directory.collect_accounts(outbox, users))
+            }
             CommandKind::Organisation(organisation) => {
                 self.directory.apply_organisation_command(outbox, principal, organisation)
             }

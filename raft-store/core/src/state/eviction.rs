@@ -3,17 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
+use std::sync::Arc;
 
-use rowlock_proto::ids::{EventId, SeatMapHash};
+use rowlock_proto::ids::EventId;
 use rowlock_types::Subject;
 
 use super::State;
 use super::events::Handle;
 use super::invariants::audit_event;
-use crate::codec::Error;
+use crate::codec::{Error, EventRecord};
 use crate::events::event::Event;
 use crate::events::eviction::{Left, Residency};
-use crate::events::seat_maps::StoredMap;
 use crate::record_key::{EventNo, RecordKey};
 
 impl State {
@@ -161,12 +161,17 @@ impl State {
         self.archived.insert(id, event.no());
     }
 
-    /// Evicts all archived events, while a state is loaded.
-    pub fn evict_all_archived(&mut self) {
-        let archived = self.events.values().filter(|event| event.retention.is_archived());
-        for id in archived.map(|event| event.id).collect::<Vec<_>>() {
-            self.evict_archived(id);
+    /// Takes the place of [`Self::load_record`] for the records of an archived event. It keeps only the event's ID and
+    /// number, so that loading a state never holds the archive in memory.
+    pub fn load_archived_record(&mut self, key: RecordKey, bytes: &[u8]) -> Result<(), Error> {
+        let RecordKey::Event(no) = key else { return Ok(()) };
+        let id = EventRecord::decode(bytes)?.event;
+        if id.slot().number() != no.0 {
+            return Err(Error::Meaning);
         }
+        self.by_no.insert(no, id);
+        self.archived.insert(id, no);
+        Ok(())
     }
 
     /// Checks every invariant of a cold event, which was read separately from this state.
@@ -196,17 +201,9 @@ impl State {
     /// Returns a reader for a cold event. The reader does not borrow this state, so commands can be applied while it
     /// runs.
     pub fn cold_event_reader(&self, no: EventNo) -> Result<ColdEventReader, Error> {
-        let id = self.by_no.get(&no).ok_or(Error::Orphan)?;
-        // An archived event's seat map is unknown until the event is read, so its reader gets all maps.
-        let known = self.events.get(id).map(|event| event.spec.map);
-        let sealed = |(&hash, map): (&SeatMapHash, &StoredMap)| {
-            (hash, StoredMap { sealed: map.sealed.clone(), ..StoredMap::default() })
-        };
+        self.by_no.get(&no).ok_or(Error::Orphan)?;
         let mut state = Self::new(self.outbox.clock.config);
-        state.venues.maps = match known {
-            Some(hash) => self.venues.maps.get_key_value(&hash).map(sealed).into_iter().collect(),
-            None => self.venues.maps.iter().map(sealed).collect(),
-        };
+        state.venues.sealed = Arc::clone(&self.venues.sealed);
         Ok(ColdEventReader { state, no })
     }
 

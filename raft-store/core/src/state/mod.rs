@@ -26,6 +26,7 @@ use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply, Subject}
 
 use self::events::{Events, Handle};
 use self::rows::RowEviction;
+use crate::cached::Cached;
 use crate::clock::Config;
 use crate::cluster::ClusterRecord;
 use crate::directory::Directory;
@@ -54,9 +55,9 @@ pub struct State {
     indexes: Indexes,
     venues: Venues,
     /// Idempotency keys by the ID of a venue, an event or a ticket: see `request_keys.rs`.
-    request_keys: BTreeMap<u128, RequestKey>,
+    request_keys: Cached<u128, RequestKey>,
     /// Attributes of the holders that belong to no event, by their kind and ID: see `attributes.rs`. None is empty.
-    attributes: BTreeMap<(u8, u128), Attributes>,
+    attributes: Cached<(u8, u128), Attributes>,
     directory: Directory,
     consumers: Consumers,
     cluster: ClusterRecord,
@@ -202,7 +203,7 @@ impl State {
             let same = event.spec == *spec;
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::EventExists) };
         }
-        let Some(map) = self.venues.maps.get(&spec.map).and_then(|map| map.sealed.as_ref()) else {
+        let Some(map) = self.venues.sealed.get(&spec.map) else {
             return refuse(ErrorCode::SeatMapNotFound);
         };
         if spec.prices.len() != map.layout.category_count {

@@ -1,7 +1,8 @@
 //! Idempotency keys of the requests that created a venue or an event, and that last transferred a ticket (P4).
 //!
 //! The state alone can't tell whether such a request is a repeat: the venue or event may have been edited since, and a
-//! ticket doesn't name its former holder. The feed has the keys, but a backup has no feed.
+//! ticket doesn't name its former holder. The feed has the keys, but a backup has no feed. No rule reads a key, so only
+//! queries load it from disk.
 //!
 //! Invariants: there is at most one key for each venue, event and ticket, and none under version 1.
 
@@ -11,7 +12,14 @@ use rowlock_types::{Answer, Command, CommandKind};
 
 use super::State;
 use super::events::Handle;
+use crate::cached::Weigh;
 use crate::record_key::RecordKey;
+
+impl Weigh for RequestKey {
+    fn heap_bytes(&self) -> usize {
+        0
+    }
+}
 
 impl State {
     /// Returns the stored key for the ID of a venue, an event or a ticket.

@@ -11,6 +11,7 @@
 //! - `receipts`: receipts and their sequential numbers
 //! - `attributes`: descriptive data that no rule reads
 //! - `budgets`: daily counters of sellers
+//! - `collection`: expired sessions and links
 //! - `risk`: fraud review of orders
 //! - `rows`: users on disk, behind a bounded cache
 //! - `shifts`: tills and shifts at the desk
@@ -23,6 +24,7 @@
 mod attributes;
 mod best_available;
 mod budgets;
+mod collection;
 mod documents;
 mod fixture;
 mod goldens;

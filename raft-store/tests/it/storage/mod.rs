@@ -10,6 +10,7 @@
 //! - `write_behind`: when the state is written
 //! - `pins`: entries that are kept for an archive
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
+//! - `history`: memory and start-up do not grow with receipts, shifts, transfers, names and sessions
 //! - `audit`: chains of changes, compared and computed again
 //! - `cluster`: three replicas under openraft, losing power in turn and all at once
 
@@ -19,6 +20,7 @@ mod cold;
 mod crash;
 mod damage;
 mod fault;
+mod history;
 mod install;
 mod net;
 mod pins;

@@ -27,6 +27,7 @@
 //!   the keys of `keys.rs`.
 //! - A deleted account has none of these, and no user record. Only registered users have sessions and links.
 
+pub mod collection;
 pub(crate) mod keys;
 
 use rowlock_proto::error_code::ErrorCode;

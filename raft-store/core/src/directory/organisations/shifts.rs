@@ -25,6 +25,7 @@ use rowlock_types::shifts::{Opening, Till};
 pub use rowlock_types::shifts::{Shift, ShiftEnd};
 use rowlock_types::{Answer, Reply, invalid};
 
+use crate::cached::{Weigh, tree_bytes};
 use crate::directory::Directory;
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
@@ -37,8 +38,14 @@ pub const SHIFTS_MAX: usize = 1_000;
 pub type TillKey = (OrganisationId, UserId, [u8; 3]);
 pub(crate) type Tills = BTreeMap<TillKey, Till>;
 
-/// Shifts of one seller, by the keys of the requests that opened them.
+/// Shifts of one seller, by the keys of the requests that opened them. They are read from disk together.
 pub type Shifts = BTreeMap<RequestKey, Shift>;
+
+impl Weigh for Shifts {
+    fn heap_bytes(&self) -> usize {
+        tree_bytes::<(RequestKey, Shift)>(self.len())
+    }
+}
 
 impl Directory {
     /// Opens a clerk's till. From now on, it totals the clerk's desk payments and refunds in this shard.
@@ -58,7 +65,7 @@ impl Directory {
     ) -> Answer {
         let key = outbox.key;
         let Opening { clerk, currency, float, before } = *opening;
-        let shifts = self.shifts.entry(seller).or_default();
+        let shifts = self.shifts.or_default(seller);
         if let Some(known) = shifts.get(&key) {
             // A retry may carry newer sums of the tills, so `before` is not compared.
             let same = (known.clerk, known.currency, known.float) == (clerk, currency, float);
@@ -132,12 +139,16 @@ impl Directory {
 }
 
 pub(super) fn audit(directory: &Directory, found: &mut Vec<String>) {
-    for (seller, shifts) in &directory.shifts {
-        let open = shifts.values().filter(|it| it.end.is_none());
-        let mut clerks = BTreeSet::new();
-        if !open.map(|it| (it.clerk, it.currency)).all(|it| clerks.insert(it)) {
-            found.push(format!("{seller}: a clerk has two open shifts"));
-        }
+    for (&seller, shifts) in directory.shifts.in_memory() {
+        audit_shifts(seller, shifts, found);
+    }
+}
+
+pub(crate) fn audit_shifts(seller: OrganisationId, shifts: &Shifts, found: &mut Vec<String>) {
+    let open = shifts.values().filter(|it| it.end.is_none());
+    let mut clerks = BTreeSet::new();
+    if !open.map(|it| (it.clerk, it.currency)).all(|it| clerks.insert(it)) {
+        found.push(format!("{seller}: a clerk has two open shifts"));
     }
 }
 

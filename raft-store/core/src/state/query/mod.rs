@@ -117,12 +117,12 @@ impl State {
 
     /// Returns one part of a sealed seat map, and the map's number of parts.
     pub fn seat_map_part(&self, map: SeatMapHash, part: u32) -> Option<(&[u8], u32)> {
-        let map = self.venues.maps.get(&map).filter(|map| map.sealed.is_some())?;
-        Some((map.data.get(&part)?, map.parts))
+        let parts = self.venues.sealed_part_count(map, part)?;
+        Some((self.venues.parts.get(&(map, part))?, parts))
     }
 
     pub fn has_seat_map(&self, map: SeatMapHash) -> bool {
-        self.venues.maps.get(&map).is_some_and(|map| map.sealed.is_some())
+        self.venues.sealed.contains_key(&map)
     }
 
     /// Returns the blocked seats and places of an event, with the reasons.

@@ -3,29 +3,35 @@
 //! ```text
 //! 60 sha256(email):32       user:16       the user who has this address
 //! 61                        count:u64     the number of users; absent: 0
+//! 64 seller:16              (series:u64 year:u16 number:u32)*    the seller's last receipt numbers
 //! ```
 //!
 //! Each node keeps its own index, outside the replicated state. Programs that don't know it can therefore read and
 //! change the records, and replicas agree on their digests with or without it. The host writes the index in the same
 //! batch as the records, and builds it again if they were written without it.
 
+use std::collections::BTreeMap;
+
+use rowlock_proto::ids::OrganisationId;
 use sha2::{Digest as _, Sha256};
 
 use super::source::{Family, RowSource, Scan};
-use crate::codec::{Error, UserRecord};
+use crate::codec::{Error, ReceiptNumberRecord, UserRecord};
+use crate::directory::organisations::receipt_numbers::LastNumbers;
 use crate::directory::users::{EmailHash, USER_COUNT_KEY};
-use crate::record_key::USER_TAG;
+use crate::record_key::{RECEIPT_NUMBER_TAG, RecordKey, USER_TAG};
 
 /// Version of the index's layout. The host builds an index of another version again.
 pub const INDEX_VERSION: u8 = 1;
 
 /// Tags of the records from which the index is derived, in order.
-pub const INDEXED_TAGS: &[u8] = &[USER_TAG];
+pub const INDEXED_TAGS: &[u8] = &[USER_TAG, RECEIPT_NUMBER_TAG];
 
 /// Derives the index from records that pass by. Its callbacks get the key and the value of a row of the index.
 #[derive(Debug, Default)]
 pub struct Indexer {
     users: u64,
+    last_numbers: BTreeMap<OrganisationId, LastNumbers>,
 }
 
 impl Indexer {
@@ -37,10 +43,14 @@ impl Indexer {
         put: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<(), Error> {
         self.users += u64::from(email_row(key, value, put)?);
+        if let Some(RecordKey::ReceiptNumber(seller, ..)) = RecordKey::from_bytes(key) {
+            self.last_numbers.entry(seller).or_default().raise(ReceiptNumberRecord::decode(value)?);
+        }
         Ok(())
     }
 
-    /// Removes a record that was added. To change one, remove the old value and add the new one.
+    /// Removes a record that was added. To change one, remove the old value and add the new one. Receipt numbers
+    /// never change, so removing one does nothing.
     pub fn remove(
         &mut self,
         key: &[u8],
@@ -55,6 +65,9 @@ impl Indexer {
     /// Gives the rows that depend on all records so far. It may be called again after more records.
     pub fn finish(&self, put: &mut dyn FnMut(&[u8], &[u8])) {
         put(USER_COUNT_KEY, &self.users.to_be_bytes());
+        for (&seller, last) in &self.last_numbers {
+            put(&LastNumbers::index_key(seller), &last.to_bytes());
+        }
     }
 }
 

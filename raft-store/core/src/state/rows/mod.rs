@@ -22,12 +22,14 @@
 mod index;
 mod read;
 mod scans;
+mod sellers;
 mod source;
 
 use std::fmt::Debug;
 use std::mem::take;
 
-use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_proto::ids::{BookingId, OrganisationId, SeatMapHash, UserId};
+use rowlock_types::attributes::Holder;
 use rowlock_types::{AccountCommand, CommandKind, OrganisationCommand, UserListCommand};
 
 pub use self::index::{INDEX_VERSION, INDEXED_TAGS, Indexer, build_index};
@@ -35,16 +37,28 @@ pub use self::read::Fetched;
 pub(super) use self::read::load_list_record;
 pub use self::scans::{audit_rows, old_listings};
 pub use self::source::{Family, Row, RowSource, Scan};
-use super::State;
+use super::{State, attributes};
 pub use crate::cached::CacheSize;
 use crate::cached::{Cache, Step};
 use crate::clock::Config;
 use crate::directory::user_lists::needs_whole_list;
 pub use crate::directory::users::EmailHash;
-use crate::record_key::{ACCOUNT_TAG, MEMBERSHIPS_TAG, USER_LIST_TAG, USER_TAG};
+use crate::record_key::{
+    ACCOUNT_TAG, ATTRIBUTES_TAG, MEMBERSHIPS_TAG, RECEIPT_NUMBER_TAG, REQUEST_KEY_TAG, SHIFT_TAG,
+    USER_LIST_TAG, USER_TAG,
+};
 
 /// Tags of the records that are read on demand, in order. A state with its rows on disk is loaded without them.
-pub const CACHED_TAGS: &[u8] = &[USER_TAG, ACCOUNT_TAG, USER_LIST_TAG, MEMBERSHIPS_TAG];
+pub const CACHED_TAGS: &[u8] = &[
+    USER_TAG,
+    ACCOUNT_TAG,
+    USER_LIST_TAG,
+    MEMBERSHIPS_TAG,
+    RECEIPT_NUMBER_TAG,
+    SHIFT_TAG,
+    REQUEST_KEY_TAG,
+    ATTRIBUTES_TAG,
+];
 
 /// Most entries that one call of [`State::evict_rows`] looks at.
 const STEPS_MAX: usize = 1_024;
@@ -72,6 +86,12 @@ caches![
     directory.accounts,
     directory.memberships,
     directory.user_lists,
+    directory.receipt_numbers,
+    directory.last_numbers,
+    directory.shifts,
+    request_keys,
+    attributes,
+    venues.parts,
 ];
 
 /// Rows that are read together.
@@ -86,11 +106,26 @@ pub enum Wanted {
     UserList(UserId),
     /// One row of a user's list, and what the list stores apart from its rows.
     Listing(UserId, BookingId),
+    /// The numbers that a seller gave to the receipts of one booking.
+    ReceiptNumbers(OrganisationId, BookingId),
+    /// The last receipt number of a seller in each series and year.
+    LastNumbers(OrganisationId),
+    /// All shifts of a seller.
+    Shifts(OrganisationId),
+    RequestKey(u128),
+    /// See [`Self::attributes`].
+    Attributes(u8, u128),
+    MapPart(SeatMapHash, u32),
 }
 
 impl Wanted {
     pub fn email(address: &str) -> Self {
         Self::Email(EmailHash::of(address))
+    }
+
+    /// Returns `None` if the holder's attributes are part of an event.
+    pub fn attributes(holder: Holder) -> Option<Self> {
+        attributes::row_of(holder).map(|(kind, id)| Self::Attributes(kind, id))
     }
 }
 
@@ -157,6 +192,15 @@ impl State {
             }
             Wanted::Listing(user, booking) => {
                 lists.peek(&user).map_or_else(|| lists.knows(&user), |list| list.knows(booking))
+            }
+            Wanted::ReceiptNumbers(seller, id) => directory.receipt_numbers.knows(&(seller, id)),
+            Wanted::LastNumbers(seller) => directory.last_numbers.knows(&seller),
+            Wanted::Shifts(seller) => directory.shifts.knows(&seller),
+            Wanted::RequestKey(subject) => self.request_keys.knows(&subject),
+            Wanted::Attributes(kind, id) => self.attributes.knows(&(kind, id)),
+            Wanted::MapPart(map, part) => {
+                self.venues.sealed_part_count(map, part).is_none()
+                    || self.venues.parts.knows(&(map, part))
             }
         };
         (!is_known).then_some(Missing { wanted, ticket: self.row_eviction.changed_evicted })
@@ -243,6 +287,24 @@ fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
             want(Wanted::Account(note.user));
             want(Wanted::Memberships(note.user));
         }
+        CommandKind::CollectAccounts { users } => {
+            users.iter().for_each(|&user| want(Wanted::Account(user)));
+        }
+        CommandKind::Organisation(OrganisationCommand::NumberPaper {
+            organisation,
+            booking,
+            ..
+        }) => {
+            want(Wanted::ReceiptNumbers(*organisation, *booking));
+            want(Wanted::LastNumbers(*organisation));
+        }
+        CommandKind::Organisation(
+            OrganisationCommand::OpenShift { organisation, .. }
+            | OrganisationCommand::CloseShift { organisation, .. },
+        ) => want(Wanted::Shifts(*organisation)),
+        CommandKind::SetAttributes { holder, .. } => {
+            Wanted::attributes(*holder).into_iter().for_each(want);
+        }
         CommandKind::UserList(UserListCommand::Apply { listings, .. }) => {
             for listing in listings {
                 want(if needs_whole_list(listing) {
@@ -273,7 +335,6 @@ fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
         | CommandKind::SetBuyerRules { .. }
         | CommandKind::NoteAccountAddress { .. }
         | CommandKind::ImportOrders { .. }
-        | CommandKind::SetAttributes { .. }
         | CommandKind::CreateEvent { .. }
         | CommandKind::UpdateEvent { .. }
         | CommandKind::PublishEvent { .. }

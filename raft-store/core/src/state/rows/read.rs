@@ -1,15 +1,20 @@
 //! Reads missing rows from disk, and adds them to the state.
 
-use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId};
 use rowlock_types::User;
+use rowlock_types::attributes::Attributes;
 
+use super::sellers::{read_last_numbers, read_numbers, read_shifts};
 use super::source::{Family, RowSource, Scan};
 use super::{Missing, Wanted};
 use crate::codec::{
-    AccountRecord, Error, MembershipsRecord, UserListRecord, UserRecord, UserRowRecord,
+    AccountRecord, AttributesRecord, Error, MapPartRecord, MembershipsRecord, RequestKeyRecord,
+    UserListRecord, UserRecord, UserRowRecord,
 };
 use crate::directory::accounts::Account;
 use crate::directory::organisations::Memberships;
+use crate::directory::organisations::receipt_numbers::{LastNumbers, Numbers};
+use crate::directory::organisations::shifts::Shifts;
 use crate::directory::user_lists::UserList;
 use crate::directory::users::EmailHash;
 use crate::record_key::RecordKey;
@@ -32,6 +37,12 @@ enum Value {
     Memberships(UserId, Option<Memberships>),
     /// A whole list, or a part of it.
     UserList(UserId, UserList),
+    ReceiptNumbers((OrganisationId, BookingId), Numbers),
+    LastNumbers(OrganisationId, LastNumbers),
+    Shifts(OrganisationId, Shifts),
+    RequestKey(u128, Option<RequestKey>),
+    Attributes((u8, u128), Option<Attributes>),
+    MapPart((SeatMapHash, u32), Option<Vec<u8>>),
 }
 
 impl Missing {
@@ -58,6 +69,26 @@ impl Missing {
             Wanted::Listing(user, booking) => {
                 Value::UserList(user, read_listing(rows, user, booking)?)
             }
+            Wanted::ReceiptNumbers(seller, booking) => {
+                Value::ReceiptNumbers((seller, booking), read_numbers(rows, seller, booking)?)
+            }
+            Wanted::LastNumbers(seller) => {
+                Value::LastNumbers(seller, read_last_numbers(rows, seller)?)
+            }
+            Wanted::Shifts(seller) => Value::Shifts(seller, read_shifts(rows, seller)?),
+            Wanted::RequestKey(subject) => {
+                let key = RecordKey::RequestKey(subject);
+                Value::RequestKey(subject, read_record(rows, key, RequestKeyRecord::decode)?)
+            }
+            Wanted::Attributes(kind, id) => {
+                let key = RecordKey::Attributes(kind, id);
+                Value::Attributes((kind, id), read_record(rows, key, AttributesRecord::decode)?)
+            }
+            Wanted::MapPart(map, part) => {
+                let record =
+                    read_record(rows, RecordKey::MapPart(map, part), MapPartRecord::decode)?;
+                Value::MapPart((map, part), record.map(|record| record.data))
+            }
         };
         Ok(Fetched { value, ticket: self.ticket })
     }
@@ -80,6 +111,12 @@ impl State {
                 directory.user_lists.load_more(&user, |list| list.merge(read));
             }
             Value::UserList(user, read) => directory.user_lists.load(user, Some(read)),
+            Value::ReceiptNumbers(key, read) => directory.receipt_numbers.load(key, Some(read)),
+            Value::LastNumbers(seller, read) => directory.last_numbers.load(seller, Some(read)),
+            Value::Shifts(seller, read) => directory.shifts.load(seller, Some(read)),
+            Value::RequestKey(subject, key) => self.request_keys.load(subject, key),
+            Value::Attributes(holder, attributes) => self.attributes.load(holder, attributes),
+            Value::MapPart(part, data) => self.venues.parts.load(part, data),
         }
         true
     }

@@ -2,9 +2,9 @@
 
 use rowlock_proto::ids::UserId;
 
-use super::index;
 use super::read::add_list_record;
 use super::source::{Family, RowSource, Scan};
+use super::{index, sellers};
 use crate::codec::{AccountRecord, Error, MembershipsRecord, UserRowRecord};
 use crate::directory::organisations::audit_memberships;
 use crate::directory::user_lists::{RowKey, UserList};
@@ -83,6 +83,7 @@ pub fn audit_rows<S: RowSource>(rows: &mut S) -> Result<Vec<String>, S::Error> {
     if let Some((user, list)) = current {
         list.audit(user, &mut found);
     }
+    sellers::audit(rows, &mut found)?;
     Ok(found)
 }
 

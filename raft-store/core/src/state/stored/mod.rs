@@ -92,8 +92,8 @@ impl State {
                 (run != LosslessRestores::default()).then(|| LosslessRestoresRecord::encode(run))?
             }
             RecordKey::MapPart(map, part) => {
-                let map = self.venues.maps.get(&map)?;
-                MapPartRecord::encode(map.parts, map.data.get(&part)?)
+                let (parts, data) = self.venues.stored_part(map, part)?;
+                MapPartRecord::encode(parts, data)
             }
             RecordKey::Venue(venue) => VenueRecord::encode(self.venues.by_id.get(&venue)?),
             RecordKey::User(user) => UserRecord::encode(self.directory.users.stored(&user)?),
@@ -111,9 +111,11 @@ impl State {
                 MembershipsRecord::encode(self.directory.memberships.stored(&user)?)
             }
             RecordKey::ReceiptNumber(seller, booking, place) => ReceiptNumberRecord::encode(
-                self.directory.series.get(&seller)?.get((booking, place))?,
+                *self.directory.receipt_numbers.stored(&(seller, booking))?.get(&place)?,
             ),
-            RecordKey::RequestKey(subject) => RequestKeyRecord::encode(self.request_key(subject)?),
+            RecordKey::RequestKey(subject) => {
+                RequestKeyRecord::encode(*self.request_keys.stored(&subject)?)
+            }
             RecordKey::Till(seller, clerk, currency) => {
                 TillRecord::encode(self.directory.tills.get(&(seller, clerk, currency))?)
             }
@@ -121,7 +123,7 @@ impl State {
                 BudgetRecord::encode(self.directory.budgets.get(&(day, seller, counter))?)
             }
             RecordKey::Shift(seller, key) => {
-                ShiftRecord::encode(self.directory.shifts.get(&seller)?.get(&key)?)
+                ShiftRecord::encode(self.directory.shifts.stored(&seller)?.get(&key)?)
             }
             RecordKey::UserList(user, None) => {
                 let &UserList { dropped, forgotten, .. } =
@@ -174,7 +176,7 @@ impl State {
                 (!notes.is_empty()).then(|| BlockOfAddressNotes::encode(&notes))?
             }
             RecordKey::Attributes(kind, id) => {
-                AttributesRecord::encode(self.attributes.get(&(kind, id))?)
+                AttributesRecord::encode(self.attributes.stored(&(kind, id))?)
             }
             RecordKey::EventAttributes(no) => {
                 let attributes = &self.event_at(no)?.attributes;
@@ -239,13 +241,8 @@ impl State {
                 self.outbox.lossless = LosslessRestoresRecord::decode(bytes)?;
             }
             RecordKey::MapPart(hash, part) => {
-                let record = MapPartRecord::decode(bytes)?;
-                let map = self.venues.maps.entry(hash).or_default();
-                map.parts = record.parts;
-                map.data.insert(part, record.data);
-                if map.data.len() == map.parts as usize {
-                    map.seal(hash).map_err(Error::SeatMap)?;
-                }
+                let MapPartRecord { parts, data } = MapPartRecord::decode(bytes)?;
+                self.venues.load_map_part((hash, part), parts, data).map_err(Error::SeatMap)?;
             }
             RecordKey::Venue(venue) => {
                 self.venues.by_id.insert(venue, VenueRecord::decode(bytes)?);
@@ -262,10 +259,10 @@ impl State {
             }
             RecordKey::ReceiptNumber(seller, booking, place) => {
                 let number = ReceiptNumberRecord::decode(bytes)?;
-                self.directory.series.entry(seller).or_default().put((booking, place), number);
+                self.directory.load_receipt_number(seller, (booking, place), number);
             }
             RecordKey::RequestKey(subject) => {
-                self.request_keys.insert(subject, RequestKeyRecord::decode(bytes)?);
+                self.request_keys.load(subject, Some(RequestKeyRecord::decode(bytes)?));
             }
             RecordKey::Till(seller, clerk, currency) => {
                 self.directory.tills.insert((seller, clerk, currency), TillRecord::decode(bytes)?);
@@ -275,7 +272,7 @@ impl State {
             }
             RecordKey::Shift(seller, key) => {
                 let shift = ShiftRecord::decode(bytes)?;
-                self.directory.shifts.entry(seller).or_default().insert(key, shift);
+                self.directory.shifts.or_default(seller).insert(key, shift);
             }
             RecordKey::UserList(user, row) => {
                 load_list_record(self.directory.user_lists.or_default(user), row, bytes)?;
@@ -368,7 +365,7 @@ impl State {
                 }
             }
             RecordKey::Attributes(kind, id) => {
-                self.attributes.insert((kind, id), AttributesRecord::decode(bytes)?);
+                self.attributes.load((kind, id), Some(AttributesRecord::decode(bytes)?));
             }
             RecordKey::EventAttributes(no) => {
                 self.event_being_loaded(no)?.attributes = AttributesRecord::decode(bytes)?;
@@ -402,7 +399,7 @@ impl State {
 
     fn load_event(&mut self, no: EventNo, bytes: &[u8]) -> Result<(), Error> {
         let record = EventRecord::decode(bytes)?;
-        let map = self.venues.maps.get(&record.spec.map).and_then(|map| map.sealed.as_ref());
+        let map = self.venues.sealed.get(&record.spec.map);
         let layout = map.ok_or(Error::Orphan)?.layout.clone();
         let mut event = Event::new(record.event, no.1, record.spec, layout);
         if event.no() != no {
@@ -458,9 +455,7 @@ impl State {
         assert!(self.archived.is_empty(), "an event in the archive is read back before");
         let mut keys = BTreeSet::from([RecordKey::Shard, RecordKey::Consumers, RecordKey::Cluster]);
         keys.extend([RecordKey::Version, RecordKey::LosslessRestores]);
-        for (&hash, map) in &self.venues.maps {
-            keys.extend(map.data.keys().map(|&part| RecordKey::MapPart(hash, part)));
-        }
+        keys.extend(self.venues.part_keys());
         keys.extend(self.venues.by_id.keys().map(|&venue| RecordKey::Venue(venue)));
         keys.extend(self.directory.users.all().map(|(&user, _)| RecordKey::User(user)));
         keys.extend(self.directory.accounts.all().map(|(&user, _)| RecordKey::Account(user)));
@@ -469,11 +464,10 @@ impl State {
         keys.extend(
             self.directory.memberships.all().map(|(&user, _)| RecordKey::Memberships(user)),
         );
-        keys.extend(self.request_keys.keys().map(|&subject| RecordKey::RequestKey(subject)));
-        keys.extend(self.attributes.keys().map(|&(kind, id)| RecordKey::Attributes(kind, id)));
-        for (&seller, series) in &self.directory.series {
-            let receipts = series.receipts();
-            keys.extend(receipts.map(|(id, place)| RecordKey::ReceiptNumber(seller, id, place)));
+        keys.extend(self.request_keys.all().map(|(&subject, _)| RecordKey::RequestKey(subject)));
+        keys.extend(self.attributes.all().map(|(&(kind, id), _)| RecordKey::Attributes(kind, id)));
+        for (&(seller, id), numbers) in self.directory.receipt_numbers.all() {
+            keys.extend(numbers.iter().map(|(&at, _)| RecordKey::ReceiptNumber(seller, id, at)));
         }
         keys.extend(
             self.directory
@@ -483,7 +477,7 @@ impl State {
         );
         let counters = self.directory.budgets.keys();
         keys.extend(counters.map(|&(day, seller, it)| RecordKey::Budget(day, seller, it)));
-        for (&seller, shifts) in &self.directory.shifts {
+        for (&seller, shifts) in self.directory.shifts.all() {
             keys.extend(shifts.keys().map(|&key| RecordKey::Shift(seller, key)));
         }
         let blocks = |items: usize, size: u32| {

@@ -6,6 +6,7 @@ use super::{Model, Response, refuse};
 
 const LOGINS_MAX: usize = 16;
 const API_KEYS_MAX: usize = 16;
+const LINK_KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
 const ROTATION_RETRY_MS: u64 = 10_000;
 
 /// A login session. The model uses small numbers as secrets.
@@ -89,6 +90,10 @@ pub enum AccountAction {
         secret: u8,
     },
     Delete,
+    /// Collects the garbage of this account and of another one.
+    Collect {
+        other: u64,
+    },
     SetSms(bool),
     /// Creates an API key with a secret and an expiry, or revokes it.
     SetApiKey {
@@ -270,10 +275,24 @@ impl Model {
         Response::Done
     }
 
+    fn collect_accounts(&mut self, users: [u64; 2]) -> Response {
+        let (now, mut dropped) = (self.clock_ms, 0);
+        for account in self.accounts.iter_mut().filter(|it| users.contains(&it.user)) {
+            let before = account.logins.len() + account.links.len();
+            account.revoke(|login| login.until_ms <= now);
+            account.links.retain(|link| link.until_ms + LINK_KEPT_MS > now);
+            dropped += before - account.logins.len() - account.links.len();
+        }
+        Response::Processed(u32::try_from(dropped).expect("an account has few"), false)
+    }
+
     pub(super) fn apply_account(&mut self, request: &AccountRequest) -> Response {
         let (now, user) = (self.clock_ms, request.user);
         if let AccountAction::Register { email, password } = &request.action {
             return self.register(user, *email, password);
+        }
+        if let AccountAction::Collect { other } = request.action {
+            return self.collect_accounts([user, other]);
         }
         if request.by != user && request.by != 0 {
             return refuse(ErrorCode::NotAllowed);
@@ -293,7 +312,9 @@ impl Model {
             };
         };
         match &request.action {
-            AccountAction::Register { .. } | AccountAction::SetApiKey { .. } => {
+            AccountAction::Register { .. }
+            | AccountAction::Collect { .. }
+            | AccountAction::SetApiKey { .. } => {
                 unreachable!("was answered above")
             }
             AccountAction::LogIn { number, secret, ttl_ms, password_version } => {

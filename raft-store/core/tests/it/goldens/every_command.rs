@@ -110,6 +110,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         NoteAccountAddress { booking: f.at(1), email: f.at(2) },
         ImportOrders { event: f.at(1), orders: super::imports::sample(f) },
         SetAttributes { holder, patch: attribute_patch(f) } for holder in holders(f),
+        CollectAccounts { users: f.list([f.at(1), f.at(2)]) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
         RaiseVersion { version: f.at(1) },
         Queue(command) for command in waiting_room(f),

@@ -44,6 +44,7 @@ fn action() -> impl Strategy<Value = AccountAction> {
             }),
         3 => secret().prop_map(|secret| AccountAction::VerifyEmail { secret }),
         1 => Just(AccountAction::Delete),
+        4 => (1..USERS).prop_map(|other| AccountAction::Collect { other }),
         2 => any::<bool>().prop_map(AccountAction::SetSms),
         4 => (0_u8..24, prop_oneof![3 => (0_u8..4, 0_u64..2).prop_map(Some), 1 => Just(None)])
             .prop_map(|(number, grant)| AccountAction::SetApiKey { number, grant }),
@@ -62,10 +63,13 @@ pub(super) fn request() -> impl Strategy<Value = AccountRequest> {
 
 /// Histories of accounts, mixed with other operations.
 pub(super) fn account_history() -> BoxedStrategy<Vec<(i64, Op)>> {
-    with_time_steps(prop_oneof![
+    let history = with_time_steps(prop_oneof![
         8 => request().prop_map(|request| Op::Request(Request::Account(request))),
         1 => op(),
-    ])
+    ]);
+    // The longest step becomes a day, so that links grow old enough to be collected.
+    let stretch = |(ms, op): (i64, Op)| (if ms > 600_000 { 86_400_000 } else { ms }, op);
+    history.prop_map(move |steps| steps.into_iter().map(stretch).collect()).boxed()
 }
 
 pub(super) fn address(number: u8) -> String {
@@ -90,6 +94,10 @@ pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
                 created_ms: 0,
             };
             return (by, 0, CommandKind::RegisterUser { user, doc: Box::new(doc) });
+        }
+        AccountAction::Collect { other } => {
+            let users = vec![user, UserId(other.into())];
+            return (SYSTEM, 0, CommandKind::CollectAccounts { users });
         }
         AccountAction::LogIn { number, secret, ttl_ms, password_version: passwords } => {
             let (session, secret) = (number.into(), hash(secret));

@@ -7,6 +7,7 @@ use rowlock_proto::shard::mix64;
 use rowlock_types::Applied;
 
 use super::*;
+use crate::codec::RetentionRecord;
 use crate::codec::record_key::event_prefixes;
 use crate::rows::{self, CACHED_TAGS, Fetched, audit_rows};
 use crate::testing::MemoryRows;
@@ -36,6 +37,10 @@ const USERS: u128 = 5;
 
 fn is_cached(row: &[u8]) -> bool {
     CACHED_TAGS.contains(&row[0])
+}
+
+fn is_always_in_memory(key: RecordKey) -> bool {
+    !is_cached(&key.to_bytes()) && !matches!(key, RecordKey::MapPart(..))
 }
 
 fn rows_of(disk: &MemoryRows, no: (u16, u32)) -> Vec<(RecordKey, Vec<u8>)> {
@@ -169,17 +174,22 @@ impl EvictingReplica {
         let config = Config { clock_bound_ms: BOUND_MS };
         let mut state = State::with_rows_on_disk(config, &mut self.disk).unwrap();
         let is_of_event = |key: RecordKey| key.event().is_some();
+        let is_archived = |no| {
+            let row = self.disk.records.get(&RecordKey::Retention(no).to_bytes());
+            row.is_some_and(|bytes| RetentionRecord::decode(bytes).unwrap().is_archived())
+        };
         for (row, bytes) in self.disk.records.iter().filter(|(row, _)| !is_cached(row)) {
             let key = RecordKey::from_bytes(row).unwrap();
             let is_event_header = matches!(
                 key,
                 RecordKey::Event(_) | RecordKey::Retention(_) | RecordKey::EventAttributes(_)
             );
-            if !is_of_event(key) || is_event_header {
+            if key.event().is_some_and(is_archived) {
+                state.load_archived_record(key, bytes).unwrap();
+            } else if !is_of_event(key) || is_event_header {
                 state.load_record(key, bytes).unwrap();
             }
         }
-        state.evict_all_archived();
         for no in state.event_numbers() {
             state.load_cold_event(no, &rows_of(&self.disk, no)).unwrap();
             drop(state.evict_over(0));
@@ -204,7 +214,7 @@ impl EvictingReplica {
             self.reload(no);
         }
         let keys = expected.record_keys();
-        for &key in keys.iter().filter(|key| !is_cached(&key.to_bytes())) {
+        for &key in keys.iter().filter(|&&key| is_always_in_memory(key)) {
             assert_eq!(self.state.encode_record(key), expected.encode_record(key), "{key:?}");
         }
         let rows = keys.into_iter();

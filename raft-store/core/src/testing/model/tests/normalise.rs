@@ -214,7 +214,7 @@ pub(super) fn from_answer(answer: Answer) -> Response {
         Ok(Reply::Session { alive }) => Response::LoginAlive(alive),
         Ok(Reply::Waiter(view)) => Response::WaitlistEntry(waitlists::entry_view(*view)),
         Ok(Reply::Imported(_)) => panic!("no operation of the model imports orders"),
-        Ok(Reply::Expired { .. }) => panic!("only a sweep gets this reply"),
+        Ok(Reply::Expired { retired, more }) => Response::Processed(retired, more),
         Err(refusal) => Response::Refused(refusal.code, refusal.seats, refusal.limit),
     }
 }
