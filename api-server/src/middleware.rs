@@ -110,7 +110,7 @@ async fn check_and_route(wrapped: &Wrapped, mut request: Request) -> Response {
     if let Err(problem) = bearer::authenticate(app, &mut request).await {
         return problem.into_response();
     }
-    let charge = rate_limit::charge(&app.limiter, &request);
+    let charge = rate_limit::charge(&app.limiter, &request).await;
     if let Some(problem) = charge.refusal() {
         return charge.report(problem.into_response());
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use api_app::app::{App, Options};
+use api_app::http::rate_limit::{Quotas, StoreConfig};
 use api_app::http::serve::{Limits, serve};
 use api_app::notify::{self, Transport};
 use api_app::payment::after_restore;
@@ -69,6 +70,7 @@ pub fn run(config: Config, stop: CancellationToken) -> LocalBoxFuture<'static, a
 
 async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<()> {
     web::check()?;
+    let rate_limit_store = build_rate_limit_store(&config)?;
     let token_keys = config
         .token_key
         .iter()
@@ -124,6 +126,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let email_queue_dir = config.data.as_ref().filter(|_| mailer.is_configured());
     let options = Options {
         rate_limit: config.rate_limit.then_some(config.trusted_proxies),
+        quotas: Quotas::new(&config.quota),
+        rate_limit_store,
         guest_places_max: config.guest_places_max,
         verified_buyers: config.verified_buyers,
         proof_of_work_from: config.proof_of_work_from,
@@ -241,6 +245,20 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     }
     tracing::info!("stopped");
     Ok(())
+}
+
+/// Returns the address and password of the store in which servers share their rate limits.
+fn build_rate_limit_store(config: &Config) -> anyhow::Result<Option<StoreConfig>> {
+    let Some(url) = &config.rate_limit_store else { return Ok(None) };
+    let file = config.rate_limit_store_password_file.as_ref();
+    let text = file.map(std::fs::read_to_string).transpose();
+    let password =
+        text.context("read --rate-limit-store-password-file")?.map(|it| Secret::new(it.trim()));
+    anyhow::ensure!(
+        !password.as_ref().is_some_and(Secret::is_empty),
+        "--rate-limit-store-password-file has no password"
+    );
+    Ok(Some(StoreConfig::new(url, password.as_ref()).context("read --rate-limit-store")?))
 }
 
 /// Returns the exporter of traces.

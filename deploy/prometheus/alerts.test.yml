@@ -243,6 +243,24 @@ tests:
           - exp_labels: { severity: warning, instance: a, outcome: rejected }
             exp_annotations: { summary: "a has given up many emails because of their recipients" }
 
+  - name: the rate limit store fails for a moment, and then for ten minutes
+    interval: 1m
+    input_series:
+      - series: 'rowlock_rate_limit_store_up{instance="a"}'
+        values: "1 0 1x7 0x9 1x10"
+      - series: 'rowlock_rate_limit_store_up{instance="b"}'
+        values: "1x9 0x9 1x10"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RateLimitStoreDown
+      - eval_time: 15m
+        alertname: RateLimitStoreDown
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: "2 API servers can't use the rate limit store, and count on their own" }
+      - eval_time: 25m
+        alertname: RateLimitStoreDown
+
   - name: somebody tries passwords, while few sign in
     interval: 1m
     input_series:

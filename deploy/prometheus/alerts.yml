@@ -386,6 +386,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has given up many emails because of their recipients"
 
+      # One alert stands for all servers, since they lose the store together.
+      - alert: RateLimitStoreDown
+        expr: |
+          count(rowlock_rate_limit_store_up == 0) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} API servers can't use the rate limit store, and count on their own"
+
       # People who have forgotten their password are fewer than those who get in.
       - alert: SignInsRefused
         expr: |

@@ -83,7 +83,7 @@ pub async fn sign_in(
     key: &IdempotencyKey,
 ) -> Result<Session, Problem> {
     let email = key::normal_email(email);
-    rate_limit::check_account(&app.limiter, Policy::SignInAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::SignInAccount, &email).await?;
     let found_id = match app.inventory.user_by_email(&email).await {
         Ok(found) => Some(found.value.id),
         Err(Error::Refused(_)) => None,

@@ -19,7 +19,9 @@ use crate::auth::secrets::{ApiKeyToken, OrganisationKeyToken, hash};
 use crate::auth::sessions;
 use crate::http::Caller;
 use crate::http::idempotency::Request;
+use crate::http::rate_limit::KeyQuota;
 use crate::http::scopes::Scope;
+use crate::key_quotas::{self, Owner};
 use crate::tokens::Role;
 use crate::{accounts, organisations};
 
@@ -36,12 +38,26 @@ pub fn event_of(key: &ApiKey) -> Option<EventId> {
     key.scopes.iter().find_map(|scope| scope.split_once('@')?.1.parse().ok())
 }
 
-/// Returns the caller that this API key belongs to; `None` if the key is not valid.
-pub(crate) async fn authenticate(app: &App, text: &str) -> Result<Option<Caller>, Problem> {
-    if let Some(token) = OrganisationKeyToken::parse(text) {
-        return authenticate_organisation_key(app, token).await;
-    }
-    let Some(token) = ApiKeyToken::parse(text) else { return Ok(None) };
+/// Returns the caller that this API key belongs to, and the key's own quota; `None` if the key is not valid.
+pub(crate) async fn authenticate(
+    app: &App,
+    text: &str,
+) -> Result<Option<(Caller, Option<KeyQuota>)>, Problem> {
+    let (owner, key, caller) = if let Some(token) = OrganisationKeyToken::parse(text) {
+        let (owner, key) = (Owner::Organisation(token.organisation), token.key);
+        (owner, key, authenticate_organisation_key(app, token).await?)
+    } else if let Some(token) = ApiKeyToken::parse(text) {
+        (Owner::User(token.user), token.key, authenticate_user_key(app, &token).await?)
+    } else {
+        return Ok(None);
+    };
+    let Some(caller) = caller else { return Ok(None) };
+    let quota =
+        if app.limiter.is_on() { key_quotas::of_request(app, owner, key).await } else { None };
+    Ok(Some((caller, quota)))
+}
+
+async fn authenticate_user_key(app: &App, token: &ApiKeyToken) -> Result<Option<Caller>, Problem> {
     let Answered { value: account, at } = app.inventory.account(token.user).await?;
     let Some(key) = find_valid_key(account.api_keys, token.key, &token.secret, at) else {
         return Ok(None);
@@ -250,5 +266,6 @@ pub async fn revoke(app: &App, user: UserId, id: &str) -> Result<(), Problem> {
         return Err(missing());
     }
     app.inventory.set_api_key(user, id, None).await?;
+    key_quotas::forget(app, Owner::User(user), id, user.into()).await;
     Ok(())
 }

@@ -23,6 +23,7 @@ use crate::caches::attributes::AttributeCache;
 use crate::caches::buyer_rules::BuyerRulesCache;
 use crate::caches::events::EventCache;
 use crate::caches::idempotency::IdempotencyCache;
+use crate::caches::key_quotas::KeyQuotaCache;
 use crate::caches::members::OrganisationCache;
 use crate::caches::owners::OwnerCache;
 use crate::caches::seat_maps::SeatMapCache;
@@ -34,9 +35,9 @@ use crate::expiry_tracker::ExpiryTracker;
 use crate::guest_holds::GuestHolds;
 use crate::http::address::Network;
 use crate::http::idempotency::RecentRequests;
-use crate::http::rate_limit::Limiter;
+use crate::http::rate_limit::{Limiter, Quotas, Store, StoreConfig};
 use crate::layout::Layouts;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, StoreMetrics};
 use crate::overload::Overload;
 use crate::passwords::Passwords;
 use crate::payment_state::{PendingRefunds, PendingRestore, RunningPayments};
@@ -71,6 +72,9 @@ pub struct Options {
     /// Enables rate limits by user and address, and lists the proxies whose forwarding headers are trusted. With
     /// `None`, only the limits per account apply, such as those on password guesses and emails.
     pub rate_limit: Option<Vec<Network>>,
+    pub quotas: Quotas,
+    /// Store in which all servers share their counts; with `None`, each counts on its own.
+    pub rate_limit_store: Option<StoreConfig>,
     /// Limit of places that guests hold for one event from one IP address. It needs `rate_limit`.
     pub guest_places_max: u32,
     /// Buyers need a confirmed email address.
@@ -117,6 +121,8 @@ impl Default for Options {
         let public_url = "http://localhost:8080".to_owned();
         Self {
             rate_limit: None,
+            quotas: Quotas::default(),
+            rate_limit_store: None,
             guest_places_max: GUEST_PLACES_DEFAULT,
             verified_buyers: false,
             proof_of_work_from: None,
@@ -182,6 +188,7 @@ pub struct Parts {
     pub(crate) pending_refunds: PendingRefunds,
     pub(crate) pending_restore: PendingRestore,
     pub limiter: Arc<Limiter>,
+    pub(crate) key_quotas: KeyQuotaCache,
     pub(crate) guest_holds: GuestHolds,
     pub buyer_rules: BuyerRulesCache,
     pub verified_buyers: bool,
@@ -236,7 +243,12 @@ impl App {
         tickets: Signer,
         options: Options,
     ) -> Self {
-        let (metrics, mailer) = (Metrics::default(), Arc::clone(&options.mailer));
+        let (mut metrics, mailer) = (Metrics::default(), Arc::clone(&options.mailer));
+        let store = options.rate_limit_store.map(|config| {
+            let (cluster, secret) =
+                (inventory.map().cluster, tokens.derive_secret("rate limits", &[]));
+            Arc::new(Store::start(config, cluster, secret, StoreMetrics::new(&mut metrics)))
+        });
         let email_queue = EmailQueue::new(mailer, metrics.email.clone(), options.email_queue_dir);
         Self(Arc::new(Parts {
             email_queue: Arc::new(email_queue),
@@ -272,8 +284,9 @@ impl App {
             running_payments: RunningPayments::default(),
             pending_refunds: PendingRefunds::default(),
             pending_restore: PendingRestore::default(),
-            limiter: Arc::new(Limiter::new(options.rate_limit)),
-            guest_holds: GuestHolds::new(options.guest_places_max),
+            limiter: Arc::new(Limiter::new(options.rate_limit, options.quotas, store.clone())),
+            key_quotas: KeyQuotaCache::default(),
+            guest_holds: GuestHolds::new(options.guest_places_max, store),
             buyer_rules: BuyerRulesCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),

@@ -11,10 +11,11 @@ use crate::app::App;
 use crate::auth::orders::{self, GuestAccess};
 use crate::auth::secrets::{is_api_key, is_order_token};
 use crate::auth::sessions;
+use crate::http::Caller;
 use crate::http::caller::Credentials;
 use crate::http::path::{BASE, route_of};
+use crate::http::rate_limit::{self, Policy};
 use crate::http::scopes::{Requirement, SessionCheck, requirement, session_check};
-use crate::http::{Caller, rate_limit};
 use crate::tokens::Invalid;
 
 /// Checks the bearer token, and adds the resulting `Credentials` to the request. Fails only if it stays unknown whether
@@ -23,14 +24,20 @@ pub async fn authenticate(app: &App, request: &mut Request) -> Result<(), Proble
     let credentials = match bearer_token(request.headers()) {
         None => Credentials::Missing,
         Some(token) if is_api_key(token) => {
-            rate_limit::check_api_key(&app.limiter, request)?;
+            // Each key, even an invented one, costs a call to the cluster before the caller is known.
+            rate_limit::check_address(&app.limiter, Policy::Key, request).await?;
             match Box::pin(api_keys::authenticate(app, token)).await? {
-                Some(caller) => check_scopes(caller, request),
+                Some((caller, quota)) => {
+                    if let Some(quota) = quota {
+                        request.extensions_mut().insert(quota);
+                    }
+                    check_scopes(caller, request)
+                }
                 None => Credentials::Invalid("the key is not valid here"),
             }
         }
         Some(token) if is_order_token(token) => {
-            rate_limit::check_api_key(&app.limiter, request)?;
+            rate_limit::check_address(&app.limiter, Policy::Key, request).await?;
             match Box::pin(orders::authenticate(app, token)).await? {
                 Some(access) => check_order_token(access, request),
                 None => Credentials::Invalid("the token is not valid, or not any more"),

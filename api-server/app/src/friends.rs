@@ -91,7 +91,7 @@ pub async fn send(
     let (sender, version) = (place.holder(booking), place.version());
     let ticket = booking.id.ticket(ticket_item(place.number));
     // Otherwise sending and taking back would write to any address without end.
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &ticket.to_string())?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &ticket.to_string()).await?;
     let friend = register(app, format!("{PREFIX}{ticket} {version} {sender} {address}")).await?;
     let (id, key) = (booking.id, key::request_key());
     match app.inventory.transfer_ticket(id, place.number, version, friend, sender, key).await {

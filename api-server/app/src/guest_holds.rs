@@ -1,18 +1,21 @@
 //! Caps the places that guests hold for one event from one client IP address. A guest can invent email addresses, so
 //! no other limit keeps one person from holding a whole hall.
 //!
-//! Servers count separately, like the rate limits. The code handles these failures:
+//! Each server counts the holds that it made. With a rate limit store, a claim must also fit beside those of all servers,
+//! which `guest_holds.lua` counts in the same way. The code handles these failures:
 //! - Many requests arrive at once: each reserves its places before the hold is made.
 //! - A hold is released, paid or expires, perhaps through another server: the holds are read again before a refusal.
 //! - A request is repeated: its idempotency key finds its reservation.
 //! - The client disconnects, or the outcome is unknown: the reservation stays for as long as the hold could.
+//! - The store is down: the server's own count decides.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api_base::places::place_count;
 use api_base::problem::Problem;
+use redis::{Script, ScriptInvocation};
 use rowlock_client::Client;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, RequestKey};
 use rowlock_client::user_lists::LISTINGS_MAX;
@@ -20,9 +23,13 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::http::rate_limit::Store;
+
 /// Limit of tracked pairs of address and event. When it is reached, the expired ones are dropped, or else all.
 const SCOPES_MAX: usize = 100_000;
 const RETRY_AFTER_S: u64 = 60;
+
+static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("guest_holds.lua")));
 
 /// A client's address prefix, and an event.
 pub(crate) type Scope = (u128, EventId);
@@ -49,15 +56,31 @@ pub(crate) struct Claim {
     pub until: Instant,
 }
 
+impl Claim {
+    fn scope_in(&self, store: &Store) -> [u8; 16] {
+        store.digest(&[&self.scope.0.to_be_bytes(), &self.scope.1.to_bytes(), b"guest-places"])
+    }
+
+    fn script(&self, store: &Store, operation: &str) -> ScriptInvocation<'static> {
+        let life = self.until.saturating_duration_since(Instant::now());
+        let mut script = SCRIPT.arg(operation);
+        script.arg(hex::encode(store.digest(&[&self.key.to_bytes()])));
+        script.arg(self.booking.map(|id| id.to_string()).unwrap_or_default());
+        script.arg(self.places).arg(u64::try_from(life.as_millis()).unwrap_or(0));
+        script
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct GuestHolds {
     places_max: u32,
     scopes: Mutex<HashMap<Scope, Holds>>,
+    store: Option<Arc<Store>>,
 }
 
 impl GuestHolds {
-    pub(crate) fn new(places_max: u32) -> Self {
-        Self { places_max, scopes: Mutex::default() }
+    pub(crate) fn new(places_max: u32, store: Option<Arc<Store>>) -> Self {
+        Self { places_max, scopes: Mutex::default(), store }
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Scope, Holds>> {
@@ -66,25 +89,61 @@ impl GuestHolds {
 
     /// Reserves the places of a claim, or refuses it.
     pub(crate) async fn reserve(&self, inventory: &Client, claim: &Claim) -> Result<(), Problem> {
-        let Err(known) = self.try_reserve(claim) else { return Ok(()) };
-        for ids in known.chunks(LISTINGS_MAX) {
-            let found = inventory.bookings_by_id(ids).await?.value;
-            let mut scopes = self.lock();
-            scopes.entry(claim.scope).or_default().retain(|_, hold| {
-                if let Some(id) = hold.booking.filter(|id| ids.contains(id)) {
-                    hold.places = found.iter().find(|it| it.id == id).map_or(0, unpaid_places);
-                }
-                hold.places > 0
-            });
+        self.reserve_here(inventory, claim).await?;
+        let Some(store) = &self.store else { return Ok(()) };
+        let reserved = self.reserve_in(store, inventory, claim).await;
+        if let Err(problem) = &reserved {
+            self.settle_here(claim, Err(problem));
         }
-        self.try_reserve(claim).map_err(|_| {
-            let detail = "too many places are held from your network without an account: pay for them, \
-                          give some back, or sign in";
-            Problem::new(ErrorCode::RateLimited, detail)
-                .with("violatedPolicies", json!(["guest-places"]))
-                .with("maxGuestPlaces", json!(self.places_max))
-                .retry_after(RETRY_AFTER_S)
-        })
+        reserved
+    }
+
+    async fn reserve_here(&self, inventory: &Client, claim: &Claim) -> Result<(), Problem> {
+        let Err(known) = self.try_reserve(claim) else { return Ok(()) };
+        let places = read_places(inventory, &known).await?;
+        self.lock().entry(claim.scope).or_default().retain(|_, hold| {
+            if let Some((_, now)) = places.iter().find(|(id, _)| Some(*id) == hold.booking) {
+                hold.places = *now;
+            }
+            hold.places > 0
+        });
+        self.try_reserve(claim).map_err(|_| self.problem())
+    }
+
+    async fn reserve_in(
+        &self,
+        store: &Store,
+        inventory: &Client,
+        claim: &Claim,
+    ) -> Result<(), Problem> {
+        let Some(known) = self.try_reserve_in(store, claim, &[]).await else { return Ok(()) };
+        let known: Vec<BookingId> = known.iter().filter_map(|id| id.parse().ok()).collect();
+        let places = read_places(inventory, &known).await?;
+        self.try_reserve_in(store, claim, &places).await.map_or(Ok(()), |_| Err(self.problem()))
+    }
+
+    /// Corrects the `places` of bookings, and returns the bookings that are counted if the claim still does not fit.
+    async fn try_reserve_in(
+        &self,
+        store: &Store,
+        claim: &Claim,
+        places: &[(BookingId, u32)],
+    ) -> Option<Vec<String>> {
+        let mut script = claim.script(store, "reserve");
+        script.arg(self.places_max);
+        for (id, places) in places {
+            script.arg(id.to_string()).arg(*places);
+        }
+        store.run::<Option<Vec<String>>>(script, &claim.scope_in(store)).await.flatten()
+    }
+
+    fn problem(&self) -> Problem {
+        let detail = "too many places are held from your network without an account: pay for them, \
+                      give some back, or sign in";
+        Problem::new(ErrorCode::RateLimited, detail)
+            .with("violatedPolicies", json!(["guest-places"]))
+            .with("maxGuestPlaces", json!(self.places_max))
+            .retry_after(RETRY_AFTER_S)
     }
 
     /// Fails with the bookings that are counted, if the claim does not fit beside them.
@@ -112,6 +171,20 @@ impl GuestHolds {
 
     /// Replaces a reservation by the outcome of its request.
     pub(crate) fn settle(&self, claim: &Claim, outcome: Result<&Booking, &Problem>) {
+        self.settle_here(claim, outcome);
+        let Some(store) = &self.store else { return };
+        let script = match outcome {
+            Ok(booking) => {
+                let (places, booking) = (unpaid_places(booking), Some(booking.id));
+                Claim { booking, places, ..*claim }.script(store, "settle")
+            }
+            Err(problem) if problem.code() == ErrorCode::UnknownOutcome => return,
+            Err(_) => claim.script(store, "cancel"),
+        };
+        drop(store.submit(script, &claim.scope_in(store)));
+    }
+
+    fn settle_here(&self, claim: &Claim, outcome: Result<&Booking, &Problem>) {
         let mut scopes = self.lock();
         let holds = scopes.entry(claim.scope).or_default();
         match outcome {
@@ -133,6 +206,20 @@ impl GuestHolds {
 /// Returns the longest life of a hold: it can be extended once, and a payment keeps it a little longer.
 pub(crate) const fn longest_life(hold_ttl_ms: u64) -> Duration {
     Duration::from_millis(hold_ttl_ms.saturating_mul(2).saturating_add(10 * 60 * 1_000))
+}
+
+/// Returns the unpaid places that each booking has now.
+async fn read_places(
+    inventory: &Client,
+    bookings: &[BookingId],
+) -> Result<Vec<(BookingId, u32)>, Problem> {
+    let mut places = Vec::new();
+    for ids in bookings.chunks(LISTINGS_MAX) {
+        let found = inventory.bookings_by_id(ids).await?.value;
+        let of = |id: BookingId| found.iter().find(|it| it.id == id).map_or(0, unpaid_places);
+        places.extend(ids.iter().map(|&id| (id, of(id))));
+    }
+    Ok(places)
 }
 
 fn unpaid_places(booking: &Booking) -> u32 {

@@ -12,8 +12,9 @@
 //!   bearer, exchange, accounts, api_keys, organisations, access, auth, find …   work for a request
 //!   payment, indexer, notify, webhooks, live, user_lists …                      work in a loop
 //!   app                                                                         the state
-//!   caches, broadcasters, risk, payment_state, webhook_sender, metrics …        its parts
+//!   caches, broadcasters, risk, payment_state, webhook_sender …                 its parts
 //!   http, tokens, layout, bill                                                  parts of requests and replies
+//!   metrics
 //! ```
 
 pub mod access;
@@ -39,6 +40,7 @@ mod guest_holds;
 pub mod http;
 pub mod indexer;
 pub mod issuer_accounts;
+pub mod key_quotas;
 pub mod language;
 pub mod layout;
 pub mod live;

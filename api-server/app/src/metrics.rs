@@ -344,6 +344,28 @@ impl Metrics {
     }
 }
 
+/// Metrics of the rate limit store. Clones share their values.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StoreMetrics {
+    pub(crate) store_up: Gauge,
+    pub(crate) store_calls: Counter,
+    pub(crate) store_waits: Counter,
+}
+
+impl StoreMetrics {
+    /// Adds these metrics to `all`. A server without a store has none, so that no alert fires for it.
+    pub(crate) fn new(all: &mut Metrics) -> Self {
+        let (metrics, registry) = (Self::default(), &mut all.registry);
+        let what = "0 while the rate limit store is down, and this server counts on its own";
+        registry.register("rowlock_rate_limit_store_up", what, metrics.store_up.clone());
+        let what = "Calls to the rate limit store, with heartbeats";
+        registry.register("rowlock_rate_limit_store_calls", what, metrics.store_calls.clone());
+        let what = "Times that a request waited for the rate limit store";
+        registry.register("rowlock_rate_limit_store_waits", what, metrics.store_waits.clone());
+        metrics
+    }
+}
+
 /// Metrics of outgoing emails. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EmailMetrics {

@@ -175,7 +175,7 @@ pub async fn invite(
     emails::require_mailer(app)?;
     let email = key::normal_email(email);
     check_email(&email)?;
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email).await?;
     let Organisation { id: organisation, name, language, .. } = found.value;
     let invitation = request.id();
     // The secret is derived from the whole request, so that reusing the idempotency key for another invitation is

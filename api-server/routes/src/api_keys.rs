@@ -1,8 +1,10 @@
 //! API keys of the caller.
 
 use api_app::app::App;
+use api_app::http::rate_limit::Quota;
 use api_app::http::scopes::Scope;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::key_quotas::{self, Owner};
 use api_app::tokens::Role;
 use api_app::{accounts, api_keys};
 use api_base::problem::Problem;
@@ -12,6 +14,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use rowlock_client::accounts::ApiKey;
 use rowlock_client::subject;
+use rowlock_client::types::UserId;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -20,7 +23,7 @@ use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
 use crate::values;
 
-endpoints![list, create, revoke, list_of_user, revoke_of_user];
+endpoints![list, create, revoke, list_of_user, revoke_of_user, set_quota, remove_quota];
 
 /// Maximum bytes of a key's name; the core has the same limit.
 const NAME_BYTES_MAX: usize = 64;
@@ -74,6 +77,29 @@ impl NewApiKey {
     }
 }
 
+/// An API key's own rate limit. It replaces the limits per user and per address for requests with the key.
+#[derive(Deserialize, Serialize, ToSchema)]
+pub(crate) struct ApiKeyQuota {
+    /// Number of requests that are allowed in each period.
+    #[schema(minimum = 1, maximum = 1_000_000)]
+    requests: u32,
+    /// Length of the period.
+    #[schema(minimum = 1, maximum = 86_400)]
+    seconds: u32,
+}
+
+impl ApiKeyQuota {
+    pub(crate) fn validate(&self) -> Result<Quota, Problem> {
+        Quota::checked(self.requests, self.seconds).ok_or_else(|| {
+            let (field, max) = match Quota::checked(self.requests, 1) {
+                None => ("requests", Quota::REQUESTS_MAX),
+                Some(_) => ("seconds", Quota::WINDOW_S_MAX),
+            };
+            Problem::field(field, format!("must be from 1 to {max}"))
+        })
+    }
+}
+
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ApiKeyView {
@@ -87,6 +113,9 @@ pub(crate) struct ApiKeyView {
     /// The only event for which the key works, if it is a door link.
     #[serde(skip_serializing_if = "Option::is_none")]
     event_id: Option<String>,
+    /// The key's own rate limit, if an administrator has given it one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quota: Option<ApiKeyQuota>,
     /// The secret key, to be sent as `Authorization: Bearer`. It is returned only when the key is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<String>,
@@ -103,8 +132,24 @@ impl ApiKeyView {
             scopes: if event_id.is_some() { redeem() } else { key.scopes },
             event_id,
             expires_at: (key.until_ms != 0).then(|| time::rfc3339(key.until_ms)),
+            quota: None,
             key: text,
         }
+    }
+
+    fn with_quota(id: u128, key: ApiKey, quota: Option<Quota>) -> Self {
+        let quota = quota.map(|it| ApiKeyQuota { requests: it.requests(), seconds: it.window_s() });
+        Self { quota, ..Self::of(id, key, None) }
+    }
+
+    /// Returns the views of an owner's keys, with their quotas.
+    pub(crate) async fn list(
+        app: &App,
+        owner: Owner,
+        keys: Vec<(u128, ApiKey)>,
+    ) -> Result<Vec<Self>, Problem> {
+        let all = key_quotas::join(app, owner, keys).await?.into_iter();
+        Ok(all.map(|(id, key, quota)| Self::with_quota(id, key, quota)).collect())
     }
 }
 
@@ -154,8 +199,12 @@ pub(crate) async fn create(
 #[utoipa::path(get, path = "/users/me/api-keys", tag = "accounts", security(("bearer" = [])),
     responses((status = 200, description = "All of them", body = ApiKeysView)))]
 pub(crate) async fn list(State(app): State<App>, caller: Caller) -> Result<Response, Problem> {
-    let all = api_keys::list(&app, caller.user).await?.into_iter();
-    let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
+    list_response(&app, caller.user).await
+}
+
+async fn list_response(app: &App, user: UserId) -> Result<Response, Problem> {
+    let api_keys =
+        ApiKeyView::list(app, Owner::User(user), api_keys::list(app, user).await?).await?;
     Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys }))
 }
 
@@ -186,9 +235,7 @@ pub(crate) async fn list_of_user(
     Path(user): Path<String>,
 ) -> Result<Response, Problem> {
     require_admin(&caller)?;
-    let all = api_keys::list(&app, subject::user_id(&user)).await?.into_iter();
-    let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
-    Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys }))
+    list_response(&app, subject::user_id(&user)).await
 }
 
 /// Revoke an API key of a user.
@@ -211,7 +258,78 @@ pub(crate) async fn revoke_of_user(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-fn require_admin(caller: &Caller) -> Result<(), Problem> {
+/// Give an API key of a user its own quota.
+///
+/// For administrators. The quota replaces the limits per user and per address for requests with the key, on all API
+/// servers within five seconds. Limits of single actions, such as sending emails, still apply.
+#[utoipa::path(put, path = "/users/{userId}/api-keys/{keyId}/quota", tag = "accounts",
+    security(("bearer" = [])), request_body = ApiKeyQuota,
+    params(("userId" = String, Path, description = "An id, or the subject of a token"),
+        ("keyId" = String, Path)),
+    responses((status = 200, description = "The key", body = ApiKeyView),
+        (status = 403, description = "not-allowed: needs the role admin"),
+        (status = 404, description = "api-key-not-found"),
+        (status = 409, description = "upgrade-not-finalized"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set_quota(
+    State(app): State<App>,
+    caller: Caller,
+    Path((owner, id)): Path<(String, String)>,
+    body: Json<ApiKeyQuota>,
+) -> Result<Response, Problem> {
+    let (owner, keys) = keys_for_admin(&app, &caller, &owner).await?;
+    let view =
+        change_quota(&app, &caller, (owner, &keys), &id, Some(body.value.validate()?)).await?;
+    Ok(reply::json(StatusCode::OK, &view))
+}
+
+/// Remove the quota of an API key of a user.
+///
+/// For administrators. The usual limits apply to the key again.
+#[utoipa::path(delete, path = "/users/{userId}/api-keys/{keyId}/quota", tag = "accounts",
+    security(("bearer" = [])),
+    params(("userId" = String, Path, description = "An id, or the subject of a token"),
+        ("keyId" = String, Path)),
+    responses((status = 204, description = "The key has no quota of its own"),
+        (status = 403, description = "not-allowed: needs the role admin"),
+        (status = 404, description = "api-key-not-found")))]
+pub(crate) async fn remove_quota(
+    State(app): State<App>,
+    caller: Caller,
+    Path((owner, id)): Path<(String, String)>,
+) -> Result<Response, Problem> {
+    let (owner, keys) = keys_for_admin(&app, &caller, &owner).await?;
+    change_quota(&app, &caller, (owner, &keys), &id, None).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn keys_for_admin(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+) -> Result<(Owner, Vec<(u128, ApiKey)>), Problem> {
+    require_admin(caller)?;
+    let user = subject::user_id(id);
+    Ok((Owner::User(user), api_keys::list(app, user).await?))
+}
+
+/// Sets or removes the quota of the key `id`. The caller must be an administrator.
+pub(crate) async fn change_quota(
+    app: &App,
+    caller: &Caller,
+    (owner, keys): (Owner, &[(u128, ApiKey)]),
+    id: &str,
+    quota: Option<Quota>,
+) -> Result<ApiKeyView, Problem> {
+    let id = u128::from_str_radix(id, 16).ok();
+    let Some((id, key)) = keys.iter().find(|(known, _)| Some(*known) == id) else {
+        return Err(Problem::new(ErrorCode::ApiKeyNotFound, "there is no API key with this id"));
+    };
+    key_quotas::set(app, (owner, keys), *id, quota, caller.principal(true)).await?;
+    Ok(ApiKeyView::with_quota(*id, key.clone(), quota))
+}
+
+pub(crate) fn require_admin(caller: &Caller) -> Result<(), Problem> {
     match caller.role {
         Role::Admin => Ok(()),
         Role::Customer | Role::Founder | Role::Organiser | Role::Door => {

@@ -284,7 +284,7 @@ pub(crate) async fn request_password_reset(
     body: Json<PasswordResetRequest>,
 ) -> Result<Response, Problem> {
     app.recent_requests.check(&key.request("", "POST /auth/password-reset"), body.fingerprint)?;
-    emails::send_reset(&app, &body.value.email, "/")?;
+    emails::send_reset(&app, &body.value.email, "/").await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }
 

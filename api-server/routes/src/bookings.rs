@@ -207,7 +207,7 @@ pub(crate) async fn create(
     // Check the rate limit before the hold, too. If the hold were made first and then released
     // because of the limit, a retry would still get the cached success.
     if let Some(email) = &email {
-        rate_limit::check_account(&app.limiter, Policy::GuestAccount, email)?;
+        rate_limit::check_account(&app.limiter, Policy::GuestAccount, email).await?;
     }
     let held = hold(&app, &caller, event, cart, code, &request).await;
     if let (Some(email), Err(_)) = (&email, &held) {

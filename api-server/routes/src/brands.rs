@@ -84,8 +84,8 @@ async fn as_owner(
 
 /// Counts an upload against the daily budget of an organisation, or of a user who names none. No file is ever deleted,
 /// so nothing else bounds the store.
-fn count_upload(app: &App, uploader: &str) -> Result<(), Problem> {
-    rate_limit::check_account(&app.limiter, Policy::Upload, uploader)
+async fn count_upload(app: &App, uploader: &str) -> Result<(), Problem> {
+    rate_limit::check_account(&app.limiter, Policy::Upload, uploader).await
 }
 
 /// Get an organisation's brand.
@@ -137,15 +137,17 @@ pub(crate) async fn update(
         (status = 413, description = "too-large: more than 16 MiB or 40 megapixels"),
         (status = 415, description = "unsupported-media-type: not JPEG, PNG or WebP"),
         (status = 422, description = "invalid: the picture is damaged"),
-        (status = 429, description = "rate-limited: 200 uploads a day for an organisation")))]
+        (status = 429, description = "rate-limited: 200 uploads a day for an organisation, by default")))]
 pub(crate) async fn put_logo(
     State(app): State<App>,
     caller: Caller,
     Path(id): Path<String>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let owner = as_owner(&app, &caller, &id).await;
-    let owner = owner.and_then(|owner| count_upload(&app, &owner.0.to_string()).map(|()| owner));
+    let owner = match as_owner(&app, &caller, &id).await {
+        Ok(owner) => count_upload(&app, &owner.0.to_string()).await.map(|()| owner),
+        Err(problem) => Err(problem),
+    };
     let (request, owner) = body::admit(request, owner)?;
     let logo = app.pictures.upload(Kind::Logo, request).await?;
     brand::set_logo(&app, owner, Some(&logo)).await?;
@@ -196,7 +198,7 @@ pub(crate) struct PictureView {
         (status = 413, description = "too-large: more than 16 MiB or 40 megapixels"),
         (status = 415, description = "unsupported-media-type: not JPEG, PNG or WebP"),
         (status = 422, description = "invalid: the picture is damaged"),
-        (status = 429, description = "rate-limited: 200 uploads a day for an organisation")))]
+        (status = 429, description = "rate-limited: 200 uploads a day for an organisation, by default")))]
 pub(crate) async fn upload(
     State(app): State<App>,
     caller: Caller,
@@ -205,12 +207,11 @@ pub(crate) async fn upload(
     request: Request,
 ) -> Result<Response, Problem> {
     let allowed = access::authorise_owner(&app, &caller, query.get("organisationId")).await;
-    let allowed = allowed.and_then(|organisation| {
-        count_upload(
-            &app,
-            &organisation.map_or_else(|| caller.user.to_string(), |id| id.to_string()),
-        )
-    });
+    let allowed = match allowed {
+        Ok(Some(organisation)) => count_upload(&app, &organisation.to_string()).await,
+        Ok(None) => count_upload(&app, &caller.user.to_string()).await,
+        Err(problem) => Err(problem),
+    };
     let (request, ()) = body::admit(request, allowed)?;
     let picture = app.pictures.upload(Kind::Poster, request).await?;
     let url = |path: String| format!("{}{path}", app.public_url);

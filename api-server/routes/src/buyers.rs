@@ -149,7 +149,7 @@ pub async fn set_guest_buyer(
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
     let event = app.events.get(&app.inventory, booking.event).await?;
-    rate_limit::check_account(&app.limiter, Policy::GuestAccount, &buyer.email)?;
+    rate_limit::check_account(&app.limiter, Policy::GuestAccount, &buyer.email).await?;
     orders::check_purchase_limit(app, &buyer.email, &event, booking).await?;
     Ok(app.inventory.set_buyer(booking.id, Some(buyer), booking.user).await?)
 }
@@ -196,7 +196,8 @@ pub(crate) async fn set(
     if !is_staff && is_new && before.state == BookingState::Confirmed {
         // Every change of address sends an email to the new one, so the rate limit is per booking
         // rather than per address.
-        rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())?;
+        rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())
+            .await?;
     }
     let (has_budget, is_staff) = (is_staff, is_staff && before.user != caller.user);
     if is_staff && is_new && !before.desk && orders::buyer_email(&before).is_none() {
@@ -295,7 +296,7 @@ pub(crate) async fn resend(
     if !is_staff {
         let user = found.value.user.to_string();
         let to = orders::buyer_email(&found.value).unwrap_or(&user);
-        rate_limit::check_account(&app.limiter, Policy::MailAccount, to)?;
+        rate_limit::check_account(&app.limiter, Policy::MailAccount, to).await?;
     }
     notify::send_tickets_again(&app, &found.value, is_staff).await?;
     Ok(StatusCode::ACCEPTED)
@@ -360,7 +361,7 @@ pub(crate) async fn send_links(
     app.recent_requests.check(&key.request("", "POST /auth/booking-links"), body.fingerprint)?;
     let email = key::normal_email(&body.value.email);
     check_email(&email)?;
-    emails::send_booking_links(&app, &email)?;
+    emails::send_booking_links(&app, &email).await?;
     Ok(StatusCode::ACCEPTED)
 }
 

@@ -3,6 +3,7 @@
 use api_app::app::App;
 use api_app::auth::orders;
 use api_app::http::Caller;
+use api_app::key_quotas::Owner;
 use api_app::organisations::role_name;
 use api_app::{access, find};
 use api_base::money::Amount;
@@ -183,8 +184,7 @@ async fn add_account(app: &App, caller: &Caller, view: &mut ExportView) -> Resul
         started_at: time::rfc3339(session.started_ms),
         last_used_at: time::rfc3339(session.used_ms),
     }));
-    view.api_keys
-        .extend(account.api_keys.into_iter().map(|(id, key)| ApiKeyView::of(id, key, None)));
+    view.api_keys = ApiKeyView::list(app, Owner::User(caller.user), account.api_keys).await?;
     for organisation in find::organisations_of(app, caller.user).await? {
         let Some(role) = organisation.role_of(caller.user).map(role_name) else { continue };
         let (organisation_id, name) = (organisation.id.to_string(), organisation.name);

@@ -14,6 +14,7 @@ use crate::{
 
 /// One decoder for each type of request body.
 const DECODERS: &[fn(&[u8]) -> bool] = &[
+    parses_as::<api_keys::ApiKeyQuota>,
     parses_as::<api_keys::NewApiKey>,
     parses_as::<auth::PasswordResetRequest>,
     parses_as::<auth::IssuerAnswer>,

@@ -62,7 +62,8 @@ pub async fn renew(
     let is_repeat = due.len() < held.len();
     if !is_repeat {
         // Each request sends an email.
-        rate_limit::check_account(&app.limiter, Policy::MailAccount, &format!("{id} {holder}"))?;
+        rate_limit::check_account(&app.limiter, Policy::MailAccount, &format!("{id} {holder}"))
+            .await?;
     }
     if raise_versions(app, booking, holder, &due, request.key()).await? == 0 && !is_repeat {
         let detail = "the booking has no valid, unused ticket of yours";

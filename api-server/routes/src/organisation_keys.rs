@@ -3,22 +3,26 @@
 use api_app::api_keys;
 use api_app::app::App;
 use api_app::http::{Caller, IdempotencyKey, Json, Path, reply};
+use api_app::key_quotas::{self, Owner};
 use api_app::organisations::{self, role_name};
 use api_base::problem::Problem;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
+use rowlock_client::accounts::ApiKey;
 use rowlock_client::key;
 use rowlock_client::organisations::{MemberRole, OrganisationOrder};
 use rowlock_proto::ErrorCode;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::api_keys::{ApiKeyView, ApiKeysView, NewApiKey};
+use crate::api_keys::{
+    ApiKeyQuota, ApiKeyView, ApiKeysView, NewApiKey, change_quota, require_admin,
+};
 use crate::endpoint::endpoints;
 use crate::values;
 
-endpoints![list, create, revoke];
+endpoints![list, create, revoke, set_quota, remove_quota];
 
 /// An API key of an organisation to create.
 #[derive(Deserialize, ToSchema)]
@@ -92,8 +96,8 @@ pub(crate) async fn list(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let (found, _) = organisations::find_as_owner(&app, &caller, &id).await?;
-    let all = found.value.api_keys.into_iter();
-    let api_keys = all.map(|(id, key)| ApiKeyView::of(id, key, None)).collect();
+    let owner = Owner::Organisation(found.value.id);
+    let api_keys = ApiKeyView::list(&app, owner, found.value.api_keys).await?;
     Ok(reply::json_at(StatusCode::OK, found.at, &ApiKeysView { api_keys }))
 }
 
@@ -119,5 +123,61 @@ pub(crate) async fn revoke(
     let order = OrganisationOrder::SetApiKey(*known, None);
     let id = found.value.id;
     let at = organisations::change(&app, id, order, principal, key::request_key()).await?;
+    key_quotas::forget(&app, Owner::Organisation(id), *known, principal).await;
     Ok(reply::no_content(at))
+}
+
+/// Give an API key of an organisation its own quota.
+///
+/// For administrators. The quota replaces the limits per user and per address for requests with the key, on all API
+/// servers within five seconds. Limits of single actions, such as sending emails, still apply.
+#[utoipa::path(put, path = "/organisations/{organisationId}/api-keys/{keyId}/quota", tag = "organisations",
+    security(("bearer" = [])), request_body = ApiKeyQuota,
+    params(("organisationId" = String, Path),
+        ("keyId" = String, Path)),
+    responses((status = 200, description = "The key", body = ApiKeyView),
+        (status = 403, description = "not-allowed: needs the role admin"),
+        (status = 404, description = "organisation-not-found, api-key-not-found"),
+        (status = 409, description = "upgrade-not-finalized"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set_quota(
+    State(app): State<App>,
+    caller: Caller,
+    Path((owner, id)): Path<(String, String)>,
+    body: Json<ApiKeyQuota>,
+) -> Result<Response, Problem> {
+    let (owner, keys) = keys_for_admin(&app, &caller, &owner).await?;
+    let view =
+        change_quota(&app, &caller, (owner, &keys), &id, Some(body.value.validate()?)).await?;
+    Ok(reply::json(StatusCode::OK, &view))
+}
+
+/// Remove the quota of an API key of an organisation.
+///
+/// For administrators. The usual limits apply to the key again.
+#[utoipa::path(delete, path = "/organisations/{organisationId}/api-keys/{keyId}/quota", tag = "organisations",
+    security(("bearer" = [])),
+    params(("organisationId" = String, Path),
+        ("keyId" = String, Path)),
+    responses((status = 204, description = "The key has no quota of its own"),
+        (status = 403, description = "not-allowed: needs the role admin"),
+        (status = 404, description = "organisation-not-found, api-key-not-found")))]
+pub(crate) async fn remove_quota(
+    State(app): State<App>,
+    caller: Caller,
+    Path((owner, id)): Path<(String, String)>,
+) -> Result<Response, Problem> {
+    let (owner, keys) = keys_for_admin(&app, &caller, &owner).await?;
+    change_quota(&app, &caller, (owner, &keys), &id, None).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn keys_for_admin(
+    app: &App,
+    caller: &Caller,
+    id: &str,
+) -> Result<(Owner, Vec<(u128, ApiKey)>), Problem> {
+    require_admin(caller)?;
+    let (found, _) = organisations::find_as_owner(app, caller, id).await?;
+    Ok((Owner::Organisation(found.value.id), found.value.api_keys))
 }

@@ -115,7 +115,7 @@ pub(crate) async fn forgotten_form(visitor: Visitor) -> Response {
 
 pub(crate) async fn request_reset(State(app): State<App>, form_data: SubmittedForm) -> Response {
     let (next, title) = (safe_next_path(form_data.get("next")), t!("Forgotten password"));
-    match emails::send_reset(&app, form_data.get("email"), next) {
+    match emails::send_reset(&app, form_data.get("email"), next).await {
         Ok(()) => {
             let text = t!("If there is an account with this address, a link is on its way there.");
             success_page(&form_data.visitor, title, text, next)

@@ -58,7 +58,10 @@ pub(crate) async fn find_form(visitor: Visitor) -> Response {
 
 pub(crate) async fn find(State(app): State<App>, form_data: SubmittedForm) -> Response {
     let email = key::normal_email(form_data.get("email"));
-    let result = check_email(&email).and_then(|()| emails::send_booking_links(&app, &email));
+    let result = match check_email(&email) {
+        Ok(()) => emails::send_booking_links(&app, &email).await,
+        Err(problem) => Err(problem),
+    };
     let (status, content) = match result {
         Ok(()) => {
             let text =

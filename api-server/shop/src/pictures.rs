@@ -22,7 +22,7 @@ async fn show(
     request: Request,
 ) -> Result<Response, Problem> {
     if !app.pictures.is_cached(&name) {
-        rate_limit::check_address(&app.limiter, Policy::Picture, &request)?;
+        rate_limit::check_address(&app.limiter, Policy::Picture, &request).await?;
     }
     let headers = request.into_parts().0.headers;
     let file = app.pictures.file(&name).await?.ok_or_else(Problem::page_not_found)?;

@@ -405,7 +405,7 @@ impl Visitor {
 pub(crate) async fn layer(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let caller = signed_in_user(&app, request.headers());
     request.extensions_mut().insert(caller.map_or(Credentials::Missing, Credentials::Valid));
-    let charge = rate_limit::charge(&app.limiter, &request);
+    let charge = rate_limit::charge(&app.limiter, &request).await;
     charge.report(match charge.refusal() {
         Some(problem) => problem.into_response(),
         None => {

@@ -18,8 +18,9 @@ const FILE_FLAG: &str = "--config";
 pub(super) enum Error {
     #[error("read the configuration file {path}")]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("{path} is not TOML")]
-    Format { path: PathBuf, source: Box<toml::de::Error> },
+    /// The parser's own text is not kept, because it quotes the line, which may contain a password.
+    #[error("{path} is not TOML: line {line}: {reason}")]
+    Format { path: PathBuf, line: usize, reason: String },
     #[error("{path}: there is no setting {name:?}; `rowlock-api --help` lists them")]
     Unknown { path: PathBuf, name: String },
     #[error("{path}: {name} must be {expected}")]
@@ -45,9 +46,11 @@ fn flags_from_toml(
     arguments: &[OsString],
     env: impl Fn(&str) -> Option<OsString>,
 ) -> Result<Vec<OsString>, Error> {
-    let table: toml::Table = text
-        .parse()
-        .map_err(|source| Error::Format { path: path.to_owned(), source: Box::new(source) })?;
+    let table: toml::Table = text.parse().map_err(|error: toml::de::Error| {
+        let before = text.bytes().take(error.span().map_or(0, |span| span.start));
+        let line = before.filter(|byte| *byte == b'\n').count() + 1;
+        Error::Format { path: path.to_owned(), line, reason: error.message().to_owned() }
+    })?;
     let command = Config::command();
     let mut added = Vec::new();
     for (name, value) in &table {
@@ -173,6 +176,15 @@ rate-limit = true
         let env = |name: &str| (name == "ROWLOCK_API_LISTEN").then(|| OsString::from("x"));
         let added = flags_from_toml(FILE, Path::new("api.toml"), &arguments, env).unwrap();
         assert!(added.iter().all(|it| !it.to_string_lossy().starts_with("--listen")), "{added:?}");
+    }
+
+    #[test]
+    fn password_of_the_store_is_in_no_error_and_no_printed_setting() {
+        let line = "rate-limit-store = \"redis://:hunter2@localhost";
+        let error = read_config(&format!("{FILE}{line}\n"), &[], &[]).unwrap_err();
+        assert!(error.contains("line 9") && !error.contains("hunter2"), "{error}");
+        let config = read_config(&format!("{FILE}{line}\"\n"), &[], &[]).unwrap();
+        assert!(config.rate_limit_store.is_some() && !format!("{config:?}").contains("hunter2"));
     }
 
     #[test]

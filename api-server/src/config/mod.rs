@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use api_app::http::address::Network;
+use api_app::http::rate_limit::{QuotaSetting, Quotas};
+use api_base::secret::Secret;
 use api_base::sms::twilio::TWILIO_URL;
 use api_payments::paypal::PAYPAL_URL;
 use api_payments::stripe::STRIPE_URL;
@@ -147,14 +149,26 @@ pub struct Config {
     /// both are in memory: a restart reads all events again, and loses those emails.
     #[arg(long, env = "ROWLOCK_API_DATA")]
     pub data: Option<PathBuf>,
-    /// Limit each user, and each address that is not signed in, to 100 requests a minute, and sign-ins to fewer. With
-    /// false, for tests and playgrounds, only the per-account limits on guesses and emails apply.
+    /// Limit each user, and each address that is not signed in, to 100 requests a minute, and sign-ins to fewer (see
+    /// --quota). With false, for tests and playgrounds, only the per-account limits on guesses and emails apply.
     #[arg(long, env = "ROWLOCK_API_RATE_LIMIT", action = clap::ArgAction::Set,
         num_args = 0..=1, require_equals = true, default_value = "true",
         default_missing_value = "true")]
     pub rate_limit: bool,
-    /// Limit of places that guests can hold for one event from one IP address (a /64 with IPv6), on this server. It is
-    /// off with --rate-limit=false.
+    #[arg(long, env = "ROWLOCK_API_QUOTA", value_delimiter = ',', value_name = "NAME=REQUESTS/PERIOD",
+        help = format!("Changes the quotas of rate limits. A period is given in s, m, h or d. The defaults are {}",
+            Quotas::default()))]
+    pub quota: Vec<QuotaSetting>,
+    /// Valkey or Redis in which all API servers share their rate limits, such as redis://host:6379, or
+    /// rediss://user@host for TLS. Without it, and while it is down, each server counts on its own.
+    #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE", value_name = "URL", hide_env_values = true,
+        value_parser = parse_secret)]
+    pub rate_limit_store: Option<Secret>,
+    /// File with the password of that store.
+    #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE_PASSWORD_FILE", requires = "rate_limit_store")]
+    pub rate_limit_store_password_file: Option<PathBuf>,
+    /// Limit of places that guests can hold for one event from one IP address (a /64 with IPv6). It is off with
+    /// --rate-limit=false.
     #[arg(long, env = "ROWLOCK_API_GUEST_PLACES_MAX", default_value_t = api_app::app::GUEST_PLACES_DEFAULT,
         value_parser = clap::value_parser!(u32).range(1..))]
     pub guest_places_max: u32,
@@ -270,6 +284,11 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_STOP_DELAY", default_value = "0",
         value_parser = clap::value_parser!(u64).range(0..=300))]
     pub stop_delay: u64,
+}
+
+/// Accepts any text. It is checked later, because clap would print an invalid one.
+fn parse_secret(text: &str) -> Result<Secret, std::convert::Infallible> {
+    Ok(Secret::new(text))
 }
 
 /// Parses an HTTP or HTTPS URL without a query, such as `https://tickets.example`.

@@ -185,8 +185,16 @@ fn every_documented_alert_and_metric_exists() {
     for (name, _) in alerts() {
         assert!(runbook.contains(&format!("`{name}`")), "nobody is told what to do about {name}");
     }
-    let manuals =
-        ["ALERTS", "API_SERVER", "BACKUPS", "CLUSTER", "COMPATIBILITY", "FEEDS", "PAYMENTS"];
+    let manuals = [
+        "ALERTS",
+        "API_SERVER",
+        "BACKUPS",
+        "CLUSTER",
+        "COMPATIBILITY",
+        "FEEDS",
+        "PAYMENTS",
+        "RATE_LIMITS",
+    ];
     let text = manuals.map(|name| read(&format!("docs/{name}.md"))).join("\n");
     let exported = all_exported();
     let is_part = |it: char| it.is_ascii_alphanumeric() || it == '_';

@@ -110,6 +110,11 @@ impl Server {
         Self::build(Cluster::new(), Index::in_memory(IDENTITY).unwrap(), change)
     }
 
+    /// Another server of the same inventory, whose options differ from the usual ones by `change`.
+    pub(crate) fn of_cluster(cluster: &Cluster, change: impl FnOnce(&mut Options)) -> Self {
+        Self::build(cluster.clone(), Index::in_memory(IDENTITY).unwrap(), change)
+    }
+
     /// A server with another payment provider.
     pub(crate) fn with_provider(provider: Arc<dyn Provider>) -> Self {
         Self::over(Cluster::new(), provider)

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use api_app::http::rate_limit::Quotas;
 use api_app::tokens::Role;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
@@ -73,7 +74,7 @@ async fn responses_report_remaining_quota() {
 
 /// Returns what is left in a bucket, by its name. A slow machine lets it fill again meanwhile: there may be a little
 /// more than there was, and never as much as in a fresh one.
-fn left(reply: &Reply, policy: &str) -> u64 {
+pub(crate) fn left(reply: &Reply, policy: &str) -> u64 {
     let fields = reply.headers["ratelimit"].to_str().unwrap();
     let start = format!("\"{policy}\";r=");
     let (_, rest) = fields.split_once(&start).unwrap_or_else(|| panic!("no {policy} in {fields}"));
@@ -328,6 +329,64 @@ async fn lookups_of_unknown_api_keys_are_rate_limited() {
     assert!(policies.len() > 1_000, "{}", policies.len());
     let elsewhere = ask(&server, Method::GET, SEARCH, "198.51.100.2", &key).await;
     assert_eq!(elsewhere.status, 200, "{}", elsewhere.text);
+}
+
+#[tokio::test]
+async fn own_quota_of_a_key_replaces_those_of_its_user_and_address() {
+    let server = Server::with(|options| {
+        options.rate_limit = Some(Vec::new());
+        options.quotas = Quotas::new(
+            &["user=20/1d", "address=20/1d", "key=20/1d"].map(|it| it.parse().unwrap()),
+        );
+    });
+    let organisation = server.post("/organisations", "organiser", json!({"name": "Hall"})).await;
+    let of_organisation = format!("/organisations/{}/api-keys", organisation.text_at("/id"));
+    for (own, of_admin, from) in [
+        ("/users/me/api-keys", "/users/organiser/api-keys", "198.51.100.1"),
+        (of_organisation.as_str(), of_organisation.as_str(), "198.51.100.2"),
+    ] {
+        let role = if own == of_admin { "seller" } else { "customer" };
+        let body = json!({"name": "till", "role": role, "scopes": ["events:read"]});
+        let made = server.post(own, "organiser", body).await;
+        let (key, path) =
+            (made.text_at("/key"), format!("{of_admin}/{}/quota", made.text_at("/id")));
+        let put = async |who: &str, requests: u32, seconds: u32| {
+            let quota = json!({"requests": requests, "seconds": seconds});
+            server.call(Method::PUT, &path, who, "", Some(quota)).await
+        };
+        put("organiser", 30, 86_400).await.problem(403, "not-allowed");
+        assert_eq!(put("admin", 0, 60).await.text_at("/field"), "requests");
+        assert_eq!(put("admin", 30, 86_401).await.text_at("/field"), "seconds");
+        let quota = json!({"requests": 30, "seconds": 86_400});
+        assert_eq!(put("admin", 30, 86_400).await.at("/quota"), &quota);
+        assert_eq!(server.get(own, "organiser").await.at("/apiKeys/0/quota"), &quota);
+        assert_eq!(exhaust(&server, Method::GET, SEARCH, from, key).await, 30);
+        let refused = ask(&server, Method::GET, SEARCH, from, key).await;
+        assert_eq!(refused.headers["ratelimit-policy"], "\"api-key\";q=30;w=86400");
+
+        assert_eq!(server.call(Method::DELETE, &path, "admin", "", None).await.status, 204);
+        assert!(server.get(own, "organiser").await.at("/apiKeys/0/quota").is_null());
+        assert!(left(&ask(&server, Method::GET, SEARCH, from, key).await, "user") < 20);
+    }
+}
+
+#[tokio::test]
+async fn revoked_key_that_is_created_again_has_no_quota() {
+    let server = Server::new();
+    let body = json!({"name": "till", "scopes": ["events:read"]});
+    let create = async || {
+        server.call(Method::POST, "/users/me/api-keys", "alice", "k", Some(body.clone())).await
+    };
+    let path = format!("/users/alice/api-keys/{}", create().await.text_at("/id"));
+    let quota = Some(json!({"requests": 5_000, "seconds": 60}));
+    assert_eq!(
+        server.call(Method::PUT, &format!("{path}/quota"), "admin", "", quota).await.status,
+        200
+    );
+    assert_eq!(server.call(Method::DELETE, &path, "admin", "", None).await.status, 204);
+    create().await;
+    let listed = server.get("/users/me/api-keys", "alice").await;
+    assert!(!listed.text.contains("quota"), "{}", listed.text);
 }
 
 #[tokio::test]

@@ -76,6 +76,10 @@ pub struct Args {
     /// Limit how often callers may ask.
     #[arg(long)]
     rate_limit: bool,
+    /// Valkey or Redis in which the API servers share their rate limits, such as redis://127.0.0.1:6379. Implies
+    /// --rate-limit. A password can be in the file that ROWLOCK_API_RATE_LIMIT_STORE_PASSWORD_FILE names.
+    #[arg(long, value_name = "URL")]
+    rate_limit_store: Option<String>,
     /// Nodes answer to every program of this machine, and not only to those with the playground's certificates.
     #[arg(long)]
     without_tls: bool,
@@ -172,7 +176,8 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         initial_version: args.initial_cluster_version,
         grpc_port: args.grpc_port,
         old_data: args.old_data,
-        rate_limit: args.rate_limit,
+        rate_limit: args.rate_limit || args.rate_limit_store.is_some(),
+        rate_limit_store: args.rate_limit_store,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
         tls: !args.without_tls,
     };

@@ -40,6 +40,7 @@ pub struct Request {
     pub initial_version: Option<u32>,
     pub grpc_port: u16,
     pub rate_limit: bool,
+    pub rate_limit_store: Option<String>,
     /// The backup that a new cluster begins with.
     pub restore: Option<PathBuf>,
     /// The playground that the backup is of; `None`: look for it.
@@ -178,7 +179,7 @@ async fn start_all(
         let port = u64::from(request.http_port) + number;
         let http = format!("127.0.0.1:{port}");
         let number = usize::try_from(number + 1).unwrap_or(usize::MAX);
-        let pid = spawn_api(directory, plan, &http, number, request.rate_limit).await?;
+        let pid = spawn_api(directory, plan, &http, number, request).await?;
         running.apis.push(ApiProcess { pid, http });
         state::write(directory, running)?;
     }
@@ -216,7 +217,7 @@ async fn spawn_node(
     args.extend(plan.zone(id).map(|zone| format!("--zone={zone}")));
     args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));
-    process::spawn(&process::beside("rowlock-node")?, &args, &directory.node_log(id)).await
+    process::spawn(&process::beside("rowlock-node")?, &args, None, &directory.node_log(id)).await
 }
 
 async fn spawn_api(
@@ -224,7 +225,7 @@ async fn spawn_api(
     plan: &Plan,
     http: &str,
     number: usize,
-    rate_limit: bool,
+    request: &Request,
 ) -> anyhow::Result<u32> {
     let args = [
         ("--listen", http.to_owned()),
@@ -244,9 +245,12 @@ async fn spawn_api(
         args.into_iter().flat_map(|(name, value)| [name.to_owned(), value]).collect();
     // Receivers for trying out webhooks listen on this machine.
     args.push("--webhook-anywhere".to_owned());
-    args.push(format!("--rate-limit={rate_limit}"));
+    args.push(format!("--rate-limit={}", request.rate_limit));
     args.extend(certs::flags(directory, plan, Role::Api, certs::API));
-    process::spawn(&process::beside("rowlock-api")?, &args, &directory.api_log(number)).await
+    // The URL may contain a password, and every user of the machine can read a command line.
+    let store =
+        request.rate_limit_store.as_deref().map(|url| ("ROWLOCK_API_RATE_LIMIT_STORE", url));
+    process::spawn(&process::beside("rowlock-api")?, &args, store, &directory.api_log(number)).await
 }
 
 /// Waits until `addr` takes connections.

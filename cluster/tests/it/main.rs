@@ -24,10 +24,13 @@ mod point_in_time;
 #[path = "../../../node/tests/it/ports.rs"]
 mod ports;
 mod publish;
+#[path = "../../../api-server/tests/it/redis.rs"]
+mod redis;
 mod restore;
 mod restored;
 mod schema;
 mod season;
+mod shared_limits;
 mod shop;
 mod slow_node;
 mod tables;

@@ -30,11 +30,11 @@ const LINKS_MAX: usize = 20;
 
 /// Sends an email for resetting a forgotten password, if there is such an account. After the reset, the user is
 /// redirected to the shop path `next`.
-pub fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
+pub async fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
     require_mailer(app)?;
     let email = key::normal_email(email);
     let next = next.to_owned();
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email).await?;
     send_in_background(app, move |app| async move {
         let user = match app.inventory.user_by_email(&email).await {
             Ok(found) => found.value,
@@ -60,7 +60,7 @@ pub(crate) fn send_verification(app: &App, user: &UserEntry) {
 /// Like `send_verification`, but at the user's own request: rate-limited, and a failure is returned.
 pub async fn resend_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
     require_mailer(app)?;
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email).await?;
     send_link(app, user, LinkPurpose::Verify, "/").await
 }
 
@@ -153,7 +153,7 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
             Err(Error::Refused(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        rate_limit::check_account(&app.limiter, Policy::ChangeAccount, &user.email)?;
+        rate_limit::check_account(&app.limiter, Policy::ChangeAccount, &user.email).await?;
         let base = &app.public_url;
         let what = match change {
             Change::ApiKeyCreated => t!(
@@ -225,10 +225,10 @@ pub fn send_taken_back(app: &App, to: String, event: &str) {
 }
 
 /// Sends the links of all guest bookings with this address, if there are any.
-pub fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
+pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     require_mailer(app)?;
     let email = person::plain_address(email);
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email)?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email).await?;
     send_in_background(app, move |app| async move {
         let found = orders::bookings_of_address(&app, &email, LINKS_MAX).await?;
         let mut lines = String::new();

@@ -58,9 +58,9 @@ pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
         return Err(Problem::new(ErrorCode::NotFound, "this server sends no text messages"));
     };
     let number = sms_number(&user.user.phone)?;
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email)?;
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &number)?;
-    rate_limit::check_account(&app.limiter, Policy::PhoneCode, "").inspect_err(|_| {
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email).await?;
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &number).await?;
+    rate_limit::check_account(&app.limiter, Policy::PhoneCode, "").await.inspect_err(|_| {
         tracing::error!("the daily limit of SMS codes is reached");
     })?;
     let link = derive_code(app, user.id, &number, time::now_ms() / MINUTE_MS);
@@ -77,8 +77,8 @@ pub async fn send_code(app: &App, user: &UserEntry) -> Result<(), Problem> {
     })
 }
 
-fn check_code(app: &App, user: UserId, number: &str, given: &str) -> Result<(), Problem> {
-    rate_limit::check_account(&app.limiter, Policy::CodeAccount, &user.to_string())?;
+async fn check_code(app: &App, user: UserId, number: &str, given: &str) -> Result<(), Problem> {
+    rate_limit::check_account(&app.limiter, Policy::CodeAccount, &user.to_string()).await?;
     let (now, given) = (time::now_ms() / MINUTE_MS, normalise_code(given));
     let is_valid =
         (0..=CODE_TTL_MINUTES).any(|ago| derive_code(app, user, number, now - ago) == given);
@@ -102,7 +102,7 @@ pub async fn update_user(
     let switch_on = wants_sms == Some(true) && !is_on;
     if switch_on {
         let number = sms_number(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
-        check_code(app, user.id, &number, given)?;
+        check_code(app, user.id, &number, given).await?;
     }
     // SMS is disabled before the number changes, so that no message ever goes to an unverified number. This is done
     // even if SMS was off, since another request may have enabled it meanwhile.

@@ -142,7 +142,7 @@ pub(crate) async fn check_password(
     entry: &UserEntry,
     password: String,
 ) -> Result<(), Problem> {
-    rate_limit::check_account(&app.limiter, Policy::SignInAccount, &entry.user.email)?;
+    rate_limit::check_account(&app.limiter, Policy::SignInAccount, &entry.user.email).await?;
     let hash = Some(entry.user.password_hash.clone());
     if password.len() <= BYTES_MAX && app.passwords.verify(password, hash).await? {
         return Ok(());

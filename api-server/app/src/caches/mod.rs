@@ -4,6 +4,7 @@ pub(crate) mod attributes;
 pub(crate) mod buyer_rules;
 pub(crate) mod events;
 pub mod idempotency;
+pub(crate) mod key_quotas;
 pub(crate) mod members;
 pub(crate) mod owners;
 pub(crate) mod seat_maps;

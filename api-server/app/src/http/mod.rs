@@ -2,11 +2,11 @@
 
 pub mod address;
 pub mod body;
-mod buckets;
 pub mod cache;
 pub mod caller;
 mod cards;
 pub mod cors;
+pub(crate) mod generations;
 pub mod gzip;
 pub mod handler;
 pub mod idempotency;

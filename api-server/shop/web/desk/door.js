@@ -22,7 +22,8 @@ function keyRow(path, key, about, timeZone) {
     reload();
   });
   const until = key.expiresAt ? t("until {0}", when(key.expiresAt, timeZone)) : t("without an end");
-  return el("li.line.apart", el("div.grow", el("p.line", el("strong", key.name), hasEnded && badge(t("Expired"))), el("p.small.soft", [about, until].filter(Boolean).join(" · "))), end);
+  const quota = key.quota && t("{0} requests in {1} seconds", key.quota.requests, key.quota.seconds);
+  return el("li.line.apart", el("div.grow", el("p.line", el("strong", key.name), hasEnded && badge(t("Expired"))), el("p.small.soft", [about, until, quota].filter(Boolean).join(" · "))), end);
 }
 
 export const doorLink = (event) => el("a.button", { href: `/door/#event=${event.id}`, target: "_blank", rel: "noopener" }, t("Scan tickets"));

@@ -1,31 +1,18 @@
 //! Token buckets by key, in bounded memory. A bucket is one number: the time at which it will be full again. Callers
 //! pass the current time; this module reads no clock.
 
-use std::collections::HashMap;
 use std::hash::Hash;
-use std::time::Duration;
 
-/// A number of requests per time window. A full bucket allows all of them in one burst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Quota {
-    pub(crate) requests: u32,
-    pub(crate) window: Duration,
+use super::policy::Quota;
+use crate::http::generations::Generations;
+
+fn window_us(quota: Quota) -> u64 {
+    u64::from(quota.window_s) * 1_000_000
 }
 
-impl Quota {
-    pub(crate) const fn new(requests: u32, window_s: u64) -> Self {
-        assert!(requests > 0 && window_s > 0, "a quota must not be zero");
-        Self { requests, window: Duration::from_secs(window_s) }
-    }
-
-    fn window_us(self) -> u64 {
-        u64::try_from(self.window.as_micros()).unwrap_or(u64::MAX)
-    }
-
-    /// Returns the cost of one request: the time in microseconds in which the bucket regains one token.
-    fn cost_us(self) -> u64 {
-        (self.window_us() / u64::from(self.requests)).max(1)
-    }
+/// Returns the cost of one request: the time in microseconds in which the bucket regains one token.
+fn cost_us(quota: Quota) -> u64 {
+    (window_us(quota) / u64::from(quota.requests)).max(1)
 }
 
 /// State of a bucket after one request.
@@ -39,35 +26,26 @@ pub(crate) struct Taken {
     pub(crate) wait_s: Option<u64>,
 }
 
-/// Token buckets in two generations. A bucket that is used moves to the young generation. When the young generation is
-/// full, it replaces the old one. So a bucket is evicted, which resets it to full, only after many other buckets were
-/// used.
+/// A bucket that is evicted is full again.
 #[derive(Debug)]
-pub(crate) struct Buckets<K> {
-    young: HashMap<K, u64>,
-    old: HashMap<K, u64>,
-    generation_max: usize,
-}
+pub(crate) struct Buckets<K>(Generations<K, u64>);
 
 impl<K: Eq + Hash> Buckets<K> {
     pub(crate) fn new(generation_max: usize) -> Self {
-        Self { young: HashMap::new(), old: HashMap::new(), generation_max }
+        Self(Generations::new(generation_max))
     }
 
     pub(crate) fn take(&mut self, key: K, quota: Quota, now_us: u64) -> Taken {
-        let known = self.young.get(&key).copied().or_else(|| self.old.remove(&key));
-        let full_us = known.unwrap_or(0).max(now_us);
-        let (window_us, cost_us) = (quota.window_us(), quota.cost_us());
+        let known = self.0.entry(key);
+        let full_us = (*known).max(now_us);
+        let (window_us, cost_us) = (window_us(quota), cost_us(quota));
         let then_us = full_us.saturating_add(cost_us);
         let short_us = then_us.saturating_sub(now_us).saturating_sub(window_us);
         let (new_full_us, wait_s) = match short_us {
             0 => (then_us, None),
             short_us => (full_us, Some(seconds_rounded_up(short_us).max(1))),
         };
-        if self.young.len() >= self.generation_max && !self.young.contains_key(&key) {
-            self.old = std::mem::take(&mut self.young);
-        }
-        self.young.insert(key, new_full_us);
+        *known = new_full_us;
         let used_us = new_full_us - now_us;
         Taken {
             left: window_us.saturating_sub(used_us) / cost_us,
@@ -77,15 +55,9 @@ impl<K: Eq + Hash> Buckets<K> {
     }
 
     /// Puts back the token that `take` used for a request.
-    pub(crate) fn refund(&mut self, key: &K, quota: Quota) {
-        if let Some(full_us) = self.young.get_mut(key) {
-            *full_us = full_us.saturating_sub(quota.cost_us());
-        }
-    }
-
-    #[cfg(test)]
-    fn len(&self) -> usize {
-        self.young.len() + self.old.len()
+    pub(crate) fn refund(&mut self, key: K, quota: Quota) {
+        let full_us = self.0.entry(key);
+        *full_us = full_us.saturating_sub(cost_us(quota));
     }
 }
 
@@ -115,7 +87,7 @@ mod tests {
         assert!(buckets.take("alice", QUOTA, 11 * SECOND).wait_s.is_some());
         assert_eq!(buckets.take("bob", QUOTA, 11 * SECOND).left, 5);
         assert_eq!(buckets.take("alice", QUOTA, 500 * SECOND).left, 5);
-        buckets.refund(&"alice", QUOTA);
+        buckets.refund("alice", QUOTA);
         assert_eq!(buckets.take("alice", QUOTA, 500 * SECOND).left, 5);
     }
 
@@ -142,7 +114,7 @@ mod tests {
         }
         for other in 1..10_000 {
             buckets.take(other, QUOTA, SECOND);
-            assert!(buckets.len() <= 200);
+            assert!(buckets.0.len() <= 200);
             if other % 50 == 0 {
                 assert!(buckets.take(0, QUOTA, SECOND).wait_s.is_some(), "forgotten at {other}");
             }

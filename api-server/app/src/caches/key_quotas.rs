@@ -1,0 +1,68 @@
+//! The last known quotas of API keys, so that a shard without a leader neither delays keys nor changes their limits.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rowlock_client::attributes::{Attributes, Holder};
+use tokio::time::Instant;
+
+use crate::http::generations::Generations;
+
+/// Number of owners in one generation.
+const OWNERS_MAX: usize = 10_000;
+/// Time after a failed read in which no request tries another.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default)]
+struct Known {
+    quotas: Arc<Attributes>,
+    retry_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+pub(crate) struct KeyQuotaCache(Mutex<Generations<Holder, Known>>);
+
+impl Default for KeyQuotaCache {
+    fn default() -> Self {
+        Self(Mutex::new(Generations::new(OWNERS_MAX)))
+    }
+}
+
+impl KeyQuotaCache {
+    fn lock(&self) -> MutexGuard<'_, Generations<Holder, Known>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the result of `read`, or else the last one.
+    pub(crate) async fn read_or_last(
+        &self,
+        holder: Holder,
+        read: impl Future<Output = Option<Arc<Attributes>>>,
+    ) -> Arc<Attributes> {
+        let retry_at = self.lock().entry(holder).retry_at;
+        if retry_at.is_none_or(|at| at <= Instant::now()) {
+            match read.await {
+                Some(quotas) => *self.lock().entry(holder) = Known { quotas, retry_at: None },
+                None => self.lock().entry(holder).retry_at = Some(Instant::now() + RETRY_PAUSE),
+            }
+        }
+        Arc::clone(&self.lock().entry(holder).quotas)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rowlock_client::attributes::AttributePatch;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn failed_read_keeps_the_last_quotas_and_pauses_reading() {
+        let (cache, holder) = (KeyQuotaCache::default(), Holder::name("test", "ann"));
+        let mut quotas = Attributes::default();
+        quotas.apply(&AttributePatch::default().set("key", "5/1m"), 100).unwrap();
+        assert!(cache.read_or_last(holder, async { Some(Arc::new(quotas)) }).await.has("key"));
+        assert!(cache.read_or_last(holder, async { None }).await.has("key"));
+        assert!(cache.read_or_last(holder, async { Some(Arc::default()) }).await.has("key"));
+    }
+}

@@ -1,0 +1,349 @@
+//! The rate limits by name, their quotas, and the settings that change them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use axum::http::Method;
+
+/// The embed holds as a guest, also if the request has a session.
+pub(super) const EMBED_ROUTE: &str = "/events/{eventId}/embed";
+/// Units of a quota's period, largest first.
+const UNITS: [(char, u32); 4] = [('d', 24 * 60 * 60), ('h', 60 * 60), ('m', 60), ('s', 1)];
+
+/// A number of requests per time window. All of them may come in one burst. As text it is `100/1m`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Quota {
+    pub(super) requests: u32,
+    pub(super) window_s: u32,
+}
+
+impl Quota {
+    pub const REQUESTS_MAX: u32 = 1_000_000;
+    pub const WINDOW_S_MAX: u32 = 24 * 60 * 60;
+
+    pub(super) const fn new(requests: u32, window_s: u32) -> Self {
+        assert!(requests > 0 && window_s > 0, "a quota must not be zero");
+        Self { requests, window_s }
+    }
+
+    /// Returns `None` if a number is zero or above its limit.
+    pub fn checked(requests: u32, window_s: u32) -> Option<Self> {
+        let fits = (1..=Self::REQUESTS_MAX).contains(&requests)
+            && (1..=Self::WINDOW_S_MAX).contains(&window_s);
+        fits.then_some(Self { requests, window_s })
+    }
+
+    pub const fn requests(self) -> u32 {
+        self.requests
+    }
+
+    pub const fn window_s(self) -> u32 {
+        self.window_s
+    }
+}
+
+impl fmt::Display for Quota {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let whole = UNITS.into_iter().find(|(_, seconds)| self.window_s.is_multiple_of(*seconds));
+        let (unit, seconds) = whole.unwrap_or(('s', 1));
+        write!(formatter, "{}/{}{unit}", self.requests, self.window_s / seconds)
+    }
+}
+
+impl FromStr for Quota {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parse = || {
+            let (requests, period) = text.split_once('/')?;
+            let (count, seconds) = UNITS
+                .into_iter()
+                .find_map(|(unit, seconds)| Some((period.strip_suffix(unit)?, seconds)))?;
+            Self::checked(requests.parse().ok()?, count.parse::<u32>().ok()?.checked_mul(seconds)?)
+        };
+        let wrong =
+            "a quota has 1 to 1000000 requests and a period from 1s to 1d, such as 100/1m or 20/1h";
+        parse().ok_or_else(|| wrong.to_owned())
+    }
+}
+
+/// A named rate limit. Each policy has its own quota and its own buckets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Policy {
+    /// Requests of one user.
+    User,
+    /// Requests of one user to the door routes. All door phones of an event may share one API key, and then count as
+    /// one user.
+    Door,
+    /// Authenticated requests from one address, of all users behind it together.
+    Address,
+    /// Requests from one address without a token.
+    Anonymous,
+    /// Sign-in attempts from one address; `SignInAccount` counts those for one account.
+    SignIn,
+    SignInAccount,
+    /// Attempts to enter an SMS verification code for one account.
+    CodeAccount,
+    /// SMS verification codes for all users together, since each one costs money.
+    PhoneCode,
+    /// Attempts by one user to enter access or promotion codes that do not exist.
+    WrongCode,
+    /// The same for all guests of one event together, if a proxy hides their addresses.
+    WrongCodeEvent,
+    /// New accounts from one address.
+    Register,
+    /// Guests' holds and promotion codes from one address; `GuestAccount` counts them by email address.
+    Guest,
+    GuestAccount,
+    /// Emails and SMS codes requested from one address; `MailAccount` counts those to one account or phone number.
+    Mail,
+    MailAccount,
+    /// Emails that alert one account to changes.
+    ChangeAccount,
+    /// Lookups of API keys and booking tokens from one address.
+    Key,
+    /// Requests from one address for pictures that are not in the cache.
+    Picture,
+    /// Pictures that one organisation uploads.
+    Upload,
+    /// Unsigned webhooks from one address.
+    ProviderWebhook,
+    /// Requests with an API key that has a quota of its own, instead of `User`, `Door`, `Address` and `Key`.
+    ApiKey,
+}
+
+impl Policy {
+    /// The policies whose quota is a setting, in the order of their declaration.
+    const SETTINGS: [Self; 20] = [
+        Self::User,
+        Self::Door,
+        Self::Address,
+        Self::Anonymous,
+        Self::SignIn,
+        Self::SignInAccount,
+        Self::CodeAccount,
+        Self::PhoneCode,
+        Self::WrongCode,
+        Self::WrongCodeEvent,
+        Self::Register,
+        Self::Guest,
+        Self::GuestAccount,
+        Self::Mail,
+        Self::MailAccount,
+        Self::ChangeAccount,
+        Self::Key,
+        Self::Picture,
+        Self::Upload,
+        Self::ProviderWebhook,
+    ];
+
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::User => "user",
+            Self::Door => "door",
+            Self::Address => "address",
+            Self::Anonymous => "anonymous",
+            Self::SignIn => "sign-in",
+            Self::SignInAccount => "sign-in-account",
+            Self::CodeAccount => "code-account",
+            Self::PhoneCode => "phone-code",
+            Self::WrongCode => "wrong-code",
+            Self::WrongCodeEvent => "wrong-code-event",
+            Self::Register => "register",
+            Self::Guest => "guest",
+            Self::GuestAccount => "guest-account",
+            Self::Mail => "mail",
+            Self::MailAccount => "mail-account",
+            Self::ChangeAccount => "change-account",
+            Self::Key => "key",
+            Self::Picture => "picture",
+            Self::Upload => "upload",
+            // Clients see this name in the rate limit headers.
+            Self::ProviderWebhook => "notice",
+            Self::ApiKey => "api-key",
+        }
+    }
+
+    const fn default_quota(self) -> Quota {
+        match self {
+            // This quota is taken from the reference design.
+            Self::User | Self::Anonymous | Self::ApiKey => Quota::new(100, 60),
+            // These quotas are high, because a whole school or office may share one address, and all door phones one
+            // key.
+            Self::Address | Self::Door | Self::Key => Quota::new(1_000, 60),
+            Self::ProviderWebhook => Quota::new(600, 60),
+            // A list of events shows dozens of posters at once.
+            Self::Picture => Quota::new(300, 60),
+            Self::Upload => Quota::new(200, 24 * 60 * 60),
+            Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
+            Self::WrongCodeEvent => Quota::new(40, 10 * 60),
+            // Higher than the limit per address, so that guesses from one address can't lock the user out.
+            Self::SignInAccount => Quota::new(100, 10 * 60),
+            Self::Register | Self::Mail | Self::ChangeAccount => Quota::new(20, 60 * 60),
+            Self::PhoneCode => Quota::new(1_000, 24 * 60 * 60),
+            Self::MailAccount => Quota::new(5, 60 * 60),
+            // Enough for a family behind one address on the day of a sale, but not for holding a whole hall.
+            Self::Guest => Quota::new(60, 10 * 60),
+            Self::GuestAccount => Quota::new(20, 60 * 60),
+        }
+    }
+
+    /// True if every request asks the store. These limits are small or guard secrets, and their requests are rare.
+    pub(super) const fn is_exact(self) -> bool {
+        !matches!(
+            self,
+            Self::User
+                | Self::Door
+                | Self::Address
+                | Self::Anonymous
+                | Self::Key
+                | Self::Picture
+                | Self::ProviderWebhook
+                | Self::ApiKey
+        )
+    }
+
+    /// Returns the general policy for a user on this route.
+    pub(super) fn for_user_on_route(route: &str) -> Self {
+        match route {
+            "/tickets/redeem"
+            | "/tickets/leave"
+            | "/tickets/{ticketId}/unredeem"
+            | "/events/{eventId}/scans"
+            | "/events/{eventId}/admissions"
+            | "/events/{eventId}/door-list" => Self::Door,
+            _ => Self::User,
+        }
+    }
+
+    /// Returns the policy of a route that has a limit of its own, beside the general ones.
+    pub(super) fn extra_for_route(method: &Method, route: &str) -> Option<Self> {
+        // Each of these calls the issuer.
+        if matches!(route, "/auth/oidc/finish" | "/sign-in/oidc/callback") {
+            return Some(Self::SignIn);
+        }
+        if *method != Method::POST {
+            return None;
+        }
+        match route {
+            "/auth/login" | "/sign-in" | "/users/me/password" => Some(Self::SignIn),
+            // A password reset computes a password hash, like a sign-in, even if its link is invalid.
+            "/auth/password-reset/confirm" | "/reset-password" => Some(Self::SignIn),
+            "/auth/register" | "/register" => Some(Self::Register),
+            "/events/{eventId}/queue/guest" | "/events/{eventId}/waitlist/guest" => {
+                Some(Self::Register)
+            }
+            "/auth/password-reset"
+            | "/forgotten-password"
+            | "/users/me/verification"
+            | "/users/me/phone-code" => Some(Self::Mail),
+            "/organisations/{organisationId}/invitations" => Some(Self::Mail),
+            "/auth/booking-links" | "/find-booking" => Some(Self::Mail),
+            // A guest gets a new user id with each hold, so guests are also limited by address.
+            "/bookings"
+            | "/events/{eventId}/hold"
+            | EMBED_ROUTE
+            | "/bookings/{bookingId}/promotion" => Some(Self::Guest),
+            _ => None,
+        }
+    }
+}
+
+/// A policy's quota as a setting, such as `user=100/1m`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QuotaSetting(Policy, Quota);
+
+impl FromStr for QuotaSetting {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, quota) =
+            text.split_once('=').ok_or("must be NAME=REQUESTS/PERIOD, such as user=100/1m")?;
+        let Some(policy) = Policy::SETTINGS.into_iter().find(|it| it.name() == name.trim()) else {
+            let names = Policy::SETTINGS.map(Policy::name).join(", ");
+            return Err(format!("there is no quota {name:?}; there are {names}"));
+        };
+        Ok(Self(policy, quota.trim().parse()?))
+    }
+}
+
+/// The quotas of all policies. As text it is the list of their settings.
+#[derive(Clone, Debug)]
+pub struct Quotas([Quota; Policy::SETTINGS.len()]);
+
+impl Default for Quotas {
+    fn default() -> Self {
+        Self(Policy::SETTINGS.map(Policy::default_quota))
+    }
+}
+
+impl Quotas {
+    /// Returns the defaults with these changes. Of two settings for one policy, the later counts.
+    pub fn new(settings: &[QuotaSetting]) -> Self {
+        let mut quotas = Self::default();
+        for &QuotaSetting(policy, quota) in settings {
+            quotas.0[policy as usize] = quota;
+        }
+        quotas
+    }
+
+    pub(super) fn of(&self, policy: Policy) -> Quota {
+        self.0.get(policy as usize).copied().unwrap_or_else(|| policy.default_quota())
+    }
+}
+
+impl fmt::Display for Quotas {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let settings = Policy::SETTINGS.map(|it| format!("{}={}", it.name(), self.of(it)));
+        formatter.write_str(&settings.join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_setting_changes_only_its_own_quota() {
+        for policy in Policy::SETTINGS {
+            let quotas = Quotas::new(&[format!("{}=7/90s", policy.name()).parse().unwrap()]);
+            for other in Policy::SETTINGS {
+                let expected =
+                    if other == policy { Quota::new(7, 90) } else { other.default_quota() };
+                assert_eq!(quotas.of(other), expected);
+            }
+        }
+        assert_eq!(Policy::ApiKey as usize, Policy::SETTINGS.len(), "a policy has no setting");
+    }
+
+    #[test]
+    fn invalid_settings_are_refused() {
+        let quotas = [
+            "",
+            "100",
+            "0/1m",
+            "-1/1m",
+            "1000001/1m",
+            "1/0s",
+            "1/60",
+            "1/2d",
+            "1/99999999d",
+            "1/1é",
+        ];
+        for quota in quotas {
+            assert!(format!("user={quota}").parse::<QuotaSetting>().is_err(), "{quota}");
+        }
+        for setting in ["user", "users=1/1m", "api-key=1/1m"] {
+            assert!(setting.parse::<QuotaSetting>().is_err(), "{setting}");
+        }
+    }
+
+    #[test]
+    fn manual_lists_every_quota_with_its_default() {
+        let manual = std::fs::read_to_string("../../docs/RATE_LIMITS.md").unwrap();
+        for policy in Policy::SETTINGS {
+            let row = format!("| `{}` | `{}` |", policy.name(), policy.default_quota());
+            assert!(manual.contains(&row), "{row}");
+        }
+    }
+}
