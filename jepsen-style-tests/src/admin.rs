@@ -9,7 +9,10 @@ use std::time::{Duration, Instant};
 
 use rowlock_proto::v1;
 use rowlock_proto::v1::cluster_client::ClusterClient;
+use rowlock_proto::v1::diagnosis_client::DiagnosisClient;
 use rowlock_proto::v1::members_client::MembersClient;
+
+use crate::user_cache;
 
 /// Timeout of one question.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,6 +58,18 @@ pub async fn status(address: SocketAddr) -> Result<v1::StatusReply, Error> {
         answer.map(|answer| answer.into_inner()).map_err(|status| status.to_string())
     };
     within(ANSWER_TIMEOUT, ask).await
+}
+
+/// Returns what a node's user cache has done since the node's last start.
+pub async fn user_cache(address: SocketAddr) -> Result<user_cache::Counts, Error> {
+    let ask = async {
+        let mut client = DiagnosisClient::connect(format!("http://{address}"))
+            .await
+            .map_err(|error| error.to_string())?;
+        let answer = client.metrics(v1::MetricsRequest {}).await;
+        answer.map(|answer| answer.into_inner().text).map_err(|status| status.to_string())
+    };
+    Ok(user_cache::Counts::of_metrics(&within(DIGEST_TIMEOUT, ask).await?))
 }
 
 /// Transfers a shard's leadership to another node, as an operator would.

@@ -13,8 +13,8 @@ use crate::checker::deadline::{Timed, Way};
 use crate::checker::feed::Evidence;
 use crate::checker::record::{self, End, Line};
 use crate::checker::{
-    self, Violation, blind, conservation, coverage, crowd, deadline, expiry, feed, final_state,
-    money, office, queue, retry, user_list, waitlist, witness,
+    self, Violation, accounts, blind, conservation, coverage, crowd, deadline, expiry, feed,
+    final_state, money, office, queue, retry, user_list, waitlist, witness,
 };
 use crate::faults::FaultLog;
 use crate::history::{self, Asked, Entry, Operation, Outcome};
@@ -64,6 +64,7 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
     found.read(path, Workload::Conservation, conservation::check, conservation::Ask::is_work)?;
     found.read(path, Workload::UserList, user_list::check, user_list::Ask::is_work)?;
     found.read(path, Workload::Office, office::check, office::Ask::is_work)?;
+    found.read(path, Workload::Accounts, accounts::check, |_| true)?;
     let web = record::path_of(path, money_work::CARTS);
     if web.is_file() {
         found.over_http(&web, &faults)?;

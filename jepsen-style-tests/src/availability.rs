@@ -210,6 +210,7 @@ impl Bench {
             images: false,
             clocks: false,
             feed_changes: None,
+            tiny_user_cache: false,
         };
         let cluster = Cluster::start(layout, options.seed).await?;
         admin::settled(&cluster.direct_addresses(), SHARDS, SETTLE_MAX).await?;

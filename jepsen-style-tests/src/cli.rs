@@ -110,6 +110,10 @@ struct RunArgs {
     /// Only these workloads besides the carts. Unless given, the seed picks them.
     #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
+    /// Nodes keep no user in memory (--user-cache-mib 0), and the workload `accounts` is added. The verdict counts loads
+    /// and evictions.
+    #[arg(long)]
+    tiny_user_cache: bool,
     /// Folder with the previous release's rowlock-node and rowlock-api, for the fault rolling-upgrade. Unless given,
     /// the one that scripts/previous-release builds.
     #[arg(long, value_name = "DIR", value_parser = programs)]
@@ -244,7 +248,7 @@ pub fn main() -> ExitCode {
         Command::Check(args) => (args.output, check(&args.files)),
         Command::Edn(args) => return show_edn(&args.file),
         Command::Model(args) => return explore(args.name.as_deref(), args.search),
-        Command::Sim(args) if args.plan => return sim::show_plan(args.seed),
+        Command::Sim(args) if args.plan => return sim::show_plan(&args),
         Command::Sim(args) => (args.output, sim::run(&args)),
     };
     conclude(output, Ok((verdict.ok, verdict.table(), verdict)))
@@ -292,7 +296,11 @@ fn replicas(args: &RunArgs, seed: u64) -> u32 {
 
 /// Returns the workloads in the run of a seed, besides the carts.
 fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
-    let chosen = if args.workload.is_empty() { choice::of(seed) } else { args.workload.clone() };
+    let mut chosen =
+        if args.workload.is_empty() { choice::of(seed) } else { args.workload.clone() };
+    if args.tiny_user_cache && !chosen.contains(&Workload::Accounts) {
+        chosen.push(Workload::Accounts);
+    }
     let needs_apis = |kind: &Kind| matches!(kind, Kind::KillApi | Kind::RollingUpgrade);
     if args.only.iter().any(needs_apis) { choice::over_http(chosen) } else { chosen }
 }
@@ -362,6 +370,7 @@ fn run_all(
             rate: args.rate,
             rate_min: rate_min(args),
             feed_changes: feed_changes(args, seed),
+            tiny_user_cache: args.tiny_user_cache && !is_upgrade,
             workloads: workloads(args, seed),
             kinds,
             old_programs: old_programs.clone(),
@@ -548,6 +557,9 @@ fn replay(args: &RunArgs, seed: u64, length: Duration) -> String {
     if !args.workload.is_empty() {
         let names: Vec<&str> = args.workload.iter().map(|workload| workload.as_str()).collect();
         line.push_str(&format!(" --workload {}", names.join(",")));
+    }
+    if args.tiny_user_cache {
+        line.push_str(" --tiny-user-cache");
     }
     line
 }

@@ -42,6 +42,7 @@ pub mod run;
 pub mod sim;
 pub mod supervisor;
 pub mod tools;
+pub mod user_cache;
 pub mod workload;
 
 /// The version and commit of this program.

@@ -34,7 +34,7 @@ use crate::workload::harness::{self, WorkloadEnv};
 use crate::workload::side_workloads::SideWorkloads;
 use crate::workload::stage::{Bounds, HOLDS_END, Stages};
 use crate::workload::{CallerProfile, Shared, Worker, api_tier, final_read};
-use crate::{admin, supervisor};
+use crate::{admin, supervisor, user_cache};
 
 /// Separates the random numbers for events from all others.
 const STAGE_SEED: u64 = 0x7374_6167_6500_0000;
@@ -90,6 +90,8 @@ pub struct Options {
     pub rate_min: u64,
     /// Changes that nodes keep of a feed, if not all that a run can have.
     pub feed_changes: Option<u64>,
+    /// Nodes evict every user at once. The previous release has no such setting.
+    pub tiny_user_cache: bool,
     pub kinds: Vec<Kind>,
     /// Programs of the previous release. A run with [`Kind::RollingUpgrade`] must have no other fault of nodes.
     pub old_programs: Option<Programs>,
@@ -108,6 +110,8 @@ pub struct Outcome {
     pub rate: u64,
     /// Number of calls done, or feed lines shown, of each workload.
     pub workloads: BTreeMap<Workload, usize>,
+    /// With a tiny user cache: its work since the last start of each node.
+    pub user_cache: Option<user_cache::Counts>,
     pub faults: BTreeMap<Kind, u64>,
     /// Kinds that did not happen, and why.
     pub not_run: BTreeMap<Kind, String>,
@@ -228,13 +232,19 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
 
     findings.extend(end(&mut cluster, &clients[0], &shared, &mut side_workloads).await);
     let ends = admin::revisions(&cluster.direct_addresses()).await;
+    let mut user_cache = options.tiny_user_cache.then(user_cache::Counts::default);
+    if let Some(sum) = &mut user_cache {
+        for address in cluster.direct_addresses().into_values() {
+            *sum += admin::user_cache(address).await.unwrap_or_default();
+        }
+    }
     findings.extend(side_workloads.close(&ends, FOLLOWED_MAX).await?);
     findings.extend(cluster.panics());
     let shared =
         Arc::try_unwrap(shared).map_err(|_| Error::Start("a worker is left".to_owned()))?;
     shared.recorder.finish()?;
     drop(cluster);
-    let ended = Ended { history, findings, missed, ends, log, not_run: kinds.not_run };
+    let ended = Ended { history, findings, missed, ends, user_cache, log, not_run: kinds.not_run };
     tokio::task::spawn_blocking(move || conclude(&options, ended)).await?
 }
 
@@ -246,13 +256,14 @@ struct Ended {
     missed: Vec<String>,
     /// Last revisions of the shards.
     ends: BTreeMap<u32, u64>,
+    user_cache: Option<user_cache::Counts>,
     log: FaultLog,
     not_run: BTreeMap<Kind, String>,
 }
 
 /// Checks a run, and makes its page.
 fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
-    let Ended { history, findings, missed, ends, log, not_run } = ended;
+    let Ended { history, findings, missed, ends, user_cache, log, not_run } = ended;
     let Analysis { operations, mut violations, mut answered, counts, asked } =
         analyze(&history, &ends)?;
     // The feed is followed in every run, but counts as a workload only if followers come and go.
@@ -266,6 +277,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     all.extend(coverage::missed(missed));
     all.extend(coverage::idle(&options.workloads, &answered));
     all.extend(coverage::slow(rate, options.rate_min));
+    all.extend(user_cache.and_then(user_cache::Counts::idle));
     if all.is_empty()
         && let Err(error) = forget(options)
     {
@@ -286,6 +298,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
         operations: counts.total,
         rate,
         workloads: answered,
+        user_cache,
         faults: log.counts(),
         not_run,
         violations: all,
@@ -309,6 +322,7 @@ async fn start(options: &Options, kinds: &Kinds) -> Result<Cluster, Error> {
         images: needed(Tool::Images),
         clocks: needed(Tool::Clocks),
         feed_changes: options.feed_changes,
+        tiny_user_cache: options.tiny_user_cache,
     };
     let mut cluster = Cluster::start(layout, options.seed).await?;
     admin::settled(&cluster.direct_addresses(), cluster.shards(), SETTLE_MAX)
@@ -417,6 +431,7 @@ mod tests {
             rate: 1,
             rate_min: 0,
             feed_changes: None,
+            tiny_user_cache: false,
             kinds: vec![Kind::KillApi],
             old_programs: None,
             workloads: vec![Workload::Money],
@@ -435,6 +450,7 @@ mod tests {
             findings: vec!["a node fell".to_owned()],
             missed: vec!["no strace".to_owned()],
             ends: BTreeMap::new(),
+            user_cache: None,
             log: FaultLog::default(),
             not_run: BTreeMap::new(),
         };

@@ -72,6 +72,8 @@ pub struct Layout {
     pub clocks: bool,
     /// Changes that nodes keep of a feed, if not their default.
     pub feed_changes: Option<u64>,
+    /// Nodes evict every user at once.
+    pub tiny_user_cache: bool,
 }
 
 impl Layout {
@@ -243,6 +245,7 @@ impl Cluster {
             .arg("--metrics-listen=127.0.0.1:0")
             .args(&entry.flags)
             .args(layout.feed_changes.map(|changes| format!("--feed-changes={changes}")))
+            .args(layout.tiny_user_cache.then_some("--user-cache-mib=0"))
             // Log settings of this program are not meant for the nodes: their logs grow with every fault.
             .env_remove("ROWLOCK_LOG")
             .env_remove("RUST_LOG")

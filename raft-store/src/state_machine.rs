@@ -185,6 +185,11 @@ impl StateHandle {
         self.group.residency()
     }
 
+    /// Evicts rows beyond the memory limit, without a flush. A store in manual mode has no thread that does so.
+    pub fn evict_rows(&self) -> Result<(), Fault> {
+        self.group.evict_rows()
+    }
+
     pub fn user_cache(&self) -> row_cache::Usage {
         self.group.user_cache()
     }

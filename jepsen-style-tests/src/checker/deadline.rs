@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::record::Call;
-use super::{Violation, conservation, crowd, money, office, queue, user_list, waitlist};
+use super::{Violation, accounts, conservation, crowd, money, office, queue, user_list, waitlist};
 use crate::history::{Entry, Function, Kind};
 
 const CHECK: &str = "deadline";
@@ -119,6 +119,13 @@ impl Timed for office::Ask {
             Self::Do(_) => Way::Cluster.time_max(true),
             Self::Open { .. } | Self::Last => way.time_max(false),
         }
+    }
+}
+
+impl Timed for accounts::Ask {
+    fn time_max(&self, way: Way) -> Duration {
+        // Like a payment, opening a shift takes three calls.
+        way.time_max(matches!(self, Self::OpenShift(_)))
     }
 }
 

@@ -9,10 +9,11 @@
 //! - [`retry`]: P4, a request and its repetitions have one effect and one answer.
 //! - [`money`]: P6, by the ledger of a payment provider.
 //! - [`final_state`]: everything acknowledged is there at the end, and each seat has one owner.
-//! - [`crowd`], [`waitlist`], [`queue`], [`conservation`], [`user_list`], [`office`]: the answers of other workloads,
-//!   each with a record of its own.
+//! - [`crowd`], [`waitlist`], [`queue`], [`conservation`], [`user_list`], [`office`], [`accounts`]: the answers of other
+//!   workloads, each with a record of its own.
 //! - [`coverage`]: enough happened in the run to check it; separate, since this says nothing about safety.
 
+pub mod accounts;
 pub mod blind;
 pub mod conservation;
 pub mod coverage;
@@ -60,6 +61,7 @@ pub const CHECKS: &[(&str, &str)] = &[
     ("conservation", "nothing is given out more often than there is of it, and all sums are right"),
     ("user-list", "each user's own list says what the bookings say"),
     ("office", "whatever staff and customers changed is so, until somebody changes it again"),
+    ("accounts", "no row of a user is lost or stale, and no address is registered twice"),
     ("feed", "what was acknowledged is in the change feed once, and all are shown the same"),
     ("deadline", "every call ends by its deadline"),
     ("cluster", "replicas are equal, invariants hold, nodes stop only where they must"),

@@ -14,13 +14,17 @@ pub(super) struct Args {
     seeds: u64,
     /// The first seed: the others follow it. One seed gives the same run each time.
     #[arg(long, default_value_t = 1)]
-    pub(super) seed: u64,
+    seed: u64,
     /// Seeds that run at once.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=256))]
     jobs: u64,
     /// Only these faults of the plan, by number; no fault if no number follows. All unless given.
     #[arg(long, value_parser = steps, num_args = 0..=1, default_missing_value = "")]
     steps: Option<Steps>,
+    /// Nodes have room for a few users at most, so that they evict all the time. Users register, sign in and change
+    /// their accounts, and fewer callers buy. The verdict counts loads and evictions.
+    #[arg(long)]
+    tiny_user_cache: bool,
     /// Shows the plan of the first seed and runs nothing.
     #[arg(long)]
     pub(super) plan: bool,
@@ -51,6 +55,7 @@ pub(super) fn run(args: &Args) -> Verdict {
         seeds: args.seeds,
         jobs: usize::try_from(args.jobs).unwrap_or(1),
         steps: args.steps.clone().map(|Steps(steps)| steps),
+        tiny_user_cache: args.tiny_user_cache,
         dir,
         keeps_all: args.data.is_some(),
     };
@@ -75,8 +80,9 @@ pub(super) fn run(args: &Args) -> Verdict {
 }
 
 #[expect(clippy::print_stdout, reason = "the plan is what was asked for")]
-pub(super) fn show_plan(seed: u64) -> ExitCode {
-    let plan = sim::Plan::of(seed);
+pub(super) fn show_plan(args: &Args) -> ExitCode {
+    let plan = sim::Plan::of(args.seed);
+    let plan = if args.tiny_user_cache { plan.with_tiny_user_cache(args.seed) } else { plan };
     println!("{:?}\n{:?}\n{:?}", plan.shape, plan.versions, plan.network_faults);
     println!("{:?} of faults, {} operations a second", plan.length, plan.rate);
     for step in &plan.steps {
@@ -96,11 +102,12 @@ mod tests {
     #[test]
     fn replay_command_of_a_sweep_parses() {
         let sweep = |steps: Option<Vec<usize>>| {
-            let (dir, keeps_all) = (PathBuf::new(), false);
-            let sweep = Sweep { first: 7, seeds: 3, jobs: 1, steps, dir, keeps_all };
+            let (dir, keeps_all, tiny_user_cache) = (PathBuf::new(), false, steps.is_some());
+            let sweep =
+                Sweep { first: 7, seeds: 3, jobs: 1, steps, tiny_user_cache, dir, keeps_all };
             let args = cli::Args::try_parse_from(sweep.replay().split(' ')).unwrap();
             let Command::Sim(args) = args.command else { panic!("{args:?}") };
-            assert_eq!((args.seed, args.seeds), (7, 3));
+            assert_eq!((args.seed, args.seeds, args.tiny_user_cache), (7, 3, tiny_user_cache));
             args.steps.map(|Steps(steps)| steps)
         };
         for steps in [None, Some(vec![]), Some(vec![2]), Some(vec![2, 5])] {

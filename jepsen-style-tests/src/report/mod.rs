@@ -12,6 +12,7 @@ use serde::Serialize;
 use crate::checker::Violation;
 use crate::faults::Kind;
 use crate::run::{NO_TIME, Outcome};
+use crate::user_cache;
 use crate::workload::choice::Workload;
 
 /// Origin of a finding. The name of the variant is the key in the verdict.
@@ -76,6 +77,9 @@ pub struct Verdict {
     /// Number of calls done, or feed lines shown, of each workload.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub workloads: BTreeMap<Workload, usize>,
+    /// Present if the user cache was tiny.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user_cache: Option<user_cache::Counts>,
     /// Of all runs.
     #[serde(skip)]
     seconds: u64,
@@ -96,6 +100,7 @@ impl Verdict {
             failures: Vec::new(),
             histories,
             workloads: BTreeMap::new(),
+            user_cache: None,
             seconds: 0,
             late: BTreeSet::new(),
         }
@@ -115,6 +120,9 @@ impl Verdict {
         }
         for (workload, done) in &outcome.workloads {
             *self.workloads.entry(*workload).or_insert(0) += done;
+        }
+        if let Some(counts) = outcome.user_cache {
+            *self.user_cache.get_or_insert_default() += counts;
         }
         self.not_run.extend(outcome.not_run.keys().map(ToString::to_string));
         let late = outcome.not_run.iter().filter(|(_, why)| *why == NO_TIME);
@@ -171,6 +179,9 @@ impl Verdict {
             self.workloads.iter().map(|(workload, done)| format!("{workload} {done}")).collect();
         if !workloads.is_empty() {
             text.push_str(&format!("  workloads, and what was done: {}\n", workloads.join(", ")));
+        }
+        if let Some(user_cache::Counts { loads, evictions }) = self.user_cache {
+            text.push_str(&format!("  user cache: {loads} loads, {evictions} evictions\n"));
         }
         for (kind, count) in &self.faults {
             text.push_str(&format!("  {kind:<20} {count:>5}\n"));

@@ -56,6 +56,7 @@ use crate::checker::{self, Violation, feed};
 use crate::faults::FaultLog;
 use crate::history::{self, Entry, Outcome as Ended};
 use crate::recorder::{Clock, Recorder};
+use crate::user_cache;
 use crate::workload::stage::{Bounds, HOLDS_END, SEATS, Stages, make};
 use crate::workload::{CallerProfile, Shared, Worker, final_read};
 use liveness::Probe;
@@ -86,6 +87,7 @@ pub struct Outcome {
     pub undecided: usize,
     /// Number of charges by the payment provider, over all shoppers.
     pub charges: u32,
+    pub user_cache: user_cache::Counts,
     /// True if an upgrade was finalised in all shards.
     pub is_finalized: bool,
     pub faults: BTreeMap<Kind, u64>,
@@ -215,6 +217,7 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         unknown: counts.2,
         undecided,
         charges: ran.charges,
+        user_cache: world.user_cache(),
         is_finalized: ran.is_finalized,
         faults,
         violations,

@@ -22,6 +22,7 @@ use rowlock_proto::{EventId, NodeId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::keys::{self, Space};
+use rowlock_raft_store::residency::StateDigest;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::LogId;
 use rowlock_raft_store::{checksum, raft_bytes};
@@ -35,6 +36,7 @@ use crate::checker::feed::Line;
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Number of looks from one comparison of digests to the next.
 const DIGEST_TURNS: u64 = 4;
+const DISK_DIGEST_TURNS: u64 = 2 * DIGEST_TURNS;
 /// Far more events than a simulation makes.
 const EVENTS_MAX: usize = 1_000;
 
@@ -55,8 +57,9 @@ pub struct Observer {
     committed: BTreeMap<(ShardId, u64), [u8; 32]>,
     /// Checksums of entries that were not applied yet when they were seen, by shard and id.
     written: BTreeMap<(ShardId, LogId), [u8; 32]>,
-    /// Digests by shard and applied index.
+    /// Digests of the events in memory, and of all rows on disk, by shard and applied index.
     digests: BTreeMap<(ShardId, u64), [u8; 32]>,
+    disk_digests: BTreeMap<(ShardId, u64), [u8; 32]>,
     turns: u64,
     quorums: Quorums,
     feeds: ReplicaFeeds,
@@ -170,8 +173,18 @@ impl Observer {
         if !self.turns.is_multiple_of(DIGEST_TURNS) {
             return;
         }
+        // The rows on disk can only be compared after a flush, which leaves a crash less to lose. So that is done only
+        // where they are what the run is about, and less often.
+        if world.shape().tiny_user_cache.is_some()
+            && self.turns.is_multiple_of(DISK_DIGEST_TURNS)
+            && let Ok(StateDigest { applied_index: Some(index), digest, .. }) = state.digest()
+            && *self.disk_digests.entry((shard, index)).or_insert(digest) != digest
+        {
+            world.find(format!("node {id}: the rows of shard {shard} differ after entry {index}"));
+        }
         // Nothing is applied in between: all of this runs on one thread.
-        let (Some(index), Ok(digest)) = (state.applied_index(), state.read(State::digest)) else {
+        let (Some(index), Ok(digest)) = (state.applied_index(), state.read(State::events_digest))
+        else {
             return;
         };
         let first_seen = *self.digests.entry((shard, index)).or_insert(digest);
@@ -200,7 +213,7 @@ impl Observer {
                 let Some(state) = world.running(id).and_then(|(_, node)| node.state(shard)) else {
                     continue;
                 };
-                let Ok(audit) = state.read(State::audit) else { continue };
+                let Ok(audit) = state.audit() else { continue };
                 for what in &audit {
                     world.find(format!("node {id}: shard {shard}: {what}"));
                 }
@@ -241,7 +254,7 @@ impl End {
         };
         Self {
             revision: state.progress().revision,
-            digest: state.read(State::digest).ok(),
+            digest: state.digest().ok().map(|it| it.digest),
             chains: events.into_iter().map(|view| chain(view.event)).collect(),
         }
     }

@@ -106,6 +106,10 @@ impl Kind {
         Self::ShardMove,
     ];
 
+    const fn breaks_payments(self) -> bool {
+        matches!(self, Self::KillApi | Self::PauseApi)
+    }
+
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Kill => "kill",
@@ -216,6 +220,8 @@ const UPGRADE_EVERY: u64 = 3;
 const RESTART_MS: std::ops::Range<u64> = 20..400;
 /// Number of kinds of fault in one seed: few, so that they often coincide.
 const KINDS_OF_ONE: std::ops::RangeInclusive<usize> = 2..=6;
+/// Sizes of a shard's tiny user cache. A user with an account and an email claim takes about a kilobyte.
+const TINY_CACHE_BYTES: &[u64] = &[0, 0, 1_000, 4_000];
 
 impl Plan {
     pub fn of(seed: u64) -> Self {
@@ -245,6 +251,7 @@ impl Plan {
                 keep_entries: of(&mut random, &[0, 2, 20]),
                 purge_entries: 1,
             },
+            tiny_user_cache: None,
         };
         let small = |random: &mut StdRng, choices: &[u64]| {
             u32::try_from(*choices.choose(random).unwrap_or(&0)).unwrap_or(0)
@@ -275,8 +282,8 @@ impl Plan {
             at += Duration::from_millis(random.random_range(GAP_MS));
         }
         // Payments take longest to settle: they are in some seeds only.
-        let breaks_payments = |kind: &Kind| matches!(kind, Kind::KillApi | Kind::PauseApi);
-        let pays = kinds.iter().any(breaks_payments) || random.random_range(0..4) == 0;
+        let pays =
+            kinds.iter().copied().any(Kind::breaks_payments) || random.random_range(0..4) == 0;
         let shoppers = if pays { 4 } else { 0 };
         let mut parts: Vec<Part> = Part::ALL.choose(&mut random).copied().into_iter().collect();
         // The records of other parts are checked by the end of holds; only the crowd's shows enough without it.
@@ -317,6 +324,23 @@ impl Plan {
         self.steps.sort_by_key(|step| step.at);
         let finalize_from = if random.random() { Duration::ZERO } else { at };
         Self { versions: Versions::Upgraded { finalize_from }, ..self }
+    }
+
+    /// Gives each shard's user cache room for a few rows at most, and lets users change their accounts. Lists or a box
+    /// office run beside them. Fewer callers buy, so that a seed costs no more than another.
+    #[must_use]
+    pub fn with_tiny_user_cache(mut self, seed: u64) -> Self {
+        let mut random = StdRng::seed_from_u64(seed ^ 0x7573_6572_7300);
+        self.shape.tiny_user_cache = TINY_CACHE_BYTES.choose(&mut random).copied();
+        self.parts = vec![Part::Accounts];
+        // The other parts are checked by the end of holds, which needs right clocks.
+        if self.clocks == Clocks::One {
+            self.parts.extend([Part::Lists, Part::Lists, Part::Office].choose(&mut random));
+        }
+        if !self.steps.iter().any(|step| step.kind.breaks_payments()) {
+            self.shoppers = 0;
+        }
+        Self { workers: 2, rate: 10, ..self }
     }
 
     /// Returns the plan with only the faults of these numbers.

@@ -14,6 +14,7 @@ use crate::checker::{Violation, coverage, feed};
 use crate::faults::FaultLog;
 use crate::history::Writer;
 use crate::report::{Length, Source, Verdict};
+use crate::user_cache;
 
 /// Most runs for shrinking a failure.
 const SHRINK_RUNS_MAX: u32 = 60;
@@ -28,6 +29,8 @@ pub struct Sweep {
     pub jobs: usize,
     /// Only these faults of the plan.
     pub steps: Option<Vec<usize>>,
+    /// See [`Plan::with_tiny_user_cache`].
+    pub tiny_user_cache: bool,
     /// Folder for histories: those of failures, and of a seed that runs alone.
     pub dir: PathBuf,
     /// True if all histories are kept.
@@ -37,7 +40,7 @@ pub struct Sweep {
 impl Sweep {
     /// Returns the command that repeats the sweep.
     pub fn replay(&self) -> String {
-        again(self.first, self.seeds, self.steps.as_deref())
+        again(self, self.first, self.seeds, self.steps.as_deref())
     }
 
     fn keeps(&self, found: &[Violation]) -> bool {
@@ -51,8 +54,11 @@ impl Sweep {
     }
 }
 
-fn again(first: u64, seeds: u64, steps: Option<&[usize]>) -> String {
+fn again(sweep: &Sweep, first: u64, seeds: u64, steps: Option<&[usize]>) -> String {
     let mut line = format!("rowlock-jepsen sim --seed {first} --seeds {seeds}");
+    if sweep.tiny_user_cache {
+        line.push_str(" --tiny-user-cache");
+    }
     if let Some(steps) = steps {
         // The flag without a number means: without a fault.
         line.push_str(" --steps");
@@ -83,6 +89,7 @@ struct Sum {
     unknown: usize,
     undecided: usize,
     charges: u64,
+    user_cache: user_cache::Counts,
     seconds: f64,
     faults: BTreeMap<&'static str, u64>,
     failed: Vec<(u64, Vec<Violation>, Option<Vec<usize>>)>,
@@ -118,6 +125,7 @@ pub fn sweep(sweep: &Sweep) -> anyhow::Result<Swept> {
 
 fn plan(sweep: &Sweep, seed: u64) -> Plan {
     let plan = Plan::of(seed);
+    let plan = if sweep.tiny_user_cache { plan.with_tiny_user_cache(seed) } else { plan };
     match &sweep.steps {
         Some(steps) => plan.only(steps),
         None => plan,
@@ -142,6 +150,7 @@ fn one(sweep: &Sweep, seed: u64, sum: &Mutex<Sum>, bar: &ProgressBar) {
     sum.unknown += outcome.unknown;
     sum.undecided += outcome.undecided;
     sum.charges += u64::from(outcome.charges);
+    sum.user_cache += outcome.user_cache;
     sum.seconds += outcome.virtual_time.as_secs_f64();
     for (kind, count) in &outcome.faults {
         *sum.faults.entry(kind.as_str()).or_insert(0) += count;
@@ -209,7 +218,7 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     let missing = super::Kind::ALL.iter().filter(|kind| !sum.faults.contains_key(kind.as_str()));
     verdict.not_run = missing.map(|kind| kind.as_str().to_owned()).collect();
     for (seed, violations, shrunk) in &sum.failed {
-        let replay = again(*seed, 1, shrunk.as_deref().or(sweep.steps.as_deref()));
+        let replay = again(sweep, *seed, 1, shrunk.as_deref().or(sweep.steps.as_deref()));
         for violation in violations.iter().take(REPORTED_MAX) {
             verdict.fail(&Source::Seed(*seed), &replay, violation);
         }
@@ -217,6 +226,10 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     // One seed may get little done because of its faults, but all together must decide enough to show anything.
     let too_little = coverage::of_counts(sum.operations, sum.done, sum.unknown);
     if let Some(what) = too_little.filter(|_| sweep.seeds > 1) {
+        verdict.fail(&sweep.source(), &sweep.replay(), &what);
+    }
+    verdict.user_cache = sweep.tiny_user_cache.then_some(sum.user_cache);
+    if let Some(what) = verdict.user_cache.and_then(user_cache::Counts::idle) {
         verdict.fail(&sweep.source(), &sweep.replay(), &what);
     }
     verdict
@@ -232,7 +245,7 @@ mod tests {
 
     fn sweep_of(seeds: u64) -> Sweep {
         let (steps, dir, keeps_all) = (None, PathBuf::new(), false);
-        Sweep { first: 7, seeds, jobs: 1, steps, dir, keeps_all }
+        Sweep { first: 7, seeds, jobs: 1, steps, tiny_user_cache: false, dir, keeps_all }
     }
 
     #[test]
@@ -262,6 +275,7 @@ mod tests {
             unknown: 1,
             undecided: 0,
             charges: 0,
+            user_cache: user_cache::Counts::default(),
             is_finalized: false,
             faults: BTreeMap::new(),
             violations: Vec::new(),

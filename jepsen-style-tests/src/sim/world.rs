@@ -6,7 +6,7 @@
 //! - Each start of a node gets a machine of its own, so nothing of an earlier start can wake up.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use rand::rngs::StdRng;
@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
+use crate::user_cache;
 
 /// Longest time for a node to open.
 const OPEN_MAX: Duration = Duration::from_secs(20);
@@ -34,6 +35,8 @@ const CLOCK_BOUND: Duration = Duration::from_millis(250);
 pub const SYNC_US_MAX: u64 = 2_000;
 /// Intervals at which the state is written to disk.
 const FLUSH_MS: std::ops::Range<u64> = 20..400;
+/// Intervals at which a tiny user cache is evicted between two flushes.
+const EVICT_MS: std::ops::Range<u64> = 10..200;
 
 /// Configuration of a simulated cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,6 +46,8 @@ pub struct Shape {
     pub replicas: u32,
     pub shards: u32,
     pub log_length: LogLength,
+    /// Bytes of each shard's user cache. `None`: it has room for all users.
+    pub tiny_user_cache: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -66,6 +71,8 @@ struct Site {
     /// True if its disk has no room, also for a node that is started on it.
     full: bool,
     starts: u64,
+    /// Of the processes that have ended.
+    user_cache: user_cache::Counts,
     /// Gone for good.
     lost: bool,
 }
@@ -111,6 +118,7 @@ impl World {
             trouble: false,
             full: false,
             starts: 0,
+            user_cache: user_cache::Counts::default(),
             lost: false,
         };
         // The last is the spare one.
@@ -272,11 +280,31 @@ impl World {
         lock(&self.sites).values().any(|site| site.required.get() == ClusterVersion::NEWEST)
     }
 
+    /// Returns the loads and evictions of all processes so far.
+    pub fn user_cache(&self) -> user_cache::Counts {
+        let mut sum = user_cache::Counts::default();
+        for site in lock(&self.sites).values() {
+            sum += site.user_cache;
+            sum += site.running.as_ref().map(|it| self.user_cache_of(&it.node)).unwrap_or_default();
+        }
+        sum
+    }
+
+    fn user_cache_of(&self, node: &Node) -> user_cache::Counts {
+        let mut sum = user_cache::Counts::default();
+        for state in (0..self.shape.shards).filter_map(|shard| node.state(ShardId(shard))) {
+            let usage = state.user_cache();
+            sum += user_cache::Counts { loads: usage.loads, evictions: usage.evictions };
+        }
+        sum
+    }
+
     /// Cuts the power of the machine: nothing runs, nothing is written.
     pub fn cut_power(&self, id: NodeId) {
         self.site(id, |site| {
             if let Some(running) = site.running.take() {
                 running.machine.cut_power();
+                site.user_cache += self.user_cache_of(&running.node);
             }
             site.engine.kill();
         });
@@ -372,6 +400,9 @@ impl World {
                 round.sync();
             }
         })));
+        if self.shape.tiny_user_cache.is_some() {
+            drop(tokio::spawn(machine.clone().run(evict(Arc::downgrade(self), Arc::clone(node)))));
+        }
         let (world, node) = (Arc::downgrade(self), Arc::clone(node));
         drop(tokio::spawn(machine.clone().run(async move {
             loop {
@@ -403,13 +434,31 @@ impl World {
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: 64,
-            user_cache_bytes: 64 << 20,
+            user_cache_bytes: self
+                .shape
+                .tiny_user_cache
+                .map_or(64 << 20, |bytes| bytes * u64::from(self.shape.shards)),
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: rowlock_node::config::CheckPace::default(),
             placement: rowlock_node::config::Placement::default(),
             tls: None,
+        }
+    }
+}
+
+/// Evicts rows between flushes, as a process's write-behind thread does. A simulated flush takes no time, so its own
+/// eviction never meets a row whose change is not written yet.
+async fn evict(world: Weak<World>, node: Arc<Node>) {
+    loop {
+        let Some(world) = world.upgrade() else { return };
+        let pause = Duration::from_millis(world.random().random_range(EVICT_MS));
+        let mut states = (0..world.shape.shards).filter_map(|shard| node.state(ShardId(shard)));
+        drop(world);
+        tokio::time::sleep(pause).await;
+        if states.any(|state| state.evict_rows().is_err()) {
+            return;
         }
     }
 }

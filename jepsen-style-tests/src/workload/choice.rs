@@ -1,7 +1,7 @@
 //! Choice of a run's workloads: the carts always, and besides them those that its seed picks.
 //!
 //! Invariants:
-//! - Any four seeds in a row have every workload, so that a short series leaves none out.
+//! - Any four seeds in a row have every workload that seeds pick, so that a short series leaves none out.
 //! - Any sixteen seeds in a row have every pair of workloads in one run.
 
 use std::fmt;
@@ -32,6 +32,8 @@ pub enum Workload {
     SeatRegister,
     /// Staff and customers of a box office change whatever can be changed.
     Office,
+    /// Users register, sign in and out, and change and delete their accounts.
+    Accounts,
 }
 
 impl Workload {
@@ -46,9 +48,13 @@ impl Workload {
         Self::UserList,
         Self::SeatRegister,
         Self::Office,
+        Self::Accounts,
     ];
-    /// Workloads that not every run has.
-    pub const OTHERS: &[Self] = Self::ALL.split_first().expect("there are some").1;
+    /// Workloads that a seed picks from: all but the carts, and the accounts, which come with a tiny user cache.
+    pub const OTHERS: &[Self] = match Self::ALL {
+        [Self::Cart, others @ .., Self::Accounts] => others,
+        _ => panic!("the carts come first, and the accounts last"),
+    };
 
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -62,6 +68,7 @@ impl Workload {
             Self::UserList => "user-list",
             Self::SeatRegister => "seat-register",
             Self::Office => "office",
+            Self::Accounts => "accounts",
         }
     }
 }
@@ -74,7 +81,12 @@ impl Workload {
                 true
             }
             // Some carts and some of the crowd use HTTP too, but only in runs with the money workload.
-            Self::Cart | Self::Crowd | Self::Watch | Self::SeatRegister | Self::Office => false,
+            Self::Cart
+            | Self::Crowd
+            | Self::Watch
+            | Self::SeatRegister
+            | Self::Office
+            | Self::Accounts => false,
         }
     }
 
@@ -95,6 +107,7 @@ impl Workload {
             Self::Office => {
                 "staff and customers who block, exchange, dispute, let in, and call events off"
             }
+            Self::Accounts => "users who register, sign in and out, use links, and leave again",
         }
     }
 }

@@ -7,6 +7,7 @@
 //! - A worker that gets no answer goes on under a new process number.
 //! - A request that is sent several times under one key is recorded with a process for each copy.
 
+pub mod accounts;
 pub mod api_tier;
 pub mod choice;
 pub mod conservation;

@@ -15,7 +15,9 @@ use super::api_tier::ApiTier;
 use super::choice::Workload;
 use super::harness::{Failed, Record, RunningWorkload, WorkloadEnv};
 use super::watch::{BACK_MAX, Followers};
-use super::{conservation, crowd, money, office, queue, seat_register, user_list, waitlist};
+use super::{
+    accounts, conservation, crowd, money, office, queue, seat_register, user_list, waitlist,
+};
 use crate::checker::feed;
 
 /// See the module.
@@ -62,6 +64,7 @@ impl SideWorkloads {
                 }
                 Workload::SeatRegister => seat_register::start(env).await?,
                 Workload::Office => office::start(env).await?,
+                Workload::Accounts => accounts::start(env)?,
             };
             side_workloads.workloads_running.push((workload, running));
         }

@@ -46,6 +46,8 @@ enum Who {
     Shoppers(u32),
     /// An operator who upgrades, and callers of new commands.
     Upgrade,
+    /// Users whose rows are evicted all the time.
+    TinyUserCache,
 }
 
 /// Prints a seed that reveals the injected fault, and the violation.
@@ -59,6 +61,7 @@ fn found(name: &str, kinds: &[Kind], who: Who, bug: Option<Bug>, sabotage: Optio
             Who::Part(part) => plan.parts = vec![part],
             Who::Shoppers(count) => plan.shoppers = count,
             Who::Upgrade => plan = plan.with_upgrade(seed),
+            Who::TinyUserCache => plan = plan.with_tiny_user_cache(seed),
         }
         fault_injection::inject(bug);
         let outcome = simulate(seed, &Plan { sabotage, ..plan.clone() });
@@ -222,6 +225,18 @@ fn an_answer_before_its_commit_is_found() {
 #[test]
 fn a_leader_that_forgets_the_cluster_version_is_found() {
     found("version gate forgotten", &[Kind::Kill], Who::Upgrade, Some(Bug::GateForgotten), None);
+}
+
+#[test]
+fn a_row_that_is_evicted_before_it_is_written_is_found() {
+    let bug = Some(Bug::Rule(RuleBug::RowEvictedUnwritten));
+    found("row evicted before it is written", CRASHES, Who::TinyUserCache, bug, None);
+}
+
+#[test]
+fn an_evicted_row_that_counts_as_absent_is_found() {
+    let bug = Some(Bug::Rule(RuleBug::EvictedRowsReadAsAbsent));
+    found("evicted row read as absent", SNAPSHOTS, Who::TinyUserCache, bug, None);
 }
 
 #[test]

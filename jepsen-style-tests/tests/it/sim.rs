@@ -9,6 +9,7 @@ use crate::machine;
 /// Seeds of every test run, enough for every kind of fault. `make jepsen` sweeps more.
 const SEEDS: u64 = 30;
 const OFFICE_SEEDS: u64 = 12;
+const TINY_CACHE_SEEDS: u64 = 6;
 
 #[test]
 fn a_seed_gives_the_same_run_twice() {
@@ -43,6 +44,19 @@ fn what_staff_and_customers_of_a_box_office_change_stays_so() {
 }
 
 #[test]
+fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
+    let _machine = machine::beside_others();
+    let folder = tempfile::tempdir().unwrap();
+    let (dir, keeps_all, seeds) = (folder.path().to_owned(), false, TINY_CACHE_SEEDS);
+    let tiny =
+        Sweep { first: 1, seeds, jobs: 1, steps: None, tiny_user_cache: true, dir, keeps_all };
+    let verdict = sweep(&tiny).unwrap().verdict;
+    assert_eq!(verdict.failures, []);
+    let counts = verdict.user_cache.unwrap();
+    assert!(counts.loads.min(counts.evictions) > 500 * seeds, "{counts:?}");
+}
+
+#[test]
 fn every_answer_says_where_it_was_made() {
     let entries = simulate(12, &Plan::of(12)).entries;
     let (done, refused): (Vec<_>, Vec<_>) = entries
@@ -59,7 +73,15 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     let _machine = machine::beside_others();
     let folder = tempfile::tempdir().unwrap();
     let (dir, keeps_all) = (folder.path().to_owned(), false);
-    let seeds = Sweep { first: 1, seeds: SEEDS, jobs: 2, steps: None, dir, keeps_all };
+    let seeds = Sweep {
+        first: 1,
+        seeds: SEEDS,
+        jobs: 2,
+        steps: None,
+        tiny_user_cache: false,
+        dir,
+        keeps_all,
+    };
     let swept = sweep(&seeds).unwrap();
     assert_eq!(swept.verdict.failures, []);
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");

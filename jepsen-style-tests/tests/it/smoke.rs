@@ -48,6 +48,7 @@ async fn break_and_judge() {
         rate: 150,
         rate_min: 0,
         feed_changes: None,
+        tiny_user_cache: true,
         kinds: vec![Kind::KillLeader, Kind::IsolateLeader],
         old_programs: None,
         workloads: vec![
@@ -55,6 +56,7 @@ async fn break_and_judge() {
             Workload::Watch,
             Workload::Waitlist,
             Workload::SeatRegister,
+            Workload::Accounts,
         ],
         tools: Tools::none(),
         replay: "this test".to_owned(),

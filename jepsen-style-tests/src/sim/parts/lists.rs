@@ -11,6 +11,8 @@ use rowlock_client::consume::Consumer;
 use rowlock_client::types::{Booking, BookingId, BookingState, ShardId};
 use rowlock_client::user_lists::{CONSUMER, Listing, UserLists};
 use rowlock_client::{Client, Error};
+use rowlock_core::State;
+use rowlock_core::rows::Wanted;
 use rowlock_proto::{EventId, UserId};
 use rowlock_raft_store::runtime::Machine;
 use tokio::task::JoinSet;
@@ -212,7 +214,9 @@ fn rows(scene: &Scene, user: UserId) -> Option<(u64, Vec<(BookingId, u64)>)> {
     let states = nodes.filter_map(|(_, node)| node.state(shard));
     let furthest = states.filter_map(|state| Some((state.applied_index()?, state)));
     let (index, state) = furthest.max_by_key(|(index, _)| *index)?;
-    let list = state.read(|state| state.user_list(user, None, 0, PAGE as usize)).ok()?;
+    let missing = |state: &State| Vec::from_iter(state.missing(Wanted::UserList(user)));
+    let list =
+        state.read_with(None, missing, |it| it.user_list(user, None, 0, PAGE as usize)).ok()?;
     Some((index, list.listings.iter().map(|row| (row.booking, row.revision)).collect()))
 }
 

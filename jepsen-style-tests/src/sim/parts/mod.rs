@@ -21,7 +21,7 @@ use super::ledger::Rules;
 use super::plan::Clocks;
 use super::world::World;
 use crate::checker::deadline::{self, Way};
-use crate::checker::{Violation, crowd, feed, office, witness};
+use crate::checker::{Violation, accounts, crowd, feed, office, witness};
 use crate::history::Operation;
 use crate::recorder::Clock;
 use crate::workload;
@@ -51,9 +51,12 @@ pub enum Part {
     Lists,
     /// Staff and customers who do everything else that can be done to places, accounts and organisations.
     Office,
+    /// Users who register, sign in and out, and change and delete their accounts.
+    Accounts,
 }
 
 impl Part {
+    /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead.
     pub const ALL: &[Self] = &[
         Self::Crowd,
         Self::Feed,
@@ -72,6 +75,7 @@ enum Playing {
     People(People),
     Lists(Lists),
     Office(RunningWorkload),
+    Accounts(RunningWorkload),
 }
 
 /// The parts of a run at work.
@@ -128,6 +132,10 @@ impl Parts {
                     let office = workload::office::open(response, clients, seed, length).await;
                     Playing::Office(office.map_err(|it| error(&it))?)
                 }
+                Part::Accounts => {
+                    let record = Arc::new(Record::in_memory(clock));
+                    Playing::Accounts(workload::accounts::open(record, clients, seed, length))
+                }
             });
         }
         Ok(Self { playing })
@@ -137,7 +145,11 @@ impl Parts {
     pub fn rules(&self) -> BTreeMap<EventId, Rules> {
         let rules = |part: &Playing| match part {
             Playing::People(people) => Some(people.rules()),
-            Playing::Crowd(_) | Playing::Feed(_) | Playing::Lists(_) | Playing::Office(_) => None,
+            Playing::Crowd(_)
+            | Playing::Feed(_)
+            | Playing::Lists(_)
+            | Playing::Office(_)
+            | Playing::Accounts(_) => None,
         };
         self.playing.iter().filter_map(rules).collect()
     }
@@ -147,7 +159,9 @@ impl Parts {
         for part in &mut self.playing {
             match part {
                 // The simulation itself reports panics.
-                Playing::Crowd(party) | Playing::Office(party) => drop(party.leave().await),
+                Playing::Crowd(party) | Playing::Office(party) | Playing::Accounts(party) => {
+                    drop(party.leave().await)
+                }
                 Playing::People(people) => people.leave().await,
                 Playing::Lists(lists) => lists.leave().await,
                 Playing::Feed(_) => {}
@@ -192,6 +206,10 @@ impl Parts {
                     }),
                     Err(error) => world.find(format!("record of the office: {error}")),
                 },
+                Playing::Accounts(accounts) => match check_accounts(accounts, client).await {
+                    Ok(violations) => found.extend(violations),
+                    Err(error) => world.find(format!("last reads of the accounts: {error}")),
+                },
                 Playing::People(_) => {}
                 Playing::Feed(followers) => {
                     let ends = world.revisions().into_iter().collect();
@@ -205,6 +223,17 @@ impl Parts {
         }
         found
     }
+}
+
+async fn check_accounts(
+    mut running: RunningWorkload,
+    client: &Client,
+) -> Result<Vec<Violation>, Failed> {
+    running.read_last(client, Instant::now() + READS_MAX).await?;
+    let lines = running.record.map_or(Ok(Vec::new()), |record| record.lines())?;
+    let mut found = accounts::check(&lines);
+    found.extend(witness::calls(&lines));
+    Ok(found)
 }
 
 /// Reads the final state, and waits until the office's follower has received all changes that led to it.

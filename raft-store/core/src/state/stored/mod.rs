@@ -480,6 +480,11 @@ impl State {
         for (&seller, shifts) in self.directory.shifts.all() {
             keys.extend(shifts.keys().map(|&key| RecordKey::Shift(seller, key)));
         }
+        self.with_event_keys(keys)
+    }
+
+    /// Adds the keys of the records of all events in memory.
+    fn with_event_keys(&self, mut keys: BTreeSet<RecordKey>) -> BTreeSet<RecordKey> {
         let blocks = |items: usize, size: u32| {
             u32::try_from(items.div_ceil(size as usize)).unwrap_or(u32::MAX)
         };
@@ -528,8 +533,19 @@ impl State {
     /// Returns a hash of all records, equal on replicas that applied the same log or loaded its state. All events and
     /// rows must be in memory. If some are not, hash the rows on disk instead: the result is the same.
     pub fn digest(&self) -> [u8; 32] {
+        self.digest_of(self.record_keys())
+    }
+
+    /// Like [`Self::digest`], but only of the events and of the shard's own records, so other rows may be on disk.
+    pub fn events_digest(&self) -> [u8; 32] {
+        self.events.values().for_each(Event::assert_whole);
+        let own = [RecordKey::Shard, RecordKey::Consumers, RecordKey::Cluster, RecordKey::Version];
+        self.digest_of(self.with_event_keys(own.into()))
+    }
+
+    fn digest_of(&self, keys: BTreeSet<RecordKey>) -> [u8; 32] {
         let mut hash = Sha256::new();
-        for key in self.record_keys() {
+        for key in keys {
             if let Some(bytes) = self.encode_record(key) {
                 let key = key.to_bytes();
                 hash.update((key.len() as u64).to_le_bytes());

@@ -1,0 +1,57 @@
+//! Counts of what the nodes' user caches did. A run with a tiny cache shows nothing unless rows come and go.
+
+use std::ops::AddAssign;
+
+use serde::Serialize;
+
+use crate::checker::Violation;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+pub struct Counts {
+    /// Rows that were read from disk.
+    pub loads: u64,
+    pub evictions: u64,
+}
+
+impl AddAssign for Counts {
+    fn add_assign(&mut self, other: Self) {
+        self.loads += other.loads;
+        self.evictions += other.evictions;
+    }
+}
+
+impl Counts {
+    /// Adds up the shards in the text of a node's metrics.
+    pub fn of_metrics(text: &str) -> Self {
+        let sum = |what: &str| -> u64 {
+            let label = format!("what=\"{what}\"");
+            let lines = text.lines().filter(|line| line.starts_with("rowlock_user_cache{"));
+            let values = lines.filter(|line| line.contains(&label));
+            values.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok()).sum()
+        };
+        Self { loads: sum("loads"), evictions: sum("evictions") }
+    }
+
+    /// Returns a violation unless rows were both loaded and evicted.
+    pub fn idle(self) -> Option<Violation> {
+        let Self { loads, evictions } = self;
+        let what = format!("the tiny user cache had {loads} loads and {evictions} evictions");
+        (loads == 0 || evictions == 0).then(|| Violation::new("coverage", what))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_of_all_shards_are_added_up() {
+        let text = "rowlock_user_cache{shard=\"0\",what=\"loads\"} 2\n\
+                    rowlock_user_cache{shard=\"1\",what=\"loads\"} 3\n\
+                    rowlock_user_cache{shard=\"1\",what=\"blocking_loads\"} 1\n\
+                    rowlock_event_cache{shard=\"1\",what=\"evictions\"} 7\n";
+        let counts = Counts::of_metrics(text);
+        assert_eq!(counts, Counts { loads: 5, evictions: 0 });
+        assert!(counts.idle().is_some());
+    }
+}
