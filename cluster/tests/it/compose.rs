@@ -31,7 +31,7 @@ fn services(compose: &str) -> Vec<Service<'_>> {
 }
 
 /// Ends its processes however the test ends.
-pub(crate) struct Processes(pub(crate) Vec<Child>);
+struct Processes(Vec<Child>);
 
 impl Drop for Processes {
     fn drop(&mut self) {
