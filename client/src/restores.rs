@@ -7,7 +7,7 @@ use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, RequestKey, ShardId, Slot, v1};
+use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, RequestKey, Slot, v1};
 
 use crate::audit::AuditHead;
 use crate::client::Client;
@@ -56,15 +56,15 @@ pub struct Restores {
     /// The event's head at the last restore, with the revision at which the new cluster began. `None` if the shard was
     /// never restored, or last by a program that recorded no heads.
     pub head: Option<AuditHead>,
-    /// The shard that had the event before each restore, and its last revision. Empty if the node does not say.
-    origins: Vec<(ShardId, u64)>,
+    /// For each restore, the last revision of the shard that had the event before. Empty if the node does not say.
+    origin_revisions: Vec<u64>,
 }
 
 impl Restores {
     /// Returns for each restore the revision at which the old shard ended, and the one at which the new shard began.
     fn gaps(&self) -> impl Iterator<Item = (u64, u64)> {
         self.backup_revisions.iter().enumerate().map(|(number, &last)| {
-            let ended = self.origins.get(number).map_or(last, |(_, ended)| *ended);
+            let ended = self.origin_revisions.get(number).copied().unwrap_or(last);
             (ended, last + REVISIONS_SKIPPED)
         })
     }
@@ -77,13 +77,6 @@ impl Restores {
     /// Returns the revision after which the history continues: `revision` itself, unless a backup ended there.
     pub fn continues_after(&self, revision: u64) -> u64 {
         self.gaps().fold(revision, |at, (ended, began)| if at == ended { began } else { at })
-    }
-
-    /// Returns the shard of an earlier cluster whose feed has the event's history after `revision`. Returns `None` if
-    /// the history continues in the event's present shard.
-    pub fn shard_after(&self, revision: u64) -> Option<ShardId> {
-        let revision = self.continues_after(revision);
-        self.origins.iter().find(|(_, ended)| revision < *ended).map(|(shard, _)| *shard)
     }
 }
 
@@ -98,9 +91,8 @@ impl Client {
             let head = began.zip(now.restored_head.as_ref().try_into().ok());
             let changes = now.restored_changes;
             let head = head.map(|(revision, head)| AuditHead { head, changes, revision });
-            let shards = now.origin_shards.into_iter().map(ShardId);
-            let origins = shards.zip(now.origin_revisions).collect();
-            Ok(Restores { backup_revisions: now.backup_revisions, head, origins })
+            let v1::AuditHead { backup_revisions, origin_revisions, .. } = now;
+            Ok(Restores { backup_revisions, head, origin_revisions })
         })
         .await
     }
@@ -178,17 +170,13 @@ mod tests {
 
     #[test]
     fn history_of_a_divided_shard_continues_after_the_greatest_revision() {
-        let origins = vec![(ShardId(2), 5)];
-        let restores = Restores { backup_revisions: vec![9], head: None, origins };
+        let restores =
+            Restores { backup_revisions: vec![9], head: None, origin_revisions: vec![5] };
         let began = REVISIONS_SKIPPED + 9;
         assert_eq!([4, 5].map(|it| restores.continues_after(it)), [4, began]);
         assert_eq!(
             [5, 6, began, began + 1].map(|it| restores.is_lost(it)),
             [false, true, true, false]
-        );
-        assert_eq!(
-            [0, 4, 5].map(|it| restores.shard_after(it)),
-            [Some(ShardId(2)), Some(ShardId(2)), None]
         );
     }
 }

@@ -103,6 +103,7 @@ impl Scratch {
         let divider = Divider::new(Arc::new(engine), from, args.shards)?;
         let mut tuning = backup_replay::tuning();
         tuning.event_cache_bytes /= u64::from(from);
+        tuning.user_cache_bytes /= u64::from(from);
         let replicas: BTreeMap<_, _> = (0..from).map(|shard| (ShardId(shard), REPLICA)).collect();
         let identity = Identity { cluster: [0; 16], node: NodeId(1), replicas };
         let store = Store::open_on(divider.engine(), identity, tuning)?;

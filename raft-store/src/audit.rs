@@ -70,8 +70,8 @@ pub struct Head {
 pub struct Restores {
     /// The last revision of each backup that was restored, oldest first. For a division it is the greatest of all shards.
     pub backup_revisions: Vec<u64>,
-    /// The shard that had the event's slot before each restore, and that shard's last revision.
-    pub origins: Vec<(ShardId, u64)>,
+    /// For each restore, the last revision of the shard that had the event's slot before.
+    pub origin_revisions: Vec<u64>,
     /// Empty if the event was created since.
     pub chain: ChainRecord,
 }
@@ -151,14 +151,13 @@ pub(crate) fn read_restores(
     for number in 1..=restore_number(revision) {
         let old = |shard| read(OldShard::key(shard, number)).map(OldShard::of);
         if let Some(first) = old(ShardId(0))? {
-            let shard = shard_of(slot, first.shards);
-            if let Some(old) = old(shard)? {
+            if let Some(old) = old(shard_of(slot, first.shards))? {
                 restores.backup_revisions.push(old.backup_revision);
-                restores.origins.push((shard, old.last_revision));
+                restores.origin_revisions.push(old.last_revision);
             }
         } else if let ChainRecord { changes: 1.., revision, .. } = read((RESTORES, number))? {
             restores.backup_revisions.push(revision);
-            restores.origins.push((group, revision));
+            restores.origin_revisions.push(revision);
         }
     }
     Ok(restores)

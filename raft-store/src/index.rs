@@ -13,7 +13,7 @@
 //!   stamp. Until then, its index rows are orphans, which are deleted with its other rows.
 
 use rowlock_core::codec;
-use rowlock_core::rows::{Family, INDEX_VERSION, INDEXED_TAGS, Indexer, RowSource as _};
+use rowlock_core::rows::{Family, INDEX_VERSION, INDEXED_TAGS, Indexer, Row, RowSource as _};
 use rowlock_proto::shard::ShardId;
 
 use crate::applied::Applied;
@@ -75,6 +75,15 @@ impl Builder {
     ) -> Result<(), codec::Error> {
         let prefix = self.prefix;
         self.indexer.add(key, value, &mut |key, value| put(prefix, key, Some(value), batch))
+    }
+
+    /// Forgets a row that was added, and returns its index rows. Another row may have taken one of them over.
+    pub(crate) fn remove(&mut self, key: &[u8], value: &[u8]) -> Result<Vec<Row>, codec::Error> {
+        let (prefix, mut rows) = (self.prefix, Vec::new());
+        self.indexer.remove(key, value, &mut |key, value| {
+            rows.push(([&prefix[..], key].concat(), value.to_vec()));
+        })?;
+        Ok(rows)
     }
 
     /// Writes the index rows that depend on all rows.

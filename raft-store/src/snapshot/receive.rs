@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rowlock_core::RecordKey;
 use rowlock_core::codec::VersionRecord;
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_core::rows::INDEXED_TAGS;
 use rowlock_proto::version::ClusterVersion;
 
 use super::{END, Error, HEAD, ROWS, SnapshotData, VERSION, state_prefix};
@@ -26,6 +27,8 @@ pub struct SnapshotReceiver {
     ended: bool,
     /// The rows come in the rounds of a division.
     pub(super) is_divided: bool,
+    /// An earlier round may have written the same rows.
+    amends: bool,
 }
 
 /// Rows under a generation that is not current. They are deleted if dropped before they are installed.
@@ -75,6 +78,7 @@ impl SnapshotReceiver {
             crc: crc32fast::Hasher::new(),
             ended: false,
             is_divided: false,
+            amends: false,
         }
     }
 
@@ -86,7 +90,7 @@ impl SnapshotReceiver {
     /// Prepares for the chunks of a division's next round, which amend the rows so far.
     pub fn start_round(&mut self) {
         (self.head, self.count, self.crc) = (None, 0, crc32fast::Hasher::new());
-        (self.ended, self.is_divided) = (false, true);
+        (self.ended, self.amends, self.is_divided) = (false, self.is_divided, true);
     }
 
     /// Takes the next chunk. Returns true if it was the last.
@@ -128,16 +132,36 @@ impl SnapshotReceiver {
             }
             row.truncate(prefix.len());
             row.extend_from_slice(key);
+            if self.amends && key.first().is_some_and(|tag| INDEXED_TAGS.contains(tag)) {
+                self.unindex(key, &row, &mut batch)?;
+            }
             if is_deleted {
                 batch.delete(Space::State, &row);
             } else if !is_injected(Bug::SnapshotRowLost) || !body.is_empty() {
                 batch.put(Space::State, &row, value);
             }
-            self.rows.index.add(key, value, &mut batch).map_err(Error::Row)?;
+            if !is_deleted {
+                self.rows.index.add(key, value, &mut batch).map_err(Error::Row)?;
+            }
             self.count += 1;
         }
         self.rows.group.disk.write("write a snapshot's rows", &batch)?;
         failpoint::pass(Point::SnapshotPart);
+        Ok(())
+    }
+
+    /// Removes a row of an earlier round from the index.
+    fn unindex(&mut self, key: &[u8], row: &[u8], batch: &mut Batch) -> Result<(), Error> {
+        let Received { group, index, .. } = &mut self.rows;
+        let Some(old) = group.disk.get(Space::State, row)? else { return Ok(()) };
+        // The address of a deleted user may belong to a new one by now, whose row came first.
+        group.disk.write("write a snapshot's rows", batch)?;
+        batch.clear();
+        for (key, value) in index.remove(key, &old).map_err(Error::Row)? {
+            if group.disk.get(Space::Meta, &key)? == Some(value) {
+                batch.delete(Space::Meta, &key);
+            }
+        }
         Ok(())
     }
 

@@ -104,5 +104,4 @@ public_fields! {
 functions! { restores::Restores:
     fn is_lost(it: &restores::Restores, revision: u64) -> bool;
     fn continues_after(it: &restores::Restores, revision: u64) -> u64;
-    fn shard_after(it: &restores::Restores, revision: u64) -> Option<ShardId>;
 }
