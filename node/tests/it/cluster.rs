@@ -33,6 +33,7 @@ pub(crate) struct Cluster {
     addrs: BTreeMap<u64, SocketAddr>,
     dir: TempDir,
     event_cache_mib: u64,
+    bootstrap: bool,
     /// Nodes that agree only to shards that begin at cluster version 1.
     pub(crate) at_version_1: Vec<u64>,
 }
@@ -44,21 +45,27 @@ impl Cluster {
 
     /// Starts nodes with caches of size 0, which evict events and users as soon as they can.
     pub(crate) fn start_without_cache(nodes: u64) -> Self {
-        Self::start_with(nodes, nodes, 0)
+        Self::start_with(nodes, nodes, 0, true)
     }
 
     /// Starts the first `running` of `nodes` nodes. A shard is bootstrapped only once all its founding members run.
     pub(crate) fn start_first(nodes: u64, running: u64) -> Self {
-        Self::start_with(nodes, running, 64)
+        Self::start_with(nodes, running, 64, true)
     }
 
-    fn start_with(nodes: u64, running: u64, event_cache_mib: u64) -> Self {
+    /// Starts nodes whose shards wait for a backup.
+    pub(crate) fn start_for_restore(nodes: u64) -> Self {
+        Self::start_with(nodes, nodes, 64, false)
+    }
+
+    fn start_with(nodes: u64, running: u64, event_cache_mib: u64, bootstrap: bool) -> Self {
         let listeners: BTreeMap<u64, TcpListener> =
             (1..=nodes).map(|id| (id, listener())).collect();
         let addrs =
             listeners.iter().map(|(&id, listener)| (id, listener.local_addr().unwrap())).collect();
         let (nodes, dir) = (BTreeMap::new(), TempDir::new().unwrap());
-        let mut cluster = Self { nodes, addrs, dir, event_cache_mib, at_version_1: Vec::new() };
+        let mut cluster =
+            Self { nodes, addrs, dir, event_cache_mib, bootstrap, at_version_1: Vec::new() };
         for (id, listener) in listeners.into_iter().filter(|&(id, _)| id <= running) {
             let node = Node::start_on(cluster.config(id), listener).unwrap();
             cluster.nodes.insert(id, node);
@@ -77,7 +84,7 @@ impl Cluster {
             peers: Peers(peers.collect()),
             shards: SHARDS,
             replicas: u32::try_from(self.addrs.len().min(3)).unwrap(),
-            bootstrap: true,
+            bootstrap: self.bootstrap,
             initial_version: if self.at_version_1.contains(&id) {
                 ClusterVersion::V1
             } else {

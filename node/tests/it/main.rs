@@ -12,6 +12,7 @@ mod integrity;
 mod members;
 mod organisations;
 mod ports;
+mod staging;
 mod transport;
 mod user_lists;
 mod versions;

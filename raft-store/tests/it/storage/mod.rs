@@ -12,6 +12,7 @@
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
 //! - `history`: memory and start-up do not grow with receipts, shifts, transfers, names and sessions
 //! - `audit`: chains of changes, compared and computed again
+//! - `division`: rows that are divided among more shards, in rounds
 //! - `cluster`: three replicas under openraft, losing power in turn and all at once
 
 mod audit;
@@ -19,6 +20,7 @@ mod cluster;
 mod cold;
 mod crash;
 mod damage;
+mod division;
 mod fault;
 mod history;
 mod install;

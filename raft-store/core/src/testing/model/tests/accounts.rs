@@ -82,7 +82,10 @@ pub(super) fn hash(secret: u8) -> SecretHash {
 
 pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
     let AccountRequest { user, by, action } = request;
-    let (user, by) = (UserId(user.into()), UserId(by.into()));
+    (UserId(by.into()), 0, command_for(UserId(user.into()), action))
+}
+
+pub(super) fn command_for(user: UserId, action: AccountAction) -> CommandKind {
     let command = match action {
         AccountAction::Register { email, password } => {
             let doc = User {
@@ -93,7 +96,7 @@ pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
                 phone: "+49".to_owned(),
                 created_ms: 0,
             };
-            return (by, 0, CommandKind::RegisterUser { user, doc: Box::new(doc) });
+            return CommandKind::RegisterUser { user, doc: Box::new(doc) };
         }
         AccountAction::Collect { other } => {
             let users = vec![user, UserId(other.into())];
@@ -133,7 +136,7 @@ pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
     };
     let kind = CommandKind::Account(command);
     assert_eq!(kind.check(), Ok(()));
-    (by, 0, kind)
+    kind
 }
 
 pub(super) fn real_api_key((secret, until_ms): (u8, u64)) -> RealApiKey {

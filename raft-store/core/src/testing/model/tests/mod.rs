@@ -4,6 +4,7 @@
 
 mod accounts;
 mod consumers;
+mod division;
 mod doors;
 mod eviction;
 mod exchanges;
@@ -58,10 +59,17 @@ struct Harness {
     revision: u64,
     /// A second replica that evicts its events and rows to disk.
     evicting: Option<EvictingReplica>,
+    /// The commands so far, with their stamps.
+    log: Vec<(u64, Command)>,
+}
+
+thread_local! {
+    /// The test of divisions changes this ID, so that each history has events in other slots.
+    static FIRST_EVENT: Cell<u128> = const { Cell::new(0x1234_0000) };
 }
 
 fn event_id(event_no: usize) -> EventId {
-    EventId(0x1234_0000 + event_no as u128)
+    EventId(FIRST_EVENT.get() + event_no as u128)
 }
 
 impl Harness {
@@ -84,6 +92,7 @@ impl Harness {
             index: 0,
             revision: 0,
             evicting,
+            log: Vec::new(),
         };
         // The model has the newest rules only. Scripts and recorded logs pin those of earlier versions.
         let version = rowlock_proto::version::ClusterVersion::NEWEST.number();
@@ -153,6 +162,7 @@ impl Harness {
         assert!(changes.iter().all(named), "each change names its command");
         assert_eq!(applied.revision, self.revision);
         assert_eq!(self.state.audit(), Vec::<String>::new());
+        self.log.extend(commands.into_iter().map(|command| (stamp_ms, command)));
         applied.answer
     }
 

@@ -51,7 +51,7 @@ fn action() -> impl Strategy<Value = OrganisationAction> {
     ]
 }
 
-fn request() -> impl Strategy<Value = OrganisationRequest> {
+pub(super) fn request() -> impl Strategy<Value = OrganisationRequest> {
     let by = prop_oneof![4 => 1..USERS, 6 => Just(0_u64), 1 => Just(77)];
     (1..ORGANISATIONS, by, action()).prop_map(|(organisation, by, action)| OrganisationRequest {
         organisation,
