@@ -21,6 +21,7 @@ use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![list, create, revoke, list_of_user, revoke_of_user, set_quota, remove_quota];
@@ -164,7 +165,7 @@ pub(crate) struct ApiKeysView {
 /// The key lets a program act on behalf of the caller, within the key's scopes. A user can have at most 16 keys.
 #[utoipa::path(post, path = "/users/me/api-keys", tag = "accounts", security(("bearer" = [])),
     request_body = NewApiKey,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 201, description = "The key", body = ApiKeyView),
         (status = 401, description = "not-signed-in, session-ended"),
         (status = 403, description = "not-allowed: more than the caller may do, or the password is missing or wrong"),

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::user_view::UserView;
 use crate::values;
 
@@ -90,7 +91,7 @@ impl TokenView {
 ///
 /// The response has tokens, so the new user is signed in.
 #[utoipa::path(post, path = "/auth/register", tag = "accounts", request_body = Register,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 201, description = "The account and its tokens", body = TokenView),
         (status = 409, description = "email-taken"), (status = 422, description = "invalid")))]
 pub(crate) async fn register(
@@ -118,7 +119,7 @@ pub(crate) async fn register(
 /// other requests, and use the refresh token to get a new access token. A user can have at most 16 sessions; signing in
 /// once more ends the least recently used one.
 #[utoipa::path(post, path = "/auth/login", tag = "accounts", request_body = Login,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 200, description = "Tokens", body = TokenView),
         (status = 401, description = "wrong-credentials; session-ended: the session that this request had started"),
         (status = 429, description = "rate-limited")))]
@@ -211,7 +212,7 @@ pub(crate) async fn finish_at_issuer(
 /// seconds, or, with an Idempotency-Key, for as long as the successor is unused. Any later reuse of a token ends the
 /// session.
 #[utoipa::path(post, path = "/auth/refresh", tag = "accounts", request_body = TokenRefresh,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 200, description = "Tokens", body = TokenView),
         (status = 401, description = "not-signed-in, session-ended")))]
 pub(crate) async fn refresh(
@@ -252,7 +253,7 @@ pub(crate) struct EmailVerification {
 /// account's owner may have opened the link. Before you send the token, make sure that the person is signed in to the
 /// account or knows its password.
 #[utoipa::path(post, path = "/auth/verify-email", tag = "accounts", request_body = EmailVerification,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 204, description = "The address is verified"),
         (status = 422, description = "link-unknown, idempotency-key-reused")))]
 pub(crate) async fn verify_email(
@@ -274,7 +275,7 @@ pub(crate) struct PasswordResetRequest {
 ///
 /// The answer is the same whether the account exists or not.
 #[utoipa::path(post, path = "/auth/password-reset", tag = "accounts", request_body = PasswordResetRequest,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 202, description = "If the account exists, an email is on its way"),
         (status = 422, description = "idempotency-key-reused"),
         (status = 429, description = "rate-limited")))]
@@ -300,7 +301,7 @@ pub(crate) struct PasswordReset {
 ///
 /// Ends all sessions, revokes all API keys of the account, and removes its phone number.
 #[utoipa::path(post, path = "/auth/password-reset/confirm", tag = "accounts", request_body = PasswordReset,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 204, description = "The password is changed"),
         (status = 422, description = "link-unknown, invalid, idempotency-key-reused")))]
 pub(crate) async fn confirm_password_reset(

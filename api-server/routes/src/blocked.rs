@@ -20,6 +20,7 @@ use crate::areas;
 use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::managed_event::ManagedEvent;
+use crate::parameters::RepeatParams;
 use crate::seat_ids::{self, SeatSelection};
 
 endpoints![list, block, unblock, block_places];
@@ -47,8 +48,7 @@ pub(crate) struct SeatsToBlock {
 /// Either all seats are blocked or none are. Seats that are blocked already get the new reason.
 #[utoipa::path(post, path = "/events/{eventId}/block-seats", tag = "events",
     security(("bearer" = [])), request_body = SeatsToBlock,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 204, description = "They are blocked"),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -79,8 +79,7 @@ pub(crate) async fn block(
 /// The seats are offered to users on the waitlist first.
 #[utoipa::path(post, path = "/events/{eventId}/unblock-seats", tag = "events",
     security(("bearer" = [])), request_body = SeatSelection,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 204, description = "They are back on sale"),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),

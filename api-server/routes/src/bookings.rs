@@ -34,6 +34,7 @@ use crate::cart::parse_cart;
 use crate::codes;
 use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, check_text};
+use crate::parameters::RepeatParams;
 
 endpoints![create, get, release];
 
@@ -147,7 +148,7 @@ pub(crate) async fn with_metrics(
 /// they hold are limited by IP address.
 #[utoipa::path(post, path = "/bookings", tag = "bookings", security(("bearer" = [])),
     request_body = NewBooking,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 201, description = "The seats are held", body = BookingView),
         (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
         (status = 401, description = "not-signed-in: also if the event sells only to accounts"),

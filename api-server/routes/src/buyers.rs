@@ -24,6 +24,7 @@ use utoipa::ToSchema;
 use crate::booking_view::{BookingView, booking_response, build_view};
 use crate::endpoint::endpoints;
 use crate::new_codes;
+use crate::parameters::RepeatParams;
 use crate::user_bookings::BookingSummaryView;
 
 endpoints![send_links, list_guest_bookings, set, resend, remove];
@@ -348,7 +349,7 @@ pub(crate) struct BookingLinksRequest {
 /// For people who bought without an account and can't find the email. The answer is the same whether or not there are
 /// any bookings.
 #[utoipa::path(post, path = "/auth/booking-links", tag = "accounts", request_body = BookingLinksRequest,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 202, description = "If somebody has bought with this address, the links are on their way there"),
         (status = 422, description = "invalid, idempotency-key-reused"),
         (status = 429, description = "rate-limited"),

@@ -17,6 +17,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::events::{EventView, event_response};
 use crate::grace_period::GRACE_SECONDS_MAX;
+use crate::parameters::RepeatParams;
 
 endpoints![cancel, uncancel];
 
@@ -101,8 +102,7 @@ fn malformed(detail: String) -> Problem {
 /// back. A request without it cancels for good, also during a grace period.
 #[utoipa::path(post, path = "/events/{eventId}/cancel", tag = "events", security(("bearer" = [])),
     request_body = Option<NewCancellation>,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The event", body = EventView),
         (status = 409, description = "cancellation-pending: a grace period of another length is running, until \
             `cancelsAt`; upgrade-not-finalized: the cluster has no grace periods yet"),
@@ -130,8 +130,7 @@ pub(crate) async fn cancel(
 /// This works during its grace period. The event goes on as if it had not been cancelled. If no
 /// cancellation is pending, nothing changes.
 #[utoipa::path(post, path = "/events/{eventId}/uncancel", tag = "events", security(("bearer" = [])),
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The event", body = EventView),
         (status = 409, description = "cancellation-final: the grace period is over, or there was none; \
             upgrade-not-finalized: the cluster has no grace periods yet")))]

@@ -20,6 +20,7 @@ use crate::codes::{self, ExistingCodes};
 use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text, parse_time};
 use crate::managed_event::ManagedEvent;
+use crate::parameters::RepeatParams;
 use crate::seat_ids::SeatSelection;
 use crate::sums::{optional_limit, parse_limit};
 
@@ -165,8 +166,7 @@ pub(crate) async fn release(
 /// Either all seats are reserved or none are.
 #[utoipa::path(post, path = "/events/{eventId}/channels/{channel}/seats", tag = "terms",
     security(("bearer" = [])), request_body = SeatSelection,
-    params(("eventId" = String, Path), ("channel" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), ("channel" = String, Path), RepeatParams),
     responses((status = 204, description = "They are reserved"),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found, channel-not-found"),
@@ -196,8 +196,7 @@ pub(crate) async fn allocate_seats(
 /// It makes no difference which channel each seat is reserved for.
 #[utoipa::path(post, path = "/events/{eventId}/free-seats", tag = "terms",
     security(("bearer" = [])), request_body = SeatSelection,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 204, description = "They are on public sale"),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -253,8 +252,7 @@ fn check_codes(codes: &[String]) -> Result<(), Problem> {
 /// one only in case or such spaces is refused.
 #[utoipa::path(post, path = "/events/{eventId}/channels/{channel}/codes", tag = "terms",
     security(("bearer" = [])), request_body = NewAccessCodes,
-    params(("eventId" = String, Path), ("channel" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), ("channel" = String, Path), RepeatParams),
     responses((status = 200, description = "The codes that the server made", body = GeneratedCodes),
         (status = 204, description = "They can be used"),
         (status = 403, description = "not-allowed: needs the role organiser"),
@@ -313,8 +311,7 @@ pub(crate) struct AccessCodes {
 /// Revoked codes can't be used for new holds. Existing bookings are not affected.
 #[utoipa::path(post, path = "/events/{eventId}/revoke-codes", tag = "terms",
     security(("bearer" = [])), request_body = AccessCodes,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 204, description = "They are revoked"),
         (status = 403, description = "not-allowed: needs the role organiser; access-code-unknown"),
         (status = 404, description = "event-not-found"),

@@ -16,6 +16,7 @@ use utoipa::ToSchema;
 use crate::booking_view::{BookingView, booking_response};
 use crate::endpoint::endpoints;
 use crate::fields::{NAME_BYTES_MAX, check_text};
+use crate::parameters::RepeatParams;
 
 endpoints![record, reverse];
 
@@ -81,8 +82,7 @@ pub(crate) async fn record(
 #[utoipa::path(post, path = "/bookings/{bookingId}/chargebacks/{reference}/reverse", tag = "refunds",
     security(("bearer" = [])),
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("reference" = String, Path, description = "The bank's name for the chargeback"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+        ("reference" = String, Path, description = "The bank's name for the chargeback"), RepeatParams),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found, chargeback-not-found")))]

@@ -26,6 +26,7 @@ use crate::cart::parse_cart;
 use crate::codes;
 use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, NAME_BYTES_MAX, check_text};
+use crate::parameters::RepeatParams;
 
 endpoints![hold, revenue, confirm];
 
@@ -118,8 +119,7 @@ pub(crate) struct DeskBooking {
 /// opens. Limits per order apply, and places that are reserved for a channel need its access code.
 #[utoipa::path(post, path = "/events/{eventId}/bookings", tag = "bookings",
     security(("bearer" = [])), request_body = DeskBooking,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 201, description = "The places are held", body = BookingView),
         (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
         (status = 403, description = "not-allowed: needs the role organiser, or seller in the event's \
@@ -194,8 +194,7 @@ async fn waive_fees(app: &App, held: &Booking) -> Result<Booking, Problem> {
 /// the desk, for the holds of any user.
 #[utoipa::path(post, path = "/bookings/{bookingId}/confirm-direct", tag = "bookings",
     security(("bearer" = [])), request_body = NewSale,
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The booking with its tickets", body = BookingView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found"),

@@ -23,6 +23,7 @@ use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
+use crate::parameters::RepeatParams;
 use crate::tickets::{code_payload, is_test_ticket_in_live_mode, place_of, status};
 use crate::{old_barcodes, values};
 
@@ -91,7 +92,7 @@ struct AdmissionView {
 /// A request with the same Idempotency-Key counts as the same scan. A ticket for several days admits once on each day.
 #[utoipa::path(post, path = "/tickets/redeem", tag = "tickets", security(("bearer" = [])),
     request_body = Scan,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
+    params(RepeatParams),
     responses((status = 200, description = "The ticket is redeemed", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door"),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),
@@ -124,7 +125,7 @@ pub(crate) async fn redeem(
 /// Under cluster version 1, leaving is recorded as an undone scan.
 #[utoipa::path(post, path = "/tickets/leave", tag = "tickets", security(("bearer" = [])),
     request_body = ExitScan,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
+    params(RepeatParams),
     responses((status = 200, description = "The ticket is valid for re-entry", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door"),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),
@@ -320,8 +321,7 @@ async fn require_event(
     security(("bearer" = [])),
     params(("ticketId" = String, Path),
         ("eventId" = Option<String>, Query, description = "The event that it is about: a ticket of another one \
-            is refused, and stays used"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes repeating safe")),
+            is refused, and stays used"), RepeatParams),
     responses((status = 200, description = "The ticket is valid again", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door, and after ten minutes organiser or admin"),
         (status = 404, description = "ticket-not-found, event-not-found"),

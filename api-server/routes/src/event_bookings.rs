@@ -29,6 +29,7 @@ use crate::areas::{self, BookedAreaView};
 use crate::booking_view::{BookedSeatView, status};
 use crate::endpoint::endpoints;
 use crate::order_search::OrderSearch;
+use crate::parameters::TableParams;
 use crate::user_view::PersonView;
 use crate::values;
 
@@ -302,9 +303,7 @@ impl CsvExport {
         ("seatId" = Option<String>, Query, description = "Only bookings that have this seat. Pages are as for `q`"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 100 by default. Without it a CSV has all"),
-        ("format" = Option<values::TableFormat>, Query, description = "json by default"),
-        ("separator" = Option<values::TableSeparator>, Query, description = "For a CSV that Excel opens with the right \
-            letters and columns: `;` where decimals have a comma, else `,`")),
+        TableParams),
     responses((status = 200, description = "The bookings, the oldest first", content(
             (EventBookingsView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: for those who sell for the event"),

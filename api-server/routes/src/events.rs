@@ -38,6 +38,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::fields::{self, parse_time};
 use crate::grace_period::{PendingCancellationView, grace_seconds_max};
+use crate::parameters::RepeatParams;
 use crate::seat_maps::seat_map_url;
 use crate::{reschedule, values};
 
@@ -319,7 +320,7 @@ pub(crate) fn parse_prices(
 /// It stays a draft until it is published. Fees, limits, promotions and channels are set with separate requests.
 #[utoipa::path(post, path = "/events", tag = "events", security(("bearer" = [])),
     request_body = NewEvent,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 201, description = "The event", body = EventView),
         (status = 403, description = "not-allowed"), (status = 404, description = "venue-not-found"),
         (status = 409, description = "event-limit-reached"),
@@ -526,8 +527,7 @@ pub(crate) async fn apply_venue_change(
 ///
 /// The event appears in searches at once, and goes on sale at `saleStartDate`.
 #[utoipa::path(post, path = "/events/{eventId}/publish", tag = "events", security(("bearer" = [])),
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The event", body = EventView),
         (status = 409, description = "event-state-conflict")))]
 pub(crate) async fn publish(

@@ -24,6 +24,7 @@ use crate::booking_view::{BookingView, booking_response};
 use crate::cart::parse_cart;
 use crate::desk::NewSale;
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::seat_ids::parse_seat_ids;
 
 endpoints![exchange];
@@ -94,8 +95,7 @@ pub(crate) struct NewExchange {
 /// and requires permission to refund. If somebody else makes the exchange, the buyer gets the new tickets by email.
 #[utoipa::path(post, path = "/bookings/{bookingId}/exchange", tag = "bookings",
     security(("bearer" = [])), request_body = NewExchange,
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 400, description = "malformed: also if seatIds, bestAvailable and areas are all missing"),
         (status = 403, description = "not-allowed: only organisers can send `paid`, and exchange tickets that were given\

@@ -15,6 +15,7 @@ use utoipa::ToSchema;
 
 use crate::booking_view::{self, BookingView};
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::seat_ids::SEATS_MAX;
 
 endpoints![extend, release];
@@ -27,8 +28,7 @@ pub(crate) const NO_BODY: [u8; 32] = [0; 32];
 /// Restarts the hold's timer. A hold can be extended only once.
 #[utoipa::path(post, path = "/bookings/{bookingId}/extend", tag = "bookings",
     security(("bearer" = [])),
-    params(("bookingId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path), RepeatParams),
     responses((status = 200, description = "The hold with its new `expiresAt`", body = BookingView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "hold-already-extended, booking-expired, \
@@ -68,8 +68,7 @@ pub(crate) struct PlacesToRelease {
 /// At least one place must remain. To release all places, delete the booking.
 #[utoipa::path(post, path = "/bookings/{bookingId}/release", tag = "bookings",
     security(("bearer" = [])), request_body = PlacesToRelease,
-    params(("bookingId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path), RepeatParams),
     responses((status = 200, description = "What is left of the hold", body = BookingView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-expired; booking-state-conflict: also if no place would be left; \

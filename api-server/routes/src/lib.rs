@@ -45,6 +45,7 @@ mod order_search;
 mod organisation_keys;
 mod organisation_webhooks;
 mod organisations;
+mod parameters;
 mod payments;
 pub mod promotions;
 mod provider_webhooks;

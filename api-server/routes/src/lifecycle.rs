@@ -17,6 +17,7 @@ use crate::events::{EventView, event_response};
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time};
 use crate::holds::NO_BODY;
 use crate::late_sales;
+use crate::parameters::RepeatParams;
 
 endpoints![pause, resume, end, set_end, set_times];
 
@@ -91,8 +92,7 @@ async fn event_or_error_response(
 /// Existing holds can still be paid for.
 #[utoipa::path(post, path = "/events/{eventId}/pause", tag = "events", security(("bearer" = [])),
     request_body = SalePause,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The event", body = EventView),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "event-state-conflict"),
@@ -115,8 +115,7 @@ pub(crate) async fn pause(
 ///
 /// To reopen a sale whose end has passed, set a later end instead.
 #[utoipa::path(post, path = "/events/{eventId}/resume", tag = "events", security(("bearer" = [])),
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The event", body = EventView),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "event-state-conflict")))]
@@ -135,8 +134,7 @@ pub(crate) async fn resume(
 ///
 /// The desk stops selling too. Payments in progress can finish, and tickets stay valid.
 #[utoipa::path(post, path = "/events/{eventId}/end", tag = "events", security(("bearer" = [])),
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The event", body = EventView),
         (status = 404, description = "event-not-found"),
         (status = 409, description = "event-state-conflict")))]

@@ -41,6 +41,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::fields::check_text;
 use crate::holds::validate_places;
+use crate::parameters::RepeatParams;
 use crate::refunds::RefundTender;
 use crate::user_view::PersonView;
 
@@ -339,8 +340,7 @@ impl Move<'_> {
 /// the move, and never sells or refunds twice. If the return is refused after the sale, the sale is refunded.
 #[utoipa::path(post, path = "/bookings/{bookingId}/move", tag = "bookings",
     security(("bearer" = [])), request_body = NewMove,
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The amounts of the move", body = MoveView),
         (status = 403, description = "not-allowed: for those who sell for both events"),
         (status = 404, description = "booking-not-found"),

@@ -16,6 +16,7 @@ use rowlock_proto::ErrorCode;
 
 use crate::booking_view::{BookingView, order_response};
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 
 endpoints![create];
 
@@ -25,8 +26,7 @@ endpoints![create];
 /// Sellers can do this for desk sales. In the change feed and in webhooks, it is a transfer to the same holder.
 #[utoipa::path(post, path = "/bookings/{bookingId}/new-codes", tag = "tickets",
     security(("bearer" = [])),
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The booking with its tickets", body = BookingView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "booking-state-conflict: the caller has no valid, unused ticket of it"),

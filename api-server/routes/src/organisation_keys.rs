@@ -20,6 +20,7 @@ use crate::api_keys::{
     ApiKeyQuota, ApiKeyView, ApiKeysView, NewApiKey, change_quota, require_admin,
 };
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![list, create, revoke, set_quota, remove_quota];
@@ -52,8 +53,7 @@ pub(crate) struct NewOrganisationApiKey {
 /// about it. An organisation can have at most 16 keys; at that limit, a new one replaces a door link that has expired.
 #[utoipa::path(post, path = "/organisations/{organisationId}/api-keys", tag = "organisations",
     security(("bearer" = [])), request_body = NewOrganisationApiKey,
-    params(("organisationId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("organisationId" = String, Path), RepeatParams),
     responses((status = 201, description = "The key", body = ApiKeyView),
         (status = 403, description = "not-allowed: for owners; or the password is missing or wrong"),
         (status = 404, description = "organisation-not-found"),

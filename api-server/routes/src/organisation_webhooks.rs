@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![list, create, get, update, remove, rotate, test];
@@ -158,8 +159,7 @@ fn has_settings(endpoint: &Endpoint, url: &str, kinds: &[String]) -> bool {
 /// that messages are signed with. An organisation has at most 8 webhooks.
 #[utoipa::path(post, path = "/organisations/{organisationId}/webhooks", tag = "organisations",
     security(("bearer" = [])), request_body = NewWebhook,
-    params(("organisationId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("organisationId" = String, Path), RepeatParams),
     responses((status = 201, description = "The webhook", body = WebhookView),
         (status = 403, description = "not-allowed: for owners and managers"),
         (status = 404, description = "organisation-not-found"),
@@ -338,8 +338,7 @@ pub(crate) async fn remove(
 /// For a day messages are signed with both the old and the new secret.
 #[utoipa::path(post, path = "/organisations/{organisationId}/webhooks/{webhookId}/rotate-secret",
     tag = "organisations", security(("bearer" = [])),
-    params(("organisationId" = String, Path), ("webhookId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("organisationId" = String, Path), ("webhookId" = String, Path), RepeatParams),
     responses((status = 200, description = "The webhook, with its new secret", body = WebhookView),
         (status = 403, description = "not-allowed: for owners and managers"),
         (status = 404, description = "organisation-not-found, not-found")))]

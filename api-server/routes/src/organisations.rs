@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::user_view::PersonView;
 use crate::{fields, values};
 
@@ -184,7 +185,7 @@ pub(crate) struct OrganisationsView {
 /// create several.
 #[utoipa::path(post, path = "/organisations", tag = "organisations", security(("bearer" = [])),
     request_body = OrganisationName,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 201, description = "The organisation", body = OrganisationView),
         (status = 403, description = "not-allowed: needs the role founder"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
@@ -530,7 +531,7 @@ pub(crate) struct InvitationAcceptance {
 /// account.
 #[utoipa::path(post, path = "/invitations/accept", tag = "organisations",
     security(("bearer" = [])), request_body = InvitationAcceptance,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 200, description = "The organisation", body = OrganisationView),
         (status = 409, description = "organisation-full; last-owner: the first member of an empty organisation must be \
             an owner"),

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::tickets::{TicketView, ticket_views};
 use crate::{booking_view, values};
 
@@ -85,8 +86,7 @@ struct PendingPaymentView {
 /// requests charge only once. A request with another payment method replaces the earlier one.
 #[utoipa::path(post, path = "/bookings/{bookingId}/payment", tag = "bookings",
     security(("bearer" = [])), request_body = NewPayment,
-    params(("bookingId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path), RepeatParams),
     responses((status = 200, description = "Paid; the tickets", body = PaymentView),
         (status = 202, description = "The customer has to confirm the payment: see `action`", body = PendingPaymentView),
         (status = 402, description = "card-declined, payment-action-required: the places are still held"),

@@ -22,6 +22,7 @@ use crate::codes::{self, ExistingCodes};
 use crate::endpoint::endpoints;
 use crate::fields::{CODE_BYTES_MAX, check_text, parse_time};
 use crate::managed_event::ManagedEvent;
+use crate::parameters::RepeatParams;
 use crate::sums::{SumView, optional_limit, parse_limit, parse_sum};
 
 endpoints![add, close, apply, remove];
@@ -132,8 +133,7 @@ impl PromotionView {
 /// so a code that differs from an existing one only in case or such spaces is refused.
 #[utoipa::path(post, path = "/events/{eventId}/promotions", tag = "terms",
     security(("bearer" = [])), request_body = NewPromotion,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 201, description = "The promotion", body = PromotionView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -198,8 +198,7 @@ pub(crate) struct PromotionCode {
 /// Replaces the code that the hold had. The answer has the new total. Case and spaces around the code are ignored.
 #[utoipa::path(post, path = "/bookings/{bookingId}/promotion", tag = "bookings",
     security(("bearer" = [])), request_body = PromotionCode,
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The booking with its new total", body = BookingView),
         (status = 404, description = "booking-not-found"),
         (status = 409, description = "promotion-used-up, promotion-not-now, \

@@ -26,6 +26,7 @@ use crate::booking_view::{BookingView, booking_response};
 use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::holds::validate_places;
+use crate::parameters::RepeatParams;
 use crate::seat_ids::parse_seat_ids;
 use crate::values;
 
@@ -135,8 +136,7 @@ impl NewRefund {
 /// retry with the same Idempotency-Key does not refund again.
 #[utoipa::path(post, path = "/bookings/{bookingId}/refund", tag = "bookings",
     security(("bearer" = [])), request_body = NewRefund,
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 403, description = "not-allowed: `block`, `amount`, `includeUsed` and `tender` are for organisers"),
         (status = 404, description = "booking-not-found: also if it is another customer's"),
@@ -288,8 +288,7 @@ pub(crate) struct RefundSettlement {
 #[utoipa::path(post, path = "/bookings/{bookingId}/refunds/{number}/settle", tag = "bookings",
     security(("bearer" = [])), request_body = RefundSettlement,
     params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("number" = u32, Path, description = "The `number` from the list of refunds"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+        ("number" = u32, Path, description = "The `number` from the list of refunds"), RepeatParams),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found, refund-not-found"),

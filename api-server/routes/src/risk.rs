@@ -22,6 +22,7 @@ use utoipa::ToSchema;
 
 use crate::booking_view::{BookingView, booking_response};
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::risk_view::{RiskView, status};
 
 endpoints![get, set, orders, review];
@@ -138,8 +139,7 @@ pub(crate) async fn get(
 /// seconds.
 #[utoipa::path(put, path = "/events/{eventId}/risk", tag = "events", security(("bearer" = [])),
     request_body = NewRiskLimits,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "Limits and rules", body = EventRisk),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -230,8 +230,7 @@ pub(crate) struct RiskReview {
 /// Repeating the request changes nothing. A verdict can be changed later, but a refund can't be undone.
 #[utoipa::path(post, path = "/bookings/{bookingId}/judgement", tag = "bookings",
     security(("bearer" = [])), request_body = RiskReview,
-    params(("bookingId" = String, Path, description = "An id or a booking reference"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("bookingId" = String, Path, description = "An id or a booking reference"), RepeatParams),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "booking-not-found"),

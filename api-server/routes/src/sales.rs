@@ -15,6 +15,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::TableParams;
 use crate::taxes::TaxLineView;
 use crate::values;
 
@@ -150,10 +151,7 @@ impl EventSalesView {
 /// on the day on which it happened, in the venue's time zone.
 #[utoipa::path(get, path = "/reports/sales", tag = "events", security(("bearer" = [])),
     params(("events" = String, Query, description = "1 to 100 event ids, separated by commas"),
-        ("by" = Option<values::SalesGroup>, Query, description = "event by default"),
-        ("format" = Option<values::TableFormat>, Query, description = "json by default"),
-        ("separator" = Option<values::TableSeparator>, Query, description = "For a CSV that Excel opens with the right \
-            letters and columns: `;` where decimals have a comma, else `,`")),
+        ("by" = Option<values::SalesGroup>, Query, description = "event by default"), TableParams),
     responses((status = 200, description = "The report", content(
             (SalesView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: needs the role organiser"),

@@ -24,6 +24,7 @@ use utoipa::ToSchema;
 use crate::doors::{CODE_BYTES_MAX, DOOR_BYTES_MAX, REDEEM_ROUTE};
 use crate::endpoint::endpoints;
 use crate::fields::{REASON_BYTES_MAX, check_text};
+use crate::parameters::RepeatParams;
 use crate::tickets::{is_test_ticket_in_live_mode, place_of};
 use crate::{old_barcodes, values};
 
@@ -388,8 +389,7 @@ struct VoidedView {
 /// Voids the ticket permanently, for example after a theft. Its place stays sold until it is refunded.
 #[utoipa::path(post, path = "/tickets/{ticketId}/void", tag = "tickets",
     security(("bearer" = [])), request_body = TicketVoiding,
-    params(("ticketId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("ticketId" = String, Path), RepeatParams),
     responses((status = 200, description = "It is void", body = VoidedView),
         (status = 403, description = "not-allowed: this needs the role organiser"),
         (status = 404, description = "ticket-not-found"),

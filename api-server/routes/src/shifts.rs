@@ -22,6 +22,7 @@ use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::fields::parse_time;
+use crate::parameters::{RepeatParams, TableParams};
 use crate::user_view::PersonView;
 
 endpoints![list, open, close];
@@ -235,7 +236,7 @@ async fn shift_response(
 /// Opens a shift for the caller, with the cash that is in the drawer. The caller's desk payments and refunds are
 /// totalled from then on. A clerk can have one open shift per currency.
 #[utoipa::path(post, path = "/shifts", tag = "bookings", security(("bearer" = [])), request_body = NewShift,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 201, description = "The shift", body = ShiftView),
         (status = 403, description = "not-allowed: needs the role organiser, or seller in the organisation"),
         (status = 404, description = "organisation-not-found"),
@@ -264,7 +265,7 @@ pub(crate) async fn open(
 /// Send the amount of cash counted in the drawer. The response has the expected amount and the difference.
 #[utoipa::path(post, path = "/shifts/close", tag = "bookings", security(("bearer" = [])),
     request_body = ShiftCount,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 200, description = "The shift", body = ShiftView),
         (status = 403, description = "not-allowed: needs the role organiser, or seller in the organisation; only \
             managers close the shifts of others"),
@@ -305,9 +306,7 @@ pub(crate) async fn close(
         ("from" = Option<String>, Query, description = "Only shifts that were opened since then, such as \
             2026-11-24T00:00:00+01:00"),
         ("to" = Option<String>, Query, description = "Only shifts that were opened before. The newest 1,000 are listed"),
-        ("format" = Option<crate::values::TableFormat>, Query, description = "json by default"),
-        ("separator" = Option<crate::values::TableSeparator>, Query, description = "For a CSV that Excel opens with the right \
-            letters and columns: `;` where decimals have a comma, else `,`")),
+        TableParams),
     responses((status = 200, description = "The shifts", content(
             (ShiftsView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: needs the role organiser, or seller in the organisation"),

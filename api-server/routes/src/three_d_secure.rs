@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![authenticate];
@@ -42,8 +43,7 @@ struct AuthenticationView {
 /// result.
 #[utoipa::path(post, path = "/payments/{paymentId}/authenticate", tag = "bookings",
     security(("bearer" = [])), request_body = PaymentAuthentication,
-    params(("paymentId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("paymentId" = String, Path), RepeatParams),
     responses((status = 200, description = "The result", body = AuthenticationView),
         (status = 404, description = "not-found: no payment with this id waits for authentication, or the provider is \
             not the sandbox"),

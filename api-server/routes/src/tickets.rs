@@ -24,6 +24,7 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![get, transfer];
@@ -263,8 +264,7 @@ struct TransferView {
 /// The ticket's old QR code stops working. For a friend who may have no account, use `send` instead.
 #[utoipa::path(post, path = "/tickets/{ticketId}/transfer", tag = "tickets",
     security(("bearer" = [])), request_body = TicketTransfer,
-    params(("ticketId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("ticketId" = String, Path), RepeatParams),
     responses((status = 200, description = "The ticket has a new holder", body = TransferView),
         (status = 403, description = "not-allowed: the organiser has turned transfers off"),
         (status = 404, description = "ticket-not-found, user-not-found"),

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::tickets::{self, TicketTransfer, TicketView, place_of, require_valid_ticket};
 use crate::values;
 
@@ -48,8 +49,7 @@ pub struct SentView {
 /// address, the ticket goes into that account for good, as with `transfer`. Guests call this with their `orderToken`.
 #[utoipa::path(post, path = "/tickets/{ticketId}/send", tag = "tickets",
     security(("bearer" = [])), request_body = TicketRecipient,
-    params(("ticketId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("ticketId" = String, Path), RepeatParams),
     responses((status = 200, description = "The ticket has a new holder", body = SentView),
         (status = 403, description = "not-allowed: the organiser has turned transfers off"),
         (status = 404, description = "ticket-not-found"),

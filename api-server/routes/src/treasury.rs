@@ -21,6 +21,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::TableParams;
 use crate::values;
 
 endpoints![report];
@@ -368,10 +369,7 @@ async fn find_events(
         ("from" = Option<String>, Query, description = "The first day, such as 2027-03-01. By default there is none"),
         ("to" = Option<String>, Query, description = "The last day, which is included. By default there is none"),
         ("timeZone" = Option<String>, Query, description = "Such as Europe/London. By default that of most of the \
-            organisation's events; with `event`, that of its venue"),
-        ("format" = Option<values::TableFormat>, Query, description = "json by default"),
-        ("separator" = Option<values::TableSeparator>, Query, description = "For a CSV that Excel opens with the right \
-            letters and columns: `;` where decimals have a comma, else `,`")),
+            organisation's events; with `event`, that of its venue"), TableParams),
     responses((status = 200, description = "The report", content(
             (ReportView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: needs the role organiser, or manager in the organisation"),

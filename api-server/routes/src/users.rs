@@ -17,6 +17,7 @@ use utoipa::ToSchema;
 
 use crate::auth::TokenView;
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::user_view::UserView;
 
 endpoints![me, update, delete, change_password, request_verification, send_phone_code];
@@ -136,7 +137,7 @@ pub(crate) struct NewPassword {
 /// Ends all sessions. The response has the tokens of a new session. The user is notified by email.
 #[utoipa::path(post, path = "/users/me/password", tag = "accounts", security(("bearer" = [])),
     request_body = NewPassword,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(RepeatParams),
     responses((status = 200, description = "Tokens", body = TokenView),
         (status = 403, description = "not-allowed: the current password is wrong"),
         (status = 404, description = "user-not-found"),

@@ -22,6 +22,7 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::parameters::RepeatParams;
 use crate::seat_maps::seat_map_url;
 use crate::seating_plans::{self, PreviewView, Source};
 use crate::upload::Upload;
@@ -164,7 +165,7 @@ fn check_text_fields(name: &str, city: &str, country: &str, address: &str) -> Re
 #[utoipa::path(post, path = "/venues", tag = "venues", security(("bearer" = [])),
     request_body = NewVenue,
     params(("dryRun" = Option<bool>, Query, description = "true: only read the seating plan"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+        RepeatParams),
     responses((status = 201, description = "The venue", body = VenueView),
         (status = 200, description = "With `dryRun`: the seating plan", body = PreviewView<'_>),
         (status = 403, description = "not-allowed"),

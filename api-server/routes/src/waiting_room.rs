@@ -22,6 +22,7 @@ use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::fields::{check_text, parse_time};
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![open, get, close, set_admission, fix_public_value, reveal];
@@ -291,8 +292,7 @@ async fn waiting_room_response(app: &App, event: EventId) -> Result<Response, Pr
 /// served.
 #[utoipa::path(post, path = "/events/{eventId}/queue", tag = "queue", security(("bearer" = [])),
     request_body = NewQueue,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 201, description = "The queue", body = NewQueueView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -421,8 +421,7 @@ pub(crate) struct DrawSecret {
 /// The public value must be set first. Revealing the secret fixes the order, and admission begins.
 #[utoipa::path(post, path = "/events/{eventId}/queue/reveal", tag = "queue",
     security(("bearer" = [])), request_body = DrawSecret,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The queue as it is now", body = QueueView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found, queue-not-found"),

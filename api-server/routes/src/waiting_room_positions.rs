@@ -28,6 +28,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::holds::NO_BODY;
 use crate::live::{not_a_websocket, sse_response, until_stopped, websocket_response};
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![join, mine, leave, stream, socket];
@@ -119,7 +120,7 @@ pub async fn enter(
     security(("bearer" = [])),
     params(("eventId" = String, Path),
         ("proof" = Option<String>, Query, description = "Solution of the `challenge`: what ALTCHA's widget gives"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+        RepeatParams),
     responses((status = 201, description = "The caller's place", body = PositionView),
         (status = 403, description = "not-allowed: the shop asks for a confirmed email address; proof-needed"),
         (status = 404, description = "event-not-found, queue-not-found"),

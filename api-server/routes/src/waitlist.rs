@@ -27,6 +27,7 @@ use crate::best_available::indexes_of_names;
 use crate::booking_view::{self, BookingView};
 use crate::endpoint::endpoints;
 use crate::holds::NO_BODY;
+use crate::parameters::RepeatParams;
 use crate::values;
 
 endpoints![join, mine, leave, set, accept, entries];
@@ -226,8 +227,7 @@ pub async fn enter(
 /// different places, leave the waitlist first.
 #[utoipa::path(post, path = "/events/{eventId}/waitlist", tag = "waitlist",
     security(("bearer" = [])), request_body = NewWaitlistEntry,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 201, description = "The caller's entry", body = WaitlistEntryView),
         (status = 403, description = "not-allowed: userId is not the caller; queue-pass-needed"),
         (status = 404, description = "event-not-found"),
@@ -332,8 +332,7 @@ pub async fn accept_offer(
 /// first.
 #[utoipa::path(post, path = "/events/{eventId}/waitlist/accept", tag = "waitlist",
     security(("bearer" = [])),
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "The booking that was offered", body = BookingView),
         (status = 404, description = "event-not-found, waitlist-not-joined"),
         (status = 409, description = "no-offer: there is none yet, or it has expired")))]

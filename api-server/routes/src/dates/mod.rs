@@ -35,6 +35,7 @@ use self::settings::{Part, Settings};
 use crate::endpoint::endpoints;
 use crate::events::{EventView, event_response};
 use crate::fields::{check_name, parse_list};
+use crate::parameters::RepeatParams;
 use crate::staff_events::PlacesView;
 use crate::values;
 
@@ -235,8 +236,7 @@ pub(crate) struct NewDates {
 /// dates that failed, and leaves the others as they are.
 #[utoipa::path(post, path = "/events/{eventId}/dates", tag = "events", security(("bearer" = [])),
     request_body = NewDates,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "A result for each date, in order of time", body = ResultsView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -302,8 +302,7 @@ pub(crate) struct RunChange {
 /// A date that fails may have taken some of the parts. The request can be repeated.
 #[utoipa::path(post, path = "/events/{eventId}/dates/apply", tag = "events", security(("bearer" = [])),
     request_body = RunChange,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 200, description = "A result for each other date, in order of time", body = ResultsView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),
@@ -371,8 +370,7 @@ pub(crate) struct EventCopy {
 /// production in the same venue.
 #[utoipa::path(post, path = "/events/{eventId}/copy", tag = "events", security(("bearer" = [])),
     request_body = EventCopy,
-    params(("eventId" = String, Path),
-        ("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request")),
+    params(("eventId" = String, Path), RepeatParams),
     responses((status = 201, description = "The copy", body = EventView),
         (status = 403, description = "not-allowed: needs the role organiser"),
         (status = 404, description = "event-not-found"),

@@ -23,6 +23,7 @@ use self::results::{EventImportResult, ImportedEvent};
 pub(crate) use self::table::is_csv;
 use crate::endpoint::endpoints;
 use crate::events::{NewEvent, check_draft, create_draft};
+use crate::parameters::RepeatParams;
 use crate::upload::Upload;
 
 endpoints![import];
@@ -52,7 +53,7 @@ pub(crate) struct EventImport {
 /// With `dryRun` nothing is created: the answer has each event's local time and prices.
 #[utoipa::path(post, path = "/events/import", tag = "events", security(("bearer" = [])),
     request_body(content((EventImport = "application/json"), (String = "text/csv"))),
-    params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request"),
+    params(RepeatParams,
         ("venueId" = Option<String>, Query, description = "With a table: where its events are"),
         ("currency" = Option<String>, Query, description = "With a table: an ISO 4217 code"),
         ("category" = Option<String>, Query, description = "With a table: what its events are, such as concert"),
