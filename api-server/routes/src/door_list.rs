@@ -24,7 +24,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::event_bookings::read_page;
 use crate::old_barcodes::OldBarcodes;
-use crate::tickets::{is_void_at_doors, status};
+use crate::tickets::status;
 use crate::user_view::PersonView;
 use crate::values;
 
@@ -148,11 +148,7 @@ impl DoorListTicketView {
             name,
             seat: SeatLabel::of_place(page.layout, place.kind),
             ticket_type: ticket_type_name(place.ticket_type),
-            status: if is_void_at_doors(booking, place.number) {
-                "VOID"
-            } else {
-                status(booking, place, holder)
-            },
+            status: status(booking, place, holder),
             version: place.version(),
             old_barcode_hash: page.old_barcodes.hash_of(booking, place),
             redeemed_at: redeemed_at.map(time::rfc3339),

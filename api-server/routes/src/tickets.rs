@@ -59,6 +59,7 @@ pub struct TicketView {
     #[serde(skip_serializing_if = "Option::is_none")]
     left_at: Option<String>,
     /// The content of the QR code. Missing if the ticket is void or under review, or if the viewer has transferred it.
+    /// A ticket that a chargeback has voided keeps its code, which works again if the chargeback is reversed.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<String>,
     /// The QR code as a data URI of a PNG image.
@@ -154,7 +155,7 @@ pub(crate) fn ticket_view(
 pub(crate) fn status(booking: &Booking, place: BookedPlace<'_>, viewer: UserId) -> &'static str {
     if place.holder(booking) != viewer {
         "TRANSFERRED"
-    } else if is_void(booking, place.number) {
+    } else if is_void_at_doors(booking, place.number) {
         "VOID"
     } else if are_tickets_withheld(booking) {
         "UNDER_REVIEW"

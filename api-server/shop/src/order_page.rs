@@ -57,10 +57,10 @@ async fn confirmed(
     let mut views = ticket_views(app, booking, layout);
     add_friends(app, booking, &mut views).await;
     // The codes to show at the door come first.
-    views.sort_by_key(|view| view.qr_code.is_none());
+    views.sort_by_key(|view| ticket_cards::shown_code(view).is_none());
     let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
     let actions = |view: &TicketView| ticket_cards::transfer_action(visitor, view, can_send);
-    let has_codes = views.iter().any(|view| view.qr_code.is_some());
+    let has_codes = views.iter().any(|view| ticket_cards::shown_code(view).is_some());
     let is_desk = caller.order.is_some() && orders::is_changed_at_desk(order);
     let can_return = are_returns_open(booking, event) && views.iter().any(is_returnable);
     let path = format!("/bookings/{}", booking.id);

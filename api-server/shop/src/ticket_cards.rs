@@ -18,7 +18,7 @@ pub(crate) fn render(views: &[TicketView], actions: impl Fn(&TicketView) -> Mark
                         @if view.status == "REDEEMED" { span.badge { (t!("Used")) } }
                         @if view.test { span.test { "TEST" } }
                     }
-                    @match &view.qr_code {
+                    @match shown_code(view) {
                         Some(code) => {
                             img src=(code) alt=(t!("Code of the ticket for {0}", view.seat.display_text())) width="240" height="240";
                         }
@@ -43,6 +43,11 @@ pub(crate) fn render(views: &[TicketView], actions: impl Fn(&TicketView) -> Mark
         }
         @if views.len() > 1 { p.swipe.small.soft aria-hidden="true" { (t!("Swipe for the next ticket")) } }
     }
+}
+
+/// Returns the image of the ticket's code, unless doors would refuse it as void.
+pub(crate) fn shown_code(view: &TicketView) -> Option<&String> {
+    view.qr_code.as_ref().filter(|_| view.status != "VOID")
 }
 
 fn missing_code_text(view: &TicketView) -> String {

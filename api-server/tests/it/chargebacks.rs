@@ -48,6 +48,7 @@ async fn chargeback_is_recorded_once_and_visible_only_to_organisers() {
     other.problem(422, "idempotency-key-reused");
     let own = server.get(&format!("/bookings/{booking}"), "alice").await;
     assert_eq!(own.at("/chargebacks"), &Value::Null);
+    assert_eq!(own.text_at("/tickets/0/status"), "VOID");
 
     let unknown = server.post(&format!("{path}/arn-2/reverse"), "organiser", json!({})).await;
     unknown.problem(404, "chargeback-not-found");
@@ -55,4 +56,6 @@ async fn chargeback_is_recorded_once_and_visible_only_to_organisers() {
     assert_eq!(won.status, 200, "{}", won.text);
     assert!(won.at("/chargebacks/0/reversedAt").is_string(), "{}", won.text);
     assert_eq!(won.at("/chargebacks/0/ticketsVoid"), &json!(false));
+    let own = server.get(&format!("/bookings/{booking}"), "alice").await;
+    assert_eq!(own.text_at("/tickets/0/status"), "VALID");
 }
