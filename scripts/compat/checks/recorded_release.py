@@ -1,4 +1,4 @@
-"""Checks a build against a full record: first on the release's data directory, then on its restored backup."""
+"""Checks a build against a full record: first on the release's data directory, then on its backup, whole and divided."""
 
 import shutil
 import time
@@ -62,6 +62,18 @@ ON_THE_BACKUP: list[Step] = [
     upgrade_is_finalised,
     replicas_agree,
 ]
+ON_THE_DIVIDED_BACKUP: list[Step] = [
+    reads.answers_are_the_same,
+    reads.audit_hashes_are_restored,
+    reads.repeats_get_first_answers,
+    writes.open_shift_and_review_can_be_closed,
+    replicas_agree,
+]
+# The flags and steps of each restore. Each of four shards gets slots from all three of the backup.
+RESTORES: dict[str, tuple[list[str], list[Step]]] = {
+    "backup": ([], ON_THE_BACKUP),
+    "divided": (["--shards", "4"], ON_THE_DIVIDED_BACKUP),
+}
 
 
 def check(programs: Programs, source: Path, scratch: Path, report: Report) -> None:
@@ -72,14 +84,15 @@ def check(programs: Programs, source: Path, scratch: Path, report: Report) -> No
     data = records.unpack(source / "data.tar.xz", scratch / "data")
     backup = records.unpack(source / "backup.tar.xz", scratch / "backup")
     # A backup has neither the keys of API servers nor the ledger of the payment provider.
-    restored = scratch / "restored"
-    shutil.copytree(data / "secrets", restored / "secrets")
-    shutil.copy(data / "sandbox-ledger.jsonl", restored)
+    for name in RESTORES:
+        shutil.copytree(data / "secrets", scratch / f"{name}-data" / "secrets")
+        shutil.copy(data / "sandbox-ledger.jsonl", scratch / f"{name}-data")
     with ports.reserve() as reserved:
         playground = Playground(programs, reserved, data)
         playground.adopt_ports()
         run_steps("data", playground.running(), ON_THE_DATA, Session(playground, record, report), report)
-    with ports.reserve() as reserved:
-        playground = Playground(programs, reserved, restored)
-        session = Session(playground, record, report)
-        run_steps("backup", playground.running("--restore", backup), ON_THE_BACKUP, session, report)
+    for name, (flags, steps) in RESTORES.items():
+        with ports.reserve() as reserved:
+            playground = Playground(programs, reserved, scratch / f"{name}-data")
+            session = Session(playground, record, report)
+            run_steps(name, playground.running("--restore", backup, *flags), steps, session, report)
