@@ -25,7 +25,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
-use rowlock_client::types::{Change, ShardId};
+use rowlock_client::types::{Change, ShardId, Slot};
 
 pub use self::check::{Checked, check};
 pub use self::follow::{Followed, Plan, follow};
@@ -55,6 +55,18 @@ impl Archive {
 
     fn shard(&self, shard: ShardId) -> PathBuf {
         self.root.join(format!("shard-{:04}", shard.0))
+    }
+
+    /// Returns the shard that `slot` had in the archived cluster, which may have had fewer shards than today's.
+    pub fn shard_of(&self, slot: Slot) -> io::Result<ShardId> {
+        let mut shards = 1;
+        for entry in fs::read_dir(&self.root)? {
+            let name = entry?.file_name();
+            let number =
+                name.to_str().and_then(|it| it.strip_prefix("shard-")?.parse::<u16>().ok());
+            shards = shards.max(number.map_or(0, |number| u32::from(number) + 1));
+        }
+        Ok(ShardId(u32::from(slot.number()) % shards))
     }
 
     /// The changes of a shard with a greater revision than `after`, in their order, up to the first that

@@ -7,8 +7,9 @@
 //! ```
 //!
 //! Owns: the files ([`create`], [`destination`], [`keys`], [`check`]), locations with many backups ([`catalog`],
-//! [`prune`]), the log that continues them ([`log_archive`]), the state at a chosen time ([`source`]), and the order in
-//! which a new cluster gets it ([`restore`]). Invariants:
+//! [`prune`]), the log that continues them ([`log_archive`]), the state at a chosen time ([`source`]), the order in
+//! which a new cluster gets it ([`restore`], `divide`), and the [`switch`] to a successor without a loss ([`seal`],
+//! [`take_over`]). Invariants:
 //! - What was acknowledged before a backup began is in it, unless its manifest says that it is from a [`survivor`].
 //! - A directory with the name of a backup is a backup, complete and on disk.
 //! - Nothing is overwritten: neither a backup, nor a cluster that has ever begun.
@@ -18,13 +19,17 @@ pub mod check;
 pub mod create;
 pub mod destination;
 pub mod differences;
+mod divide;
 pub mod keys;
 pub mod log_archive;
 mod origin;
 pub mod prune;
 pub mod restore;
+pub mod seal;
 pub mod source;
 pub mod survivor;
+pub mod switch;
+pub mod take_over;
 #[cfg(test)]
 mod tests;
 pub mod time;

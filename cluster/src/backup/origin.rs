@@ -33,6 +33,15 @@ pub(super) fn of(manifest: &Manifest) -> v1::BackupOrigin {
     }
 }
 
+/// Returns the identity of the state at which `cluster` got the seal with this id.
+pub(super) fn of_seal(cluster: &str, seal: &str, paused: Timestamp) -> v1::BackupOrigin {
+    v1::BackupOrigin {
+        id: Sha256::new().chain_update(cluster).chain_update(seal).finalize().to_vec().into(),
+        cluster: hex::decode(cluster).unwrap_or_default().into(),
+        began_unix_ms: unix_ms(paused),
+    }
+}
+
 fn describe(backup: &v1::BackupOrigin) -> String {
     let began = Timestamp::from_millisecond(backup.began_unix_ms.cast_signed()).unwrap_or_default();
     let id = hex::encode(backup.id.get(..SHOWN_ID_BYTES).unwrap_or_default());
@@ -41,18 +50,23 @@ fn describe(backup: &v1::BackupOrigin) -> String {
 
 /// Fails if a node has recorded another backup. Returns true if one has recorded this backup.
 pub(super) async fn check(map: &v1::ClusterMap, backup: &v1::BackupOrigin) -> anyhow::Result<bool> {
-    ask_all(map, backup, &v1::ClaimRestoreRequest { backup: None }).await
+    ask_all(map, Some(backup), &v1::ClaimRestoreRequest { backup: None }).await
+}
+
+/// Fails if a node has recorded any backup.
+pub(super) async fn check_unclaimed(map: &v1::ClusterMap) -> anyhow::Result<()> {
+    ask_all(map, None, &v1::ClaimRestoreRequest { backup: None }).await.map(drop)
 }
 
 /// Records the backup on all nodes, and fails at the first that has recorded another.
 pub(super) async fn claim(map: &v1::ClusterMap, backup: &v1::BackupOrigin) -> anyhow::Result<()> {
-    ask_all(map, backup, &v1::ClaimRestoreRequest { backup: Some(backup.clone()) }).await?;
+    ask_all(map, Some(backup), &v1::ClaimRestoreRequest { backup: Some(backup.clone()) }).await?;
     Ok(())
 }
 
 async fn ask_all(
     map: &v1::ClusterMap,
-    backup: &v1::BackupOrigin,
+    backup: Option<&v1::BackupOrigin>,
     request: &v1::ClaimRestoreRequest,
 ) -> anyhow::Result<bool> {
     let mut nodes: Vec<_> = map.nodes.iter().collect();
@@ -68,12 +82,12 @@ async fn ask_all(
             }
         };
         match recorded {
-            Some(other) if other.id != backup.id => bail!(
+            Some(other) if backup.is_none_or(|backup| other.id != backup.id) => bail!(
                 "the cluster is bound to another backup, and nothing was changed: node {} has {}, and this is {}. \
                  Finish the restore with that backup, or stop all nodes and empty their data directories",
                 node.node,
                 describe(&other),
-                describe(backup),
+                backup.map_or_else(|| "a take-over".to_owned(), describe),
             ),
             Some(_) => is_recorded = true,
             None => {}

@@ -1,7 +1,8 @@
 //! Bringing a backup into a new cluster.
 //!
 //! The nodes of the new cluster run, and were started without `--bootstrap`, so none of its shards has begun. Each
-//! begins with its state at one node, from which the others get it. The code handles these failures:
+//! begins with its state at one node, from which the others get it. If the cluster has more shards than the backup,
+//! `divide.rs` gives all replicas their rows instead. The code handles these failures:
 //! - The cluster has data, or had: a shard that has ever begun is refused, by this process before it sends anything,
 //!   and by the node.
 //! - It breaks off: the next try does the rest. Any other backup is refused from the first try on (`origin.rs`).
@@ -15,23 +16,23 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
+use bytes::Bytes;
 use futures_util::future::try_join_all;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use indicatif::ProgressBar;
-use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{backup, v1};
 use serde::Serialize;
 
 use super::differences::{self, Difference};
-use super::{Manifest, Shard, check, mib, origin};
-use crate::members::{self, Standing, View};
+use super::divide::Division;
+use super::{Manifest, check, mib, origin};
 use crate::output::Output;
 use crate::{admin, majority};
 
 /// Time for replicas to get the state from the first one, once all shards have begun.
 const COPIED_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
-const POLL: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(100);
 /// Timeout for nodes that were just started: they listen before they answer.
 const START_WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -56,58 +57,98 @@ pub struct RestoredShard {
 }
 
 /// Begins the cluster at `endpoints` with the backup in `dir`, and waits until every replica has its state.
-pub async fn begin(endpoints: &[String], dir: &Path, output: Output) -> anyhow::Result<Restored> {
+pub async fn begin(
+    endpoints: &[String],
+    dir: &Path,
+    scratch: &Path,
+    output: Output,
+) -> anyhow::Result<Restored> {
     let progress = Output::progress_of_bytes();
-    progress.set_message("files");
-    let check::Files { manifest, problems } = check::files(dir, &progress)?;
-    if let Some((file, reason)) = problems.first() {
-        bail!("{file} is damaged: {reason}. Nothing was restored");
-    }
+    let manifest = checked(dir, &progress)?;
     if let Some(report) = &manifest.survivor {
         output.note(&report.to_string());
     }
-    let (size, shards) = (mib(manifest.bytes()), manifest.shards.len());
-    output.note(&format!("restoring {shards} shards ({size})"));
+    let map = map(endpoints).await?;
+    check_fit(&map, &manifest)?;
+    let (size, old, new) = (mib(manifest.bytes()), manifest.shards.len(), map.shards.len());
+    let nodes = ready_nodes(&map, manifest.cluster_version()).await?;
+    let (backup, begins) = (origin::of(&manifest), begins(&manifest, new));
+    let left = unrestored(&begins, &nodes, origin::check(&map, &backup).await?)?;
+    ensure!(!left.is_empty(), "the cluster has this backup already, and nothing was changed");
+    origin::claim(&map, &backup).await?;
+    let moments = manifest.shards.iter().map(|shard| manifest.moment_of(shard.shard));
+    let moment = moments.min().unwrap_or(manifest.began);
     progress.reset();
-    let map = with_retries(|| admin::map(endpoints)).await?;
-    let shards = restore(&map, dir, &manifest, &progress).await?;
+    if new == old {
+        output.note(&format!("restoring {old} shards ({size})"));
+        send_all(&map, &left, (dir, &manifest), &progress).await?;
+    } else {
+        output.note(&format!("restoring {old} shards ({size}), divided among the cluster's {new}"));
+        let mut division = Division::start(&map, &left, (dir, &manifest), scratch).await?;
+        division.round(&[], &progress).await?;
+        division.begin(&backup, (moment, false), output).await?;
+    }
     progress.finish_and_clear();
-    let shards = spread(&map, shards, output).await;
+    let shards = placed(&map, &begins, output).await?;
     let nodes = with_retries(|| statuses(&map)).await?;
     let mut replicas = nodes.values().flat_map(|node| &node.replicas);
     let is_version_1 = replicas.any(|it| it.applied_index > 0 && it.cluster_version < 2);
-    let moments = manifest.shards.iter().map(|shard| manifest.moment_of(shard.shard));
-    let moment = moments.min().unwrap_or(manifest.began);
     let differences = differences::after_restore(is_version_1);
     Ok(Restored { cluster: hex::encode(&map.cluster), shards, moment, differences })
 }
 
-async fn restore(
-    map: &v1::ClusterMap,
-    dir: &Path,
-    manifest: &Manifest,
-    progress: &ProgressBar,
-) -> anyhow::Result<Vec<RestoredShard>> {
+/// Returns the manifest of a plain backup whose files are all whole.
+pub(super) fn checked(dir: &Path, progress: &ProgressBar) -> anyhow::Result<Manifest> {
+    progress.set_message("files");
+    let check::Files { manifest, problems } = check::files(dir, progress)?;
+    if let Some((file, reason)) = problems.first() {
+        bail!("{file} is damaged: {reason}. Nothing was restored");
+    }
+    Ok(manifest)
+}
+
+/// Returns the map of a cluster whose nodes may have just been started.
+pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
+    with_retries(|| admin::map(endpoints)).await
+}
+
+/// Refuses a cluster that can't take the backup, whatever its state.
+pub fn check_fit(map: &v1::ClusterMap, manifest: &Manifest) -> anyhow::Result<()> {
     ensure!(
         hex::encode(&map.cluster) != manifest.cluster,
         "the new cluster has the id of the old one: start its nodes with empty data directories and another \
          --cluster, so that nobody takes one for the other"
     );
     ensure!(
-        map.shards.len() == manifest.shards.len(),
-        "the backup has {0} shards and the new cluster {1}: stop its nodes, empty their data directories, and \
-         start them with --shards {0}",
+        map.shards.len() >= manifest.shards.len(),
+        "the backup has {0} shards and the new cluster only {1}, and shards can't be merged: stop its nodes, empty \
+         their data directories, and start them with --shards {0} or more",
         manifest.shards.len(),
         map.shards.len()
     );
-    let before = with_retries(|| statuses(map)).await?;
-    check_version(manifest.cluster_version(), &before)?;
-    let backup = origin::of(manifest);
-    let is_recorded = origin::check(map, &backup).await?;
-    let left = unrestored(manifest, &before, is_recorded)?;
-    origin::claim(map, &backup).await?;
-    progress.set_length(left.iter().map(|shard| shard.bytes).sum());
-    for shard in left {
+    Ok(())
+}
+
+/// Returns the status of all nodes, if they are up and support the cluster version.
+pub(super) async fn ready_nodes(
+    map: &v1::ClusterMap,
+    version: ClusterVersion,
+) -> anyhow::Result<Statuses> {
+    let nodes = with_retries(|| statuses(map)).await?;
+    check_version(version, &nodes)?;
+    Ok(nodes)
+}
+
+/// Gives each shard in `left` its file of the backup, at its first node.
+async fn send_all(
+    map: &v1::ClusterMap,
+    left: &[u32],
+    (dir, manifest): (&Path, &Manifest),
+    progress: &ProgressBar,
+) -> anyhow::Result<()> {
+    let left = || manifest.shards.iter().filter(|shard| left.contains(&shard.shard));
+    progress.set_length(left().map(|shard| shard.bytes).sum());
+    for shard in left() {
         progress.set_message(format!("shard {}", shard.shard));
         let entry = map.shards.iter().find(|entry| entry.shard == shard.shard);
         let first = entry.and_then(|entry| entry.replicas.first()).map(|replica| replica.node);
@@ -115,13 +156,13 @@ async fn restore(
         let node = node.with_context(|| format!("shard {} is nowhere", shard.shard))?;
         let head = v1::RestoreHead {
             shard: shard.shard,
-            backup: Some(backup.clone()),
+            backup: Some(origin::of(manifest)),
             moment_unix_ms: origin::unix_ms(manifest.moment_of(shard.shard)),
         };
         let sent = send(&node.addr, head, &dir.join(&shard.file), progress).await;
         sent.with_context(|| format!("restore shard {} at node {}", shard.shard, node.node))?;
     }
-    copied(map, manifest, progress).await
+    Ok(())
 }
 
 async fn with_retries<T, F>(ask: impl Fn() -> F) -> anyhow::Result<T>
@@ -137,7 +178,7 @@ where
     }
 }
 
-type Statuses = BTreeMap<u64, v1::StatusReply>;
+pub(super) type Statuses = BTreeMap<u64, v1::StatusReply>;
 
 /// Returns the status of all nodes: a shard begins only if all of its nodes are up.
 async fn statuses(map: &v1::ClusterMap) -> anyhow::Result<Statuses> {
@@ -161,9 +202,11 @@ fn check_version(version: ClusterVersion, nodes: &Statuses) -> anyhow::Result<()
     Ok(())
 }
 
-/// The revision that a shard of the backup has once it is restored.
-const fn begins_at(shard: &Shard) -> u64 {
-    shard.revision.saturating_add(backup::REVISIONS_SKIPPED)
+/// Returns the revision at which each of `shards` new shards begins. Divided shards all continue the furthest old one.
+fn begins(manifest: &Manifest, shards: usize) -> Vec<u64> {
+    let own =
+        manifest.shards.iter().map(|it| it.revision.saturating_add(backup::REVISIONS_SKIPPED));
+    if shards == own.len() { own.collect() } else { vec![own.max().unwrap_or(0); shards] }
 }
 
 /// Returns the replicas of a shard that have ever begun, with their nodes.
@@ -176,30 +219,38 @@ fn begun(shard: u32, nodes: &Statuses) -> impl Iterator<Item = (u64, &v1::Replic
 
 /// Returns the shards that are still to be sent. Refuses a cluster that has, or had, other data.
 /// `is_recorded` says that the nodes have recorded this backup.
-fn unrestored<'a>(
-    manifest: &'a Manifest,
+pub(super) fn unrestored(
+    begins: &[u64],
     nodes: &Statuses,
     is_recorded: bool,
-) -> anyhow::Result<Vec<&'a Shard>> {
-    // Without a record, as after a restore by an earlier version, only the exact revision identifies a shard's state.
-    let is_restored = |shard, revision| match is_recorded {
-        true => revision >= begins_at(shard),
-        false => revision == begins_at(shard),
-    };
+) -> anyhow::Result<Vec<u32>> {
     let mut left = Vec::new();
-    for shard in &manifest.shards {
-        match begun(shard.shard, nodes).max_by_key(|(_, replica)| replica.revision) {
+    for (shard, &begins_at) in (0..).zip(begins) {
+        // Without a record, as after a restore by an earlier version, only the exact revision identifies a shard's state.
+        let is_restored = |revision| revision == begins_at || (is_recorded && revision > begins_at);
+        match begun(shard, nodes).max_by_key(|(_, replica)| replica.revision) {
             None => left.push(shard),
-            Some((_, replica)) if is_restored(shard, replica.revision) => {}
+            Some((_, replica)) if is_restored(replica.revision) => {}
             Some((node, _)) => bail!(
-                "the cluster is not new: shard {} has begun on node {node}. Start nodes with empty data directories \
-                 and without --bootstrap",
-                shard.shard
+                "the cluster is not new: shard {shard} has begun on node {node}. Start nodes with empty data \
+                 directories and without --bootstrap"
             ),
         }
     }
-    ensure!(!left.is_empty(), "the cluster has this backup already, and nothing was changed");
     Ok(left)
+}
+
+/// Returns the chunks of a file. If it can't be read any more, the stream ends early, which a node refuses.
+pub(super) fn chunks(
+    file: &Path,
+    progress: &ProgressBar,
+) -> anyhow::Result<impl Stream<Item = Bytes> + Send + use<>> {
+    let (mut file, progress) = (BufReader::new(File::open(file)?), progress.clone());
+    Ok(stream::iter(std::iter::from_fn(move || {
+        let chunk = backup::read_chunk(&mut file).ok().flatten()?;
+        progress.inc(chunk.len() as u64 + 4);
+        Some(Bytes::from(chunk))
+    })))
 }
 
 async fn send(
@@ -208,41 +259,62 @@ async fn send(
     file: &Path,
     progress: &ProgressBar,
 ) -> anyhow::Result<()> {
-    let file = BufReader::new(File::open(file)?);
     let head = v1::RestorePart { head: Some(head), ..v1::RestorePart::default() };
-    let progress = progress.clone();
-    let chunks = stream::unfold(file, move |mut file| {
-        // If the file can't be read any more, the stream ends early, which the node refuses.
-        let chunk = backup::read_chunk(&mut file).ok().flatten();
-        progress.inc(chunk.as_ref().map_or(0, |chunk| chunk.len() as u64 + 4));
-        let part = chunk.map(|chunk| v1::RestorePart { head: None, chunk: chunk.into() });
-        async move { part.map(|part| (part, file)) }
-    });
-    let parts = stream::once(async move { head }).chain(chunks);
+    let rest = chunks(file, progress)?.map(|chunk| v1::RestorePart { head: None, chunk });
     let mut node = admin::backup(addr).await?;
-    node.restore(parts).await.map_err(admin::status_error)?;
+    node.restore(stream::iter([head]).chain(rest)).await.map_err(admin::status_error)?;
     Ok(())
 }
 
-/// Waits until every replica has the state of its shard.
-async fn copied(
+/// Waits until every shard has a leader that a majority answers.
+pub(super) async fn serving(map: &v1::ClusterMap) -> anyhow::Result<()> {
+    let deadline = Instant::now() + COPIED_WAIT_MAX;
+    loop {
+        let nodes = admin::statuses(map).await;
+        let replicas = || nodes.values().flatten().flat_map(|node| &node.replicas);
+        let is_led = |shard| replicas().any(|it| it.shard == shard && it.role == "leader");
+        if map.shards.iter().all(|entry| is_led(entry.shard)) {
+            return Ok(());
+        }
+        ensure!(Instant::now() < deadline, "a shard has no leader; see `rowctl doctor`");
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Waits until every replica has its state, and the replicas are spread evenly over the nodes and zones.
+pub(super) async fn placed(
     map: &v1::ClusterMap,
-    manifest: &Manifest,
-    progress: &ProgressBar,
+    begins: &[u64],
+    output: Output,
 ) -> anyhow::Result<Vec<RestoredShard>> {
+    let mut shards = copied(map, begins).await?;
+    let endpoints: Vec<String> = map.nodes.iter().map(|node| node.addr.clone()).collect();
+    if let Some(view) = Box::pin(crate::rebalance::finish_placement(&endpoints, output)).await {
+        for shard in &mut shards {
+            shard.nodes = view.wanted(shard.shard).to_vec();
+            shard.nodes.sort_unstable();
+        }
+    }
+    Ok(shards)
+}
+
+/// Waits until every replica has the state of its shard, which begins at the revision in `begins`.
+async fn copied(map: &v1::ClusterMap, begins: &[u64]) -> anyhow::Result<Vec<RestoredShard>> {
     let deadline = Instant::now() + COPIED_WAIT_MAX;
     let replicas: usize = map.shards.iter().map(|shard| shard.replicas.len()).sum();
-    progress.reset();
+    let progress = Output::progress("replicas");
     progress.set_length(replicas as u64);
-    progress.set_message("replicas");
     loop {
         // A node that loads a large state may be slow to answer.
         let nodes = statuses(map).await.unwrap_or_default();
-        let restored = manifest.shards.iter().map(|shard| there(shard, &nodes));
+        let restored = (0..).zip(begins).map(|(shard, &begins_at)| there(shard, begins_at, &nodes));
         let restored: Vec<RestoredShard> = restored.collect();
-        let have: usize = restored.iter().map(|shard| shard.nodes.len()).sum();
+        // A shard that is being moved has more replicas for a while.
+        let counts = restored.iter().zip(&map.shards);
+        let have: usize = counts.map(|(it, entry)| it.nodes.len().min(entry.replicas.len())).sum();
         progress.set_position(have as u64);
         if have == replicas {
+            progress.finish_and_clear();
             return Ok(restored);
         }
         ensure!(
@@ -255,84 +327,27 @@ async fn copied(
 }
 
 /// Nodes on which a shard has the state of the backup.
-fn there(shard: &Shard, nodes: &Statuses) -> RestoredShard {
-    let replicas = begun(shard.shard, nodes);
-    let there: Vec<_> = replicas.filter(|(_, it)| it.revision >= begins_at(shard)).collect();
+fn there(shard: u32, begins_at: u64, nodes: &Statuses) -> RestoredShard {
+    let there: Vec<_> = begun(shard, nodes).filter(|(_, it)| it.revision >= begins_at).collect();
     RestoredShard {
-        shard: shard.shard,
+        shard,
         revision: there.iter().map(|(_, replica)| replica.revision).max().unwrap_or(0),
         nodes: there.iter().map(|(node, _)| *node).collect(),
     }
-}
-
-/// Evens out the replicas of the nodes, and returns the shards with their new places.
-///
-/// The first placement is uneven if there are fewer shards than nodes. It can't be changed, since each node computes it
-/// at every start, whatever its version.
-async fn spread(
-    map: &v1::ClusterMap,
-    mut shards: Vec<RestoredShard>,
-    output: Output,
-) -> Vec<RestoredShard> {
-    let load =
-        |node: &v1::NodeEntry| shards.iter().filter(|it| it.nodes.contains(&node.node)).count();
-    let Some(least) = map.nodes.iter().min_by_key(|node| load(node)) else { return shards };
-    if map.nodes.iter().all(|node| load(node) <= load(least) + 1) {
-        return shards;
-    }
-    output.note("the cluster serves; spreading its replicas evenly over the nodes");
-    let endpoints: Vec<String> = map.nodes.iter().map(|node| node.addr.clone()).collect();
-    let moved = async {
-        // Ending a drain rebalances the placement, also if the node was not being drained.
-        let rebalance = Change::Drain(v1::DrainNode { node: least.node, undo: true });
-        let epoch = admin::change(&endpoints, rebalance).await?.record.map_or(0, |it| it.epoch);
-        let is_there = |view: &View, shard| {
-            view.record.epoch >= epoch && view.standing(shard) == Standing::Sound
-        };
-        let wait = members::wait(&endpoints, "shards in their places", is_there);
-        tokio::time::timeout(COPIED_WAIT_MAX, wait).await?
-    };
-    match moved.await {
-        Ok(view) => shards.iter_mut().for_each(|shard| {
-            shard.nodes = view.wanted(shard.shard).to_vec();
-            shard.nodes.sort_unstable();
-        }),
-        Err(error) => output.note(&format!("the replicas are not spread evenly yet: {error:#}")),
-    }
-    shards
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn shard(shard: u32, revision: u64) -> Shard {
-        Shard {
-            shard,
-            term: 1,
-            index: 9,
-            revision,
-            clock: jiff::Timestamp::UNIX_EPOCH,
-            cluster_version: 1,
-            file: super::super::file_of(shard),
-            bytes: 1,
-            sha256: String::new(),
-        }
-    }
-
     /// Returns the shards that a node with such indexes and revisions still lacks.
     fn left(replicas: [(u64, u64); 2], is_recorded: bool) -> anyhow::Result<Vec<u32>> {
-        let manifest = Manifest::new(
-            String::new(),
-            jiff::Timestamp::UNIX_EPOCH,
-            vec![shard(0, 5), shard(1, 7)],
-        );
+        let begins = [5, 7].map(|revision| revision + backup::REVISIONS_SKIPPED);
         let replicas = (0..).zip(replicas).map(|(shard, (applied_index, revision))| {
             v1::ReplicaStatus { shard, applied_index, revision, ..v1::ReplicaStatus::default() }
         });
         let status = v1::StatusReply { replicas: replicas.collect(), ..Default::default() };
-        let left = unrestored(&manifest, &BTreeMap::from([(1, status)]), is_recorded)?;
-        Ok(left.into_iter().map(|shard| shard.shard).collect())
+        unrestored(&begins, &BTreeMap::from([(1, status)]), is_recorded)
     }
 
     #[test]
@@ -359,6 +374,6 @@ mod tests {
         assert!(refused([(0, 0), (1, 0)]).contains("shard 1 has begun"));
         assert!(refused([(0, 0), (2, there + 1)]).contains("shard 1 has begun"), "a later backup");
         assert!(refused([(3, 40), (2, there)]).contains("shard 0 has begun"));
-        assert!(refused([(2, there - 2), (2, there)]).contains("already"));
+        assert!(left([(2, there - 2), (2, there)], false).unwrap().is_empty());
     }
 }

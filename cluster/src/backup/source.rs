@@ -88,12 +88,24 @@ pub fn is_single(place: &Path, args: &Args) -> bool {
 
 /// Returns the state that `args` ask for.
 pub async fn prepare(place: &Path, args: &Args, output: Output) -> anyhow::Result<Plain> {
+    prepare_if(place, args, output, async |_| Ok(())).await
+}
+
+/// Like [`prepare`], but downloads nothing unless `fits` accepts the backup that was chosen.
+pub async fn prepare_if(
+    place: &Path,
+    args: &Args,
+    output: Output,
+    fits: impl AsyncFnOnce(&Manifest) -> anyhow::Result<()>,
+) -> anyhow::Result<Plain> {
     if is_single(place, args) {
-        Manifest::read(place)?;
+        fits(&Manifest::read(place)?).await?;
         return Ok(Plain::InPlace(place.to_owned()));
     }
     let catalog = Catalog::read(&Location::open(place)?).await?;
-    build(&catalog, &choose(&catalog, args)?, args, output).await
+    let choice = choose(&catalog, args)?;
+    fits(&choice.reach.backup.manifest).await?;
+    build(&catalog, &choice, args, output).await
 }
 
 /// A backup, and the time to replay it to.
@@ -280,7 +292,7 @@ pub async fn build(
     Ok(Plain::Temporary(result))
 }
 
-fn private_dir(scratch: &Path) -> anyhow::Result<TempDir> {
+pub(super) fn private_dir(scratch: &Path) -> anyhow::Result<TempDir> {
     rowlock_location::make_private(scratch)?;
     let mut builder = tempfile::Builder::new();
     let made = builder.prefix("rowlock-restore-").permissions(Permissions::from_mode(0o700));
@@ -331,7 +343,8 @@ async fn fetch(
     Ok(plain)
 }
 
-async fn fetch_log(
+/// Writes the entries of `segments` to a file, as `rowlock-node` reads them.
+pub(super) async fn fetch_log(
     archive: &Archive,
     segments: &[&Segment],
     keys: &Identities,

@@ -140,7 +140,8 @@ async fn verify(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
     };
     walk.begin(which.since.as_deref())?;
     for dir in &which.from {
-        for change in Archive::open(dir)?.changes(shard, walk.revision())? {
+        let archive = Archive::open(dir)?;
+        for change in archive.changes(archive.shard_of(event.slot())?, walk.revision())? {
             let change =
                 change.with_context(|| format!("read the archive in {}", dir.display()))?;
             if change.revision > expected.revision || walk.restores.is_lost(change.revision) {

@@ -3,6 +3,7 @@
 mod archive;
 mod list;
 mod prune;
+mod seal;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -18,7 +19,8 @@ use crate::backup::catalog::Catalog;
 use crate::backup::check::{self, FileReport};
 use crate::backup::create::{Plan, create};
 use crate::backup::destination::{self, Destination};
-use crate::backup::restore::{Restored, begin};
+use crate::backup::restore::{self, Restored};
+use crate::backup::take_over::{self, TakenOver};
 use crate::backup::{Manifest, keys, mib, source, survivor};
 use crate::output::{Output, table};
 
@@ -66,18 +68,33 @@ enum Action {
     },
     /// Begin a new cluster with the state of a backup, or of any time that the log archive covers.
     ///
-    /// Start its nodes as usual, but without --bootstrap, with a new cluster id (--cluster) and with as many shards as
-    /// the backup has (--shards). Any number of nodes will do.
+    /// Start its nodes as usual, but without --bootstrap, with a new cluster id (--cluster) and with at least as many
+    /// shards as the backup has (--shards). With more, the data is divided among them. Any number of nodes will do.
     ///
     /// Examples: rowctl backup restore --endpoints 10.0.1.1:6800 /backup/2026-12-21
     ///           rowctl backup restore --endpoints 10.0.1.1:6800 --at 2026-12-21T14:02:00Z s3://backups/shop
+    ///           rowctl backup restore --endpoints 10.0.1.1:6800 --take-over s3://backups/shop
     #[command(verbatim_doc_comment)]
     Restore {
         /// A backup, or a location with many: a directory or s3://bucket/prefix.
         location: PathBuf,
         #[command(flatten)]
         source: source::Args,
+        /// Replace a cluster that still sells, with a short pause and no loss: follow its log archive, and begin as
+        /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/GROWING.md.
+        #[arg(long, conflicts_with = "at")]
+        take_over: bool,
     },
+    /// End the writes of a cluster for good, so that a new one can take over, such as one with more shards.
+    ///
+    /// First run `rowctl backup restore --take-over` at the new cluster, until it says that it is ready. Keep the old
+    /// API servers running: they send the last emails and webhooks. Then this stops sales, seals every node, and copies
+    /// the last entries to the log archive. If it fails, the cluster sells again. See docs/GROWING.md.
+    ///
+    /// Examples: rowctl backup seal --endpoints 10.0.0.1:6800 s3://backups/shop
+    ///           rowctl backup seal --endpoints 10.0.0.1:6800 --undo s3://backups/shop
+    #[command(verbatim_doc_comment)]
+    Seal(seal::Args),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -108,8 +125,19 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
             context.output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
-        Action::Restore { location, source } => {
+        Action::Restore { location, source, take_over: false } => {
             until_signal(restore(&location, &source, context), "run the same command again").await
+        }
+        Action::Restore { location, source, take_over: true } => {
+            let endpoints = context.endpoints()?;
+            let taken = take_over::run(&endpoints, &location, &source, context.output);
+            let taken = until_signal(taken, "run the same command again").await?;
+            context.output.show(&taken, text_of_taken_over)?;
+            Ok(true)
+        }
+        Action::Seal(args) => {
+            let outcome = "sales may be stopped: run the same command again, or with --undo";
+            until_signal(seal::run(&args, context), outcome).await
         }
     }
 }
@@ -140,10 +168,14 @@ async fn restore(
     let endpoints = context.endpoints()?;
     context.output.note(
         "WARNING: the old cluster and the new one can sell the same seats. Before the new one serves, stop the old \
-         API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes.",
+         API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes. \
+         To replace a cluster that still sells, use --take-over instead.",
     );
-    let plain = source::prepare(location, source, context.output).await?;
-    let restored = begin(&endpoints, plain.dir(), context.output).await?;
+    let fits =
+        async |manifest: &Manifest| restore::check_fit(&restore::map(&endpoints).await?, manifest);
+    let plain = source::prepare_if(location, source, context.output, fits).await?;
+    let restored =
+        restore::begin(&endpoints, plain.dir(), &source.scratch(), context.output).await?;
     context.output.show(&restored, text_of_restored)?;
     Ok(true)
 }
@@ -358,12 +390,28 @@ fn text_of_verified(verified: &Verified) -> String {
     text
 }
 
-fn text_of_restored(restored: &Restored) -> String {
+fn table_of_shards(restored: &Restored) -> String {
     let rows = restored.shards.iter().map(|shard| {
         let nodes: Vec<_> = shard.nodes.iter().map(u64::to_string).collect();
         vec![shard.shard.to_string(), shard.revision.to_string(), nodes.join(", ")]
     });
-    let shards = table(&["SHARD", "REVISION", "NODES"], rows);
+    table(&["SHARD", "REVISION", "NODES"], rows)
+}
+
+fn text_of_taken_over(taken: &TakenOver) -> String {
+    format!(
+        "{}\n\nThe cluster serves, with all that cluster {} ever acknowledged. Sales paused for {:.1} s.\n\nNext:\n\
+         1. Send callers to API servers of this cluster, and stop the old ones.\n\
+         2. Make a backup of this cluster, and start its log archive and `rowctl feed` services.\n\
+         3. Run `rowctl verify`. Then stop the old nodes and their archiver.",
+        table_of_shards(&taken.restored),
+        taken.old_cluster,
+        taken.pause_seconds,
+    )
+}
+
+fn text_of_restored(restored: &Restored) -> String {
+    let shards = table_of_shards(restored);
     let differences = crate::backup::differences::text(restored.moment, &restored.differences);
     format!(
         "{shards}\n\n{differences}\n\nThe cluster serves. `rowctl verify` compares its replicas."

@@ -11,7 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::Context;
 use crate::Usage;
-use crate::backup::source;
+use crate::backup::{Manifest, source};
 use crate::output::Output;
 use crate::playground::start::{self, Request};
 use crate::playground::{Directory, state, stop};
@@ -34,7 +34,7 @@ pub struct Args {
     /// API servers.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=APIS_MAX))]
     apis: u64,
-    /// Shards, fixed when the cluster is made [default: as many as there are nodes].
+    /// Shards, fixed when the cluster is made [default: as many as there are nodes, or as the backup has].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=4096))]
     shards: Option<u32>,
     /// Replicas of each shard [default: 3, or as many as there are nodes].
@@ -60,16 +60,16 @@ pub struct Args {
     /// Load sample venues and events.
     #[arg(long)]
     sample: bool,
-    /// Begin with a backup of a cluster of any size, from a directory or s3://bucket/prefix. The number of shards
-    /// stays the same.
-    #[arg(long, value_name = "LOCATION", conflicts_with_all = ["shards", "sample"])]
+    /// Begin with a backup of a cluster of any size, from a directory or s3://bucket/prefix. With more --shards than
+    /// the backup has, its data is divided among them.
+    #[arg(long, value_name = "LOCATION", conflicts_with = "sample")]
     restore: Option<PathBuf>,
     #[command(flatten)]
     source: source::Args,
     /// Return when the cluster serves.
     #[arg(long)]
     detach: bool,
-    /// With --restore: the playground that the backup is of, whose keys and sandbox ledger are copied [default: looked
+    /// With --restore: the playground that the backup is of, whose keys, pictures and sandbox ledger are copied [default: looked
     /// for beside --data].
     #[arg(long, value_name = "DIR", requires = "restore")]
     old_data: Option<PathBuf>,
@@ -155,9 +155,15 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
             format!("--zones has {zones} names for {} nodes: add --nodes {zones}", args.nodes);
         return Err(Usage(reason).into());
     }
+    let fits = async |manifest: &Manifest| match (args.shards, manifest.shards.len()) {
+        (Some(new), old) if (new as usize) < old => Err(anyhow::Error::new(Usage(format!(
+            "the backup has {old} shards, and shards can't be merged into {new}: say --shards {old} or more"
+        )))),
+        _ => Ok(()),
+    };
     let plain = match &args.restore {
         Some(location) => Some(tokio::select! {
-            plain = Box::pin(source::prepare(location, &args.source, context.output)) => plain?,
+            plain = Box::pin(source::prepare_if(location, &args.source, context.output, fits)) => plain?,
             _ = interrupt.recv() => return Ok(false),
             _ = terminate.recv() => return Ok(false),
         }),
@@ -179,6 +185,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         rate_limit: args.rate_limit || args.rate_limit_store.is_some(),
         rate_limit_store: args.rate_limit_store,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
+        scratch: args.source.scratch(),
         tls: !args.without_tls,
     };
     context.output.note("starting the cluster");

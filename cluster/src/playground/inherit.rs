@@ -1,7 +1,8 @@
-//! Copies into a restored playground what no backup contains: the API servers' keys, and the sandbox provider's ledger.
+//! Copies into a restored playground what no backup contains: the API servers' keys, uploaded pictures, and the sandbox
+//! provider's ledger.
 //!
-//! A real cluster keeps its keys and its payment provider across a restore. Without the keys no old ticket code can be
-//! read, and without the ledger later refunds are unknown.
+//! A real cluster keeps all three across a restore. Without the keys no old ticket code can be read, and without the
+//! ledger later refunds are unknown.
 
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
@@ -41,10 +42,27 @@ fn copy(old: &Directory, new: &Directory) -> anyhow::Result<()> {
             fs::copy(&from, to).with_context(|| format!("copy {}", from.display()))?;
         }
     }
+    if old.pictures().is_dir() {
+        copy_folder(&old.pictures(), &new.pictures()).context("copy the pictures")?;
+    }
     Ok(())
 }
 
-/// Gives a playground that begins with a backup of `cluster` the old keys and ledger. Returns a note for the user.
+fn copy_folder(from: &Path, to: &Path) -> std::io::Result<()> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if entry.file_type()?.is_dir() {
+            copy_folder(&from, &to)?;
+        } else if !to.exists() {
+            fs::copy(from, to)?;
+        }
+    }
+    Ok(())
+}
+
+/// Gives a playground that begins with a backup of `cluster` the old keys, pictures and ledger. Returns a note for the user.
 pub(super) fn from_old_playground(
     new: &Directory,
     named: Option<&Path>,
@@ -53,9 +71,13 @@ pub(super) fn from_old_playground(
 ) -> anyhow::Result<Option<String>> {
     let Some(old) = named.map(Directory::new).or_else(|| find(new, backup, cluster)) else {
         let note = "the playground of this backup was not found (--old-data): without its keys old ticket codes are \
-                    refused, and without its sandbox ledger tickets that were refunded since stay valid";
+                    refused, without its sandbox ledger tickets that were refunded since stay valid, and uploaded \
+                    pictures are missing";
         return Ok((!new.ledger().exists()).then(|| note.to_owned()));
     };
     copy(&old, new)?;
-    Ok(Some(format!("using the keys and a copy of the sandbox ledger of {}", old.root().display())))
+    Ok(Some(format!(
+        "using copies of the keys, the pictures and the sandbox ledger of {}",
+        old.root().display()
+    )))
 }

@@ -30,7 +30,7 @@ const POLL: Duration = Duration::from_millis(20);
 pub struct Request {
     pub nodes: u64,
     pub apis: u64,
-    /// `None`: as many as the cluster has; for a new one, one for each node.
+    /// `None`: as many as the cluster has; for a new one, as its backup has, or one for each node.
     pub shards: Option<u32>,
     pub replicas: u32,
     /// Zones that the nodes get in turn. Empty: those of the last start.
@@ -43,6 +43,8 @@ pub struct Request {
     pub rate_limit_store: Option<String>,
     /// The backup that a new cluster begins with.
     pub restore: Option<PathBuf>,
+    /// Directory in which that backup is divided.
+    pub scratch: PathBuf,
     /// The playground that the backup is of; `None`: look for it.
     pub old_data: Option<PathBuf>,
     pub tls: bool,
@@ -131,13 +133,12 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
         }
         return Ok(plan);
     }
-    // A restored cluster keeps the shards that it had.
     let saved = request.restore.as_ref().map(|dir| Manifest::read(dir)).transpose()?;
     let saved = saved.map(|saved| u32::try_from(saved.shards.len())).transpose()?;
     let plan = Plan {
         cluster: hex::encode(rand::random::<[u8; 16]>()),
         nodes: request.nodes,
-        shards: saved.or(request.shards).unwrap_or(u32::try_from(request.nodes)?),
+        shards: request.shards.or(saved).unwrap_or(u32::try_from(request.nodes)?),
         restoring: saved.is_some(),
         replicas: request.replicas,
         zones: request.zones.clone(),
@@ -166,7 +167,9 @@ async fn start_all(
         listening(&addr, &target, &log, LISTEN_WAIT).await?;
     }
     if let Some(dir) = &request.restore {
-        let restored = restore::begin(&plan.endpoints(), dir, Output::Table).await?;
+        let endpoints = plan.endpoints();
+        let restored =
+            Box::pin(restore::begin(&endpoints, dir, &request.scratch, Output::Table)).await?;
         Output::Table.note(&differences::text(restored.moment, &restored.differences));
         plan.restoring = false;
         state::write_plan(directory, plan)?;

@@ -51,6 +51,9 @@ pub struct Progress {
     pub next: u64,
     /// Entries that this process has copied.
     pub entries: u64,
+    /// The shard's revision when its leader last confirmed the end of its log.
+    #[serde(skip)]
+    pub revision: u64,
     #[serde(skip)]
     covered: Covered,
     /// True if the archive had segments at the start.
@@ -353,6 +356,7 @@ impl Archiver {
         self.progress(part.shard, |it| {
             it.next += count;
             it.entries += count;
+            it.revision = part.revision.filter(|_| part.is_current).unwrap_or(it.revision);
             if part.until_ms > it.covered.until_ms {
                 it.covered = Covered { index: it.next - 1, until_ms: part.until_ms };
                 self.has_advanced.set(true);

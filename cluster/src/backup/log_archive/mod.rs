@@ -3,6 +3,7 @@
 //! ```text
 //!   log-archive/CLUSTER/0003/FIRST-LAST-UNTIL-HASH.log[.age]   a segment: consecutive entries of shard 3
 //!   log-archive/CLUSTER/covered                                 how far each shard is archived, even if it is idle
+//!   log-archive/CLUSTER/switch/                                 the records of a seal: see `switch.rs`
 //! ```
 //!
 //! Invariants:
@@ -19,6 +20,7 @@ use std::fmt;
 
 use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
+use futures_util::future::try_join_all;
 use prost::Message as _;
 use rowlock_location::Location;
 use rowlock_proto::v1;
@@ -30,6 +32,8 @@ use super::time;
 
 pub const FOLDER: &str = "log-archive";
 const COVERED: &str = "covered";
+/// A segment counts as recent if it begins at most this many entries before a reader's position.
+const RECENT_ENTRIES: u64 = 1_000;
 /// First bytes of a segment, with the version of its format. An encoded `LogPart` follows.
 const MAGIC: &[u8] = b"rowlock-log-1\n";
 
@@ -178,6 +182,33 @@ impl Archive {
         segments.values_mut().for_each(|segments| segments.sort_unstable());
         let (cluster, covered) = (cluster.to_owned(), covered.unwrap_or_default());
         Ok(Self { cluster, files, segments, covered, problem })
+    }
+
+    /// Lists only the segments near and after the index `passed` of each shard, in a time that does not depend on the
+    /// length of an archive in a bucket.
+    pub async fn read_recent(
+        location: &Location,
+        cluster: &str,
+        passed: &[u64],
+    ) -> anyhow::Result<Self> {
+        let files = location.folder(FOLDER)?.folder(cluster)?;
+        let list = async |(shard, index): (u32, &u64)| {
+            let (folder, from) = (format!("{shard:04}"), index.saturating_sub(RECENT_ENTRIES));
+            let listed = files.folder(&folder)?.files_after(&format!("{from:012}"))?;
+            let listed: Vec<_> = listed.try_collect().await?;
+            let parse = |(name, bytes)| Segment::parse(&format!("{folder}/{name}"), bytes);
+            let mut segments: Vec<_> = listed.into_iter().filter_map(parse).collect();
+            segments.sort_unstable();
+            anyhow::Ok((shard, segments))
+        };
+        let segments = try_join_all((0..).zip(passed).map(list)).await?.into_iter().collect();
+        Ok(Self {
+            cluster: cluster.to_owned(),
+            files,
+            segments,
+            covered: Vec::new(),
+            problem: None,
+        })
     }
 
     pub fn all(&self) -> impl Iterator<Item = &Segment> {

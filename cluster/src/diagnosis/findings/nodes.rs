@@ -208,6 +208,13 @@ impl Checks<'_> {
                 "vmstat 1 5; ps -o pid,stat,pcpu,cgroup -C rowlock-node",
             )
             .step("If it stays starved, add a node and move the replicas away", &drain),
+            "sealed" => {
+                let why = format!("{details} The cluster sells nothing, so that a successor can take over.");
+                Finding::new(kind, "GROWING.md#if-something-goes-wrong", &format!("a seal is set on {who}"), &why)
+                    .step("If the successor serves, switch the API servers to it, and stop these nodes", "systemctl disable --now rowlock-node")
+                    .step("If sealing broke off, finish it", &self.rowctl("backup seal LOCATION"))
+                    .step("Or let this cluster sell again", &self.rowctl("backup seal --undo LOCATION"))
+            }
             "replicas-differ" => new(
                 "if-the-repair-is-refused",
                 "replicas differ, and no majority agrees, on",

@@ -1,0 +1,394 @@
+//! `rowctl backup seal`: ends the writes of a cluster for good, and completes its log archive, so that a successor can
+//! take over without a loss. `switch.rs` has the protocol and its failures.
+//!
+//! Invariant: whatever can be checked or waited for while the cluster sells is done before the pause.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use futures_util::future::{join_all, try_join_all};
+use jiff::Timestamp;
+use rowlock_client::Client;
+use rowlock_client::types::ShardId;
+use rowlock_location::Location;
+use rowlock_proto::backup::RESTORE_CONSUMER;
+use rowlock_proto::v1;
+use rowlock_proto::v1::seal::Stage;
+use serde::Serialize;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+use tonic::Code;
+
+use super::keys::Recipients;
+use super::log_archive::follow::Archiver;
+use super::switch::{End, Seal, Standby, Successor, Switch};
+use crate::admin;
+use crate::output::Output;
+
+const POLL: Duration = Duration::from_millis(50);
+/// Time for a node to finish its entries in flight, and to answer.
+const NODE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Time for a take-over to answer, and to replay the last entries before the pause.
+const STANDBY_WAIT_MAX: Duration = Duration::from_secs(30);
+const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
+/// This consumer of the API servers only retains the feed for webhook endpoints that lag.
+const WEBHOOK_RETRIES: &str = "webhook-retries";
+/// Likewise while the consumer `user-lists` reads the whole state.
+const LISTS_READING: &str = "user-lists.reading";
+const PAGE_ORGANISATIONS: u32 = 200;
+
+#[derive(Clone, Debug, clap::Args)]
+#[group(id = "sealing", multiple = true)]
+pub struct Args {
+    /// Time for the consumers of the feeds to catch up: first while the cluster sells, and again in the pause.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    drain_seconds: u64,
+    /// Don't wait for this consumer (see `rowctl feed consumers`). It never gets the changes that it lacks. Repeatable.
+    #[arg(long, value_name = "CONSUMER")]
+    abandon: Vec<String>,
+    /// Seal although no `restore --take-over` is ready. The pause then lasts for a whole restore.
+    #[arg(long)]
+    no_standby: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct Sealed {
+    pub cluster: String,
+    /// Time of the last sale.
+    pub paused: Timestamp,
+    pub shards: Vec<End>,
+    /// Number of changes that each consumer has not handled, and never will.
+    pub unhandled: BTreeMap<String, u64>,
+}
+
+/// The old cluster, and its records in the location.
+#[derive(Debug)]
+pub struct Sealer {
+    endpoints: Vec<String>,
+    map: v1::ClusterMap,
+    location: Location,
+    switch: Switch,
+    output: Output,
+}
+
+impl Sealer {
+    pub async fn open(
+        endpoints: Vec<String>,
+        location: Location,
+        output: Output,
+    ) -> anyhow::Result<Self> {
+        let map = admin::map(&endpoints).await?;
+        let switch = Switch::of(&location, &hex::encode(&map.cluster))?;
+        Ok(Self { endpoints, map, location, switch, output })
+    }
+
+    /// Seals the cluster, or continues the seal that it has.
+    pub async fn seal(
+        &self,
+        client: &Client,
+        recipients: Recipients,
+        args: &Args,
+    ) -> anyhow::Result<Sealed> {
+        let begun = self.begun().await?;
+        let is_new = begun.is_none();
+        let (id, mut seal) =
+            begun.unwrap_or_else(|| (hex::encode(rand::random::<[u8; 16]>()), Seal::default()));
+        if seal.ends.is_empty() {
+            let (location, endpoints) = (self.location.clone(), self.endpoints.clone());
+            let archiver = Archiver::open(location, recipients, endpoints).await?;
+            if is_new && let Err(error) = self.prepare(&id, client, &archiver, args).await {
+                self.switch.delete::<Seal>(&id).await.ok();
+                bail!("{error:#}. The cluster was not sealed, and sells on");
+            }
+            if let Err(error) = self.pause(&id, &mut seal, client, &archiver, args).await {
+                bail!(match self.undo(None).await {
+                    Ok(_) => format!("{error:#}. The seal is undone, and the cluster sells again"),
+                    Err(second) => format!("{error:#}. Undoing the seal failed too: {second:#}"),
+                });
+            }
+        }
+        // Only a report: the take-over does not wait for it.
+        let unhandled = lags(client, None, &[]).await.map(|(_, lags)| lags).unwrap_or_default();
+        let (cluster, paused) = (hex::encode(&self.map.cluster), seal.paused.unwrap_or_default());
+        Ok(Sealed { cluster, paused, shards: seal.ends, unhandled })
+    }
+
+    /// Returns the seal that an earlier run has given to the nodes.
+    async fn begun(&self) -> anyhow::Result<Option<(String, Seal)>> {
+        let asked = self.map.nodes.iter().map(|node| self.ask(node, None));
+        let found = try_join_all(asked).await.context(
+            "all nodes must be up, since one without the seal could sell later. Start it, or remove it first",
+        )?;
+        let Some(set) = found.iter().find(|it| it.stage() != Stage::Open) else { return Ok(None) };
+        let (id, mut records) = (hex::encode(&set.id), self.switch.read().await?);
+        ensure!(
+            !records.undone.contains(&id),
+            "undoing an earlier seal broke off: run this with --undo first"
+        );
+        let seal = records.seals.remove(&id).ok_or_else(|| self.elsewhere(set))?;
+        ensure!(
+            seal.ends.is_empty() || found.iter().all(|it| it == set),
+            "a node has lost its seal, and may have sold since: stop the old nodes if a successor serves, and otherwise \
+             run this with --undo first"
+        );
+        Ok(Some((id, seal)))
+    }
+
+    fn elsewhere(&self, seal: &v1::Seal) -> anyhow::Error {
+        let (here, there) = (&self.location, &seal.location);
+        anyhow!(
+            "{here} has no record of the cluster's seal, which was made with {there}: name that location"
+        )
+    }
+
+    /// Checks all that the pause depends on, while the cluster sells.
+    async fn prepare(
+        &self,
+        id: &str,
+        client: &Client,
+        archiver: &Archiver,
+        args: &Args,
+    ) -> anyhow::Result<()> {
+        let location = &self.location;
+        ensure!(
+            args.no_standby || !self.switch.read().await?.standbys.is_empty(),
+            "no new cluster is ready: run `rowctl backup restore --take-over {location}` at it, and wait until that says \
+             so. With --no-standby, the pause lasts for a whole restore"
+        );
+        self.output.note("checking the consumers, the log archive and the new cluster");
+        if !args.abandon.iter().any(|name| name == WEBHOOK_RETRIES) {
+            let late = late_endpoints(client).await?;
+            ensure!(
+                late.is_empty(),
+                "webhook endpoints of {} have yet to accept messages, which a successor can't send. Wait for them, or \
+                 give those up with --abandon {WEBHOOK_RETRIES}",
+                late.into_iter().collect::<Vec<_>>().join(", ")
+            );
+        }
+        let (revisions, _) = lags(client, None, &[]).await?;
+        drain(client, Some(&revisions), args).await?;
+        let ends = catch_up(archiver).await?;
+        self.switch.put(id, &Seal::default()).await?;
+        let is_ready = |standby: &Standby| {
+            standby.seen.contains(id)
+                && standby.passed.iter().zip(&ends).all(|(&it, end)| it >= end.index)
+        };
+        let began = Instant::now();
+        while !args.no_standby && !self.switch.read().await?.standbys.values().any(is_ready) {
+            ensure!(
+                began.elapsed() < STANDBY_WAIT_MAX,
+                "`rowctl backup restore --take-over` has ended, or is still behind: look at its output"
+            );
+            sleep(POLL).await;
+        }
+        Ok(())
+    }
+
+    async fn pause(
+        &self,
+        id: &str,
+        seal: &mut Seal,
+        client: &Client,
+        archiver: &Archiver,
+        args: &Args,
+    ) -> anyhow::Result<()> {
+        seal.paused.get_or_insert_with(Timestamp::now);
+        self.switch.put(id, seal).await?;
+        self.output.note("stopping sales; the consumers finish their feeds");
+        // Consumers can't acknowledge anything at a node that an earlier run has sealed.
+        if !self.set(id, Stage::Draining).await? {
+            drain(client, None, args).await?;
+        }
+        self.set(id, Stage::Sealed).await?;
+        let nodes = |map: &v1::ClusterMap| map.nodes.iter().map(|it| it.node).collect::<Vec<_>>();
+        for node in &self.map.nodes {
+            let map = admin::map(std::slice::from_ref(&node.addr)).await?;
+            ensure!(nodes(&map) == nodes(&self.map), "the cluster's nodes have changed meanwhile");
+        }
+        self.output.note("all nodes are sealed; copying the last entries");
+        seal.ends = catch_up(archiver).await?;
+        self.switch.put(id, seal).await
+    }
+
+    fn wanted(&self, id: &str, stage: Stage) -> anyhow::Result<v1::Seal> {
+        let (id, location) = (hex::decode(id)?.into(), self.location.to_string());
+        Ok(v1::Seal { id, stage: stage.into(), location })
+    }
+
+    /// Moves all nodes to `stage` at least. Returns true if one is sealed.
+    async fn set(&self, id: &str, stage: Stage) -> anyhow::Result<bool> {
+        let wanted = self.wanted(id, stage)?;
+        let asked = self.map.nodes.iter().map(|node| self.ask(node, Some(wanted.clone())));
+        // All answers are awaited, so that no request arrives after an undo.
+        let found = join_all(asked).await.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
+        ensure!(
+            found.iter().all(|it| it.id == wanted.id && it.stage() >= stage),
+            "somebody else seals the cluster at the same time"
+        );
+        Ok(found.iter().any(|it| it.stage() == Stage::Sealed))
+    }
+
+    async fn ask(&self, node: &v1::NodeEntry, seal: Option<v1::Seal>) -> anyhow::Result<v1::Seal> {
+        let request = v1::SetSealRequest { cluster: self.map.cluster.clone(), seal };
+        let asked = timeout(NODE_WAIT_MAX, async {
+            match admin::log_archive(&node.addr).await?.set_seal(request).await {
+                Ok(reply) => Ok(reply.into_inner()),
+                Err(status) if status.code() == Code::Unimplemented => {
+                    Err(anyhow!("its release can't be sealed; upgrade the cluster"))
+                }
+                Err(status) => Err(admin::status_error(status)),
+            }
+        });
+        asked.await.context("no answer").flatten().with_context(|| format!("node {}", node.node))
+    }
+
+    /// Lets the cluster sell again, unless it has a successor other than `discard`. Returns the nodes that were sealed.
+    pub async fn undo(&self, discard: Option<&str>) -> anyhow::Result<Vec<u64>> {
+        let found = join_all(self.map.nodes.iter().map(|node| self.ask(node, None))).await;
+        let records = self.switch.read().await?;
+        let mut seals: BTreeSet<String> = records.seals.keys().cloned().collect();
+        for set in found.iter().flatten().filter(|it| it.stage() != Stage::Open) {
+            let id = hex::encode(&set.id);
+            if !seals.contains(&id) && !records.undone.contains(&id) {
+                return Err(self.elsewhere(set));
+            }
+            seals.insert(id);
+        }
+        // Checked twice: a refusal should leave the seal valid, and a successor may appear meanwhile.
+        check_discarded(&records.successors, discard).await?;
+        let successors = self.switch.undo(&seals).await?;
+        check_discarded(&successors, discard).await?;
+        for cluster in successors.keys() {
+            self.switch.delete::<Successor>(cluster).await?;
+        }
+        let (mut opened, mut failures) = (Vec::new(), Vec::new());
+        for (node, found) in self.map.nodes.iter().zip(found) {
+            let asked = match found {
+                Ok(set) if set.stage() == Stage::Open => continue,
+                Ok(set) => {
+                    self.ask(node, Some(v1::Seal { stage: Stage::Open.into(), ..set })).await
+                }
+                Err(error) => Err(error),
+            };
+            match asked {
+                Ok(_) => opened.push(node.node),
+                Err(error) => failures.push(format!("{error:#}")),
+            }
+        }
+        ensure!(
+            failures.is_empty(),
+            "{}. The other nodes sell; run `rowctl backup seal --undo` again when all are up",
+            failures.join("; ")
+        );
+        for id in &seals {
+            self.switch.delete::<Seal>(id).await?;
+        }
+        Ok(opened)
+    }
+}
+
+/// Fails unless the operator has given every successor up, and stopped it.
+async fn check_discarded(
+    successors: &BTreeMap<String, Successor>,
+    discard: Option<&str>,
+) -> anyhow::Result<()> {
+    for (cluster, successor) in successors {
+        ensure!(
+            discard == Some(cluster.as_str()),
+            "cluster {cluster} has taken over, so this one stays sealed. To go back and LOSE all that it has sold, \
+             stop its nodes, delete their data, and add --discard {cluster}"
+        );
+        for addr in &successor.nodes {
+            let connected = timeout(CONNECT_WAIT_MAX, TcpStream::connect(addr)).await;
+            ensure!(
+                !matches!(connected, Ok(Ok(_))),
+                "the successor's node at {addr} still listens, so both clusters would sell: stop all its nodes"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Archives all that was acknowledged, and returns where each shard's leader has confirmed its log to end.
+async fn catch_up(archiver: &Archiver) -> anyhow::Result<Vec<End>> {
+    archiver.catch_up().await?;
+    let summary = archiver.summary();
+    if let Some(problem) = summary.problem {
+        bail!(problem);
+    }
+    let ends = summary.shards.iter().map(|it| End {
+        shard: it.shard,
+        index: it.next - 1,
+        revision: it.revision,
+    });
+    Ok(ends.collect())
+}
+
+/// Returns the revision of each shard, and the number of changes that each consumer lacks up to `targets`, or else up to
+/// the ends of the feeds.
+async fn lags(
+    client: &Client,
+    targets: Option<&[u64]>,
+    abandoned: &[String],
+) -> anyhow::Result<(Vec<u64>, BTreeMap<String, u64>)> {
+    let asked = (0..client.shard_count()).map(|shard| client.consumers(ShardId(shard)));
+    let found = try_join_all(asked).await.context("ask for the consumers")?;
+    let revisions: Vec<u64> = found.iter().map(|it| it.at.revision).collect();
+    let mut lags = BTreeMap::new();
+    for (consumers, target) in found.into_iter().zip(targets.unwrap_or(&revisions)) {
+        for consumer in consumers.value.into_iter().filter(|it| it.position < *target) {
+            let name = consumer.name;
+            let reads_changes = ![WEBHOOK_RETRIES, LISTS_READING].contains(&&*name)
+                && !name.starts_with(RESTORE_CONSUMER);
+            if reads_changes && !abandoned.contains(&name) {
+                *lags.entry(name).or_default() += target - consumer.position;
+            }
+        }
+    }
+    Ok((revisions, lags))
+}
+
+/// Waits until the consumers have reached `targets`, or else the ends of feeds that stand still.
+async fn drain(client: &Client, targets: Option<&[u64]>, args: &Args) -> anyhow::Result<()> {
+    let (began, mut before) = (Instant::now(), Vec::new());
+    loop {
+        let (revisions, lags) = lags(client, targets, &args.abandon).await?;
+        // A consumer of one shard writes to the others, which may have been asked a moment earlier.
+        if lags.is_empty() && (targets.is_some() || revisions == before) {
+            return Ok(());
+        }
+        if began.elapsed().as_secs() >= args.drain_seconds {
+            let each = lags.iter().map(|(name, changes)| format!("{name} lacks {changes} changes"));
+            ensure!(!lags.is_empty(), "the feeds do not stand still");
+            bail!(
+                "consumers are behind, and a successor does not have their changes: {}. Keep the API servers and \
+                 `rowctl feed` services running, allow more --drain-seconds, or give a consumer up with --abandon NAME",
+                each.collect::<Vec<_>>().join(", ")
+            );
+        }
+        before = revisions;
+        sleep(POLL).await;
+    }
+}
+
+/// Returns the organisations with a webhook endpoint that lags.
+async fn late_endpoints(client: &Client) -> anyhow::Result<BTreeSet<String>> {
+    let mut late = BTreeSet::new();
+    for shard in (0..client.shard_count()).map(ShardId) {
+        let mut after = None;
+        loop {
+            let page = client.organisations_of(shard, after, PAGE_ORGANISATIONS).await?.value;
+            let lagging = page
+                .items
+                .iter()
+                .filter(|it| it.webhooks.iter().any(|(_, hook)| !hook.late.is_empty()));
+            late.extend(lagging.map(|it| it.id.to_string()));
+            after = page.items.last().map(|last| last.id);
+            if !page.more || after.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(late)
+}

@@ -1,0 +1,340 @@
+//! `rowctl backup restore --take-over`: a new cluster follows the log archive of one that still sells, and begins where
+//! that one is sealed. `switch.rs` has the protocol and its failures.
+//!
+//! Invariant: after the seal, only the entries since the last round are read, divided and sent.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, bail, ensure};
+use indicatif::ProgressBar;
+use jiff::Timestamp;
+use rowlock_location::Location;
+use rowlock_proto::{backup, v1};
+use serde::Serialize;
+
+use super::catalog::{Backup, Catalog};
+use super::divide::{Division, Log, Position};
+use super::keys::Identities;
+use super::log_archive::Archive;
+use super::restore::{self, Restored};
+use super::source::{self, Choice};
+use super::switch::{self, End, Seal, Standby, Successor, Switch};
+use super::{origin, time};
+use crate::output::Output;
+
+const POLL: Duration = Duration::from_secs(1);
+/// Interval of the rounds for some time after a seal has appeared.
+const POLL_SEALING: Duration = Duration::from_millis(50);
+const SEALING_MAX: Duration = Duration::from_secs(120);
+/// Interval of the rounds without entries, which show early that a node has lost its staged rows.
+const IDLE_ROUND: Duration = Duration::from_secs(10);
+const AFTER_A_GAP: &str = "Copy them with `rowctl backup archive --once` at the old cluster, or make a new backup \
+                           there. Then run this again";
+
+/// A cluster that continues another without a loss.
+#[derive(Clone, Debug, Serialize)]
+pub struct TakenOver {
+    #[serde(flatten)]
+    pub restored: Restored,
+    pub old_cluster: String,
+    /// The old shards' last entries, all of which were replayed.
+    pub old_shards: Vec<End>,
+    /// From the old cluster's last sale until every new shard had a leader.
+    pub pause_seconds: f64,
+}
+
+struct TakeOver<'a> {
+    map: v1::ClusterMap,
+    /// The new cluster's id.
+    cluster: String,
+    catalog: &'a Catalog,
+    base: &'a Backup,
+    switch: Switch,
+    args: &'a source::Args,
+    keys: Identities,
+    output: Output,
+}
+
+/// Begins the cluster at `endpoints` as the successor of the one that is archived in `place`, once that is sealed.
+pub async fn run(
+    endpoints: &[String],
+    place: &Path,
+    args: &source::Args,
+    output: Output,
+) -> anyhow::Result<TakenOver> {
+    let catalog = Catalog::read(&Location::open(place)?).await?;
+    let (keys, map) = (Identities::read(args.identity.as_deref())?, restore::map(endpoints).await?);
+    let cluster = hex::encode(&map.cluster);
+    let base = base(&catalog, &cluster, args)?;
+    restore::check_fit(&map, &base.manifest)?;
+    let switch = Switch::of(&catalog.location, &base.manifest.cluster)?;
+    Box::pin(TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, output }.run())
+        .await
+}
+
+/// Returns the newest backup that the log continues. The new cluster's own count only if there is no other.
+fn base<'a>(catalog: &'a Catalog, new: &str, args: &source::Args) -> anyhow::Result<&'a Backup> {
+    let prefix = args.from_cluster.as_deref().unwrap_or_default().to_ascii_lowercase();
+    let fits =
+        |it: &&Backup| it.manifest.is_committed() && it.manifest.cluster.starts_with(&prefix);
+    let newest = catalog.backups.iter().filter(fits).max_by_key(|it| it.manifest.cluster != new);
+    let location = &catalog.location;
+    let newest = newest.with_context(|| {
+        format!("{location} holds no backup to take over from: `rowctl backup create {location} --add` makes one")
+    })?;
+    ensure!(
+        catalog.archives.contains_key(&newest.manifest.cluster),
+        "{location} has no log archive of cluster {}: start `rowctl backup archive {location}` first. A location with \
+         several backups is named without the backup's own folder",
+        newest.manifest.cluster
+    );
+    Ok(newest)
+}
+
+impl TakeOver<'_> {
+    async fn run(&self) -> anyhow::Result<TakenOver> {
+        let old_cluster = self.base.manifest.cluster.clone();
+        let mut records = self.switch.read().await?;
+        let own = records.successors.remove(&self.cluster).filter(|own| own.is_decided);
+        let (mut successor, seal) = match (own, records.successors.keys().next()) {
+            (Some(own), _) => {
+                let seal = records.seals.remove(&own.seal).context("the seal's record is gone")?;
+                self.resume(&own, &seal).await?;
+                (own, seal)
+            }
+            (None, Some(other)) => return Err(switch::taken_over_by(other)),
+            (None, None) => self.follow().await?,
+        };
+        restore::serving(&self.map).await?;
+        let served = *successor.served.get_or_insert_with(Timestamp::now);
+        let moment = seal.paused.unwrap_or(served);
+        let pause_seconds = served.duration_since(moment).as_secs_f64().max(0.0);
+        self.output.note(&format!(
+            "the new cluster serves, after a pause of {pause_seconds:.1} s: switch the API servers"
+        ));
+        self.switch.put(&self.cluster, &successor).await?;
+        let shards = restore::placed(&self.map, &self.begins(&seal), self.output).await?;
+        let (cluster, differences) = (self.cluster.clone(), Vec::new());
+        let restored = Restored { cluster, shards, moment, differences };
+        Ok(TakenOver { restored, old_cluster, old_shards: seal.ends, pause_seconds })
+    }
+
+    /// Returns the revision at which each new shard begins.
+    fn begins(&self, seal: &Seal) -> Vec<u64> {
+        let last = seal.ends.iter().map(|end| end.revision).max().unwrap_or(0);
+        vec![last.saturating_add(backup::REVISIONS_SKIPPED); self.map.shards.len()]
+    }
+
+    fn origin(&self, successor: &Successor, seal: &Seal) -> v1::BackupOrigin {
+        let paused = seal.paused.unwrap_or_default();
+        origin::of_seal(&self.base.manifest.cluster, &successor.seal, paused)
+    }
+
+    /// Follows the archive until a seal is complete, and begins the shards.
+    async fn follow(&self) -> anyhow::Result<(Successor, Seal)> {
+        let nodes = restore::ready_nodes(&self.map, self.base.manifest.cluster_version()).await?;
+        origin::check_unclaimed(&self.map).await?;
+        let all = restore::unrestored(&vec![u64::MAX; self.map.shards.len()], &nodes, false)?;
+        let (mut division, mut positions) = self.stage(&all).await?;
+        self.output.note(&format!(
+            "The new cluster is ready, and follows the log archive. To switch, run at the old cluster:\n    rowctl \
+             backup seal {}\nUntil then, Ctrl-C changes nothing.",
+            self.catalog.location
+        ));
+        let (mut seen, mut sealing, mut staged) = (None, None::<Instant>, Instant::now());
+        loop {
+            // Read before the archive is listed, which then has all entries of a complete seal.
+            let records = self.switch.read().await?;
+            let seals: BTreeSet<String> = records.valid_seals().map(|(id, _)| id.clone()).collect();
+            let is_news = seen.as_ref() != Some(&seals);
+            if is_news {
+                sealing = (!seals.is_empty()).then(Instant::now);
+            }
+            let ends = records.complete_seal().map_or(&[][..], |(_, seal)| &seal.ends);
+            let archive = self.later_segments(&positions, ends).await?;
+            let is_behind =
+                |(shard, it): (u32, &Position)| archive.chain(shard, it.passed).last > it.passed;
+            if is_news || (0..).zip(&positions).any(is_behind) || staged.elapsed() > IDLE_ROUND {
+                let passed = positions.iter().map(|it| it.passed).collect::<Vec<_>>();
+                positions =
+                    self.round(&mut division, &archive, &passed, &ProgressBar::hidden()).await?;
+                let passed = positions.iter().map(|it| it.passed).collect();
+                if is_news || !seals.is_empty() {
+                    self.switch
+                        .put(&self.cluster, &Standby { seen: seals.clone(), passed })
+                        .await?;
+                }
+                (seen, staged) = (Some(seals), Instant::now());
+            }
+            if let Some((id, seal)) = records.complete_seal() {
+                check_complete(&positions, &seal.ends)?;
+                let nodes = self.map.nodes.iter().map(|node| node.addr.clone()).collect();
+                let successor =
+                    Successor { seal: id.clone(), nodes, is_decided: true, served: None };
+                if self.switch.decide(&self.cluster, &successor).await? {
+                    self.begin(&division, &successor, seal).await?;
+                    return Ok((successor, seal.clone()));
+                }
+            }
+            let is_sealing = sealing.is_some_and(|since| since.elapsed() < SEALING_MAX);
+            tokio::time::sleep(if is_sealing { POLL_SEALING } else { POLL }).await;
+        }
+    }
+
+    /// Begins the shards that an earlier run has left.
+    async fn resume(&self, successor: &Successor, seal: &Seal) -> anyhow::Result<()> {
+        let nodes = restore::ready_nodes(&self.map, self.base.manifest.cluster_version()).await?;
+        let is_recorded = origin::check(&self.map, &self.origin(successor, seal)).await?;
+        let left = restore::unrestored(&self.begins(seal), &nodes, is_recorded)?;
+        if left.is_empty() {
+            return Ok(());
+        }
+        // Its sales since then would be lost, and their receipt numbers issued again.
+        ensure!(
+            successor.served.is_none(),
+            "this cluster has taken over before, and has lost its data since: restore its own backup, or this one \
+             without --take-over"
+        );
+        self.output.note(&format!("continuing the take-over: {} shards are left", left.len()));
+        let (division, positions) = self.stage(&left).await?;
+        check_complete(&positions, &seal.ends)?;
+        self.begin(&division, successor, seal).await
+    }
+
+    /// Does the first round: the backup, and the archive as it was at the start.
+    async fn stage(&self, left: &[u32]) -> anyhow::Result<(Division, Vec<Position>)> {
+        let (old, new) = (&self.base.manifest, self.map.shards.len());
+        let reach = self.catalog.reach(self.base);
+        if let Some(gap) = reach.gaps().next() {
+            bail!("{gap}. {AFTER_A_GAP}");
+        }
+        let choice = Choice { reach, at: None };
+        let plain = source::build(self.catalog, &choice, self.args, self.output).await?;
+        let progress = Output::progress_of_bytes();
+        let manifest = restore::checked(plain.dir(), &progress)?;
+        self.output.note(&format!("dividing {} shards among {new}", old.shards.len()));
+        let scratch = self.args.scratch();
+        let mut division =
+            Division::start(&self.map, left, (plain.dir(), &manifest), &scratch).await?;
+        let passed: Vec<u64> = old.shards.iter().map(|shard| shard.index).collect();
+        let archive = &self.catalog.archives[&old.cluster];
+        let positions = self.round(&mut division, archive, &passed, &progress).await?;
+        progress.finish_and_clear();
+        let archived = time::from_ms(archive.end_ms());
+        self.output.note(&format!("staged up to {}", time::shown(archived)));
+        Ok((division, positions))
+    }
+
+    /// Lists the segments that continue each shard.
+    async fn later_segments(
+        &self,
+        positions: &[Position],
+        ends: &[End],
+    ) -> anyhow::Result<Archive> {
+        let (location, cluster) = (&self.catalog.location, &self.base.manifest.cluster);
+        let passed: Vec<u64> = positions.iter().map(|it| it.passed).collect();
+        let recent = Archive::read_recent(location, cluster, &passed).await?;
+        let is_whole = (0..).zip(&passed).all(|(shard, &index)| {
+            let chain = recent.chain(shard, index);
+            chain.gap.is_none()
+                && ends.get(shard as usize).is_none_or(|end| end.index <= chain.last)
+        });
+        if is_whole {
+            return Ok(recent);
+        }
+        // A listing may miss a file that is written meanwhile, and a long segment begins before the recent ones.
+        let all = Archive::read(location, cluster).await?;
+        for (shard, &index) in (0..).zip(&passed) {
+            let (before, chain) = (recent.chain(shard, index), all.chain(shard, index));
+            if let Some(gap) =
+                chain.gap.filter(|gap| before.gap.is_some_and(|it| it.first == gap.first))
+            {
+                bail!("{gap}. {AFTER_A_GAP}");
+            }
+        }
+        Ok(all)
+    }
+
+    /// Stages the entries of `archive` after the indexes `passed`.
+    async fn round(
+        &self,
+        division: &mut Division,
+        archive: &Archive,
+        passed: &[u64],
+        progress: &ProgressBar,
+    ) -> anyhow::Result<Vec<Position>> {
+        let (work, mut logs) = (source::private_dir(&self.args.scratch())?, Vec::new());
+        let chains: Vec<_> =
+            (0..).zip(passed).map(|(shard, &it)| (shard, archive.chain(shard, it))).collect();
+        progress.reset();
+        progress
+            .set_length(chains.iter().flat_map(|(_, it)| &it.segments).map(|it| it.bytes).sum());
+        progress.set_message("log archive");
+        for (shard, chain) in chains.iter().filter(|(_, chain)| !chain.segments.is_empty()) {
+            let file = work.path().join(shard.to_string());
+            source::fetch_log(archive, &chain.segments, &self.keys, &file, progress).await?;
+            logs.push(Log { shard: *shard, file });
+        }
+        division.round(&logs, progress).await.context(
+            "the new cluster does not serve. Run this again, and `rowctl backup seal --undo` if the old one is sealed \
+             and can't wait",
+        )
+    }
+
+    async fn begin(
+        &self,
+        division: &Division,
+        successor: &Successor,
+        seal: &Seal,
+    ) -> anyhow::Result<()> {
+        self.output.note("the old cluster is sealed, and every entry of it is here; beginning");
+        let backup = self.origin(successor, seal);
+        let begun = async {
+            origin::claim(&self.map, &backup).await?;
+            division.begin(&backup, (seal.paused.unwrap_or_default(), true), self.output).await
+        };
+        begun.await.context("the take-over is not finished: run this again")
+    }
+}
+
+/// Proves that the staged state is the old cluster's last.
+fn check_complete(positions: &[Position], ends: &[End]) -> anyhow::Result<()> {
+    ensure!(positions.len() == ends.len(), "the seal is of a cluster with {} shards", ends.len());
+    for (Position { passed, revision: found }, End { shard, index, revision }) in
+        positions.iter().zip(ends)
+    {
+        ensure!(
+            passed >= index,
+            "the log archive lacks entries {} to {index} of shard {shard}, so the new cluster was not begun. \
+             {AFTER_A_GAP}",
+            passed + 1
+        );
+        ensure!(
+            found == revision,
+            "shard {shard} was sealed at revision {revision}, but the log archive leads to {found}: the old cluster \
+             has written since its seal, so the new one was not begun. Run `rowctl backup seal --undo`, and start again"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_sealed_end_of_every_shard_is_complete() {
+        let ends = [0, 1].map(|shard| End { shard, index: 9, revision: 5 });
+        let check = |passed, revision| {
+            let positions = [Position { passed: 9, revision: 5 }, Position { passed, revision }];
+            check_complete(&positions, &ends).map_err(|error| error.to_string())
+        };
+        check(9, 5).unwrap();
+        // An election adds an entry without commands.
+        check(10, 5).unwrap();
+        assert!(check(7, 5).unwrap_err().contains("lacks entries 8 to 9 of shard 1"));
+        assert!(check(11, 6).unwrap_err().contains("has written since its seal"));
+    }
+}
