@@ -196,6 +196,20 @@ tests:
           - exp_labels: { severity: warning, instance: c }
             exp_annotations: { summary: "The process of c often does not run" }
 
+  - name: a sealed cluster is left running
+    interval: 1m
+    input_series:
+      - series: 'rowlock_alarm{kind="sealed", instance="a"}'
+        values: "1x10"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ClusterSealed
+      - eval_time: 8m
+        alertname: ClusterSealed
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, kind: sealed }
+            exp_annotations: { summary: "a is sealed, so its cluster sells nothing" }
+
   - name: a message broker refuses events
     interval: 1m
     input_series:

@@ -133,6 +133,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is out of disk space, and works from its reserve"
 
+      - alert: ClusterSealed
+        expr: |
+          rowlock_alarm{kind="sealed"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is sealed, so its cluster sells nothing"
+
       - alert: NodeSlow
         expr: |
           rowlock_alarm{kind=~"disk-slow|starved"} == 1

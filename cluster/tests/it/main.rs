@@ -12,6 +12,7 @@ mod conventions;
 mod damaged_replica;
 mod diagnosis;
 mod full_disk;
+mod growing;
 mod imports;
 mod kubernetes;
 mod lost_majority;

@@ -16,14 +16,14 @@ use object_store::path::Path as Key;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use reqwest::Method;
 use rowlock_client::money::Paper;
-use rowlock_client::types::{Booking, BookingId};
+use rowlock_client::types::{Booking, BookingId, ShardId};
 use serde_json::{Value, json};
 
 use crate::backup::{bookings, sum};
 use crate::money::{Caller, event};
 use crate::playground::{PATIENCE, Running, client, free_ports, json as rowctl_json};
 use crate::shop::text;
-use crate::{ports, require_servers};
+use crate::{ports, require_servers, restore};
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -193,7 +193,11 @@ async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
     let (at, grpc) = (at.to_string(), free_ports().to_string());
     let start = ["playground", "--nodes", "1", "--apis", "0", "--grpc-port", &grpc, "--detach"];
     let start = [&start[..], &["--data", &new, "--restore", location]].concat();
-    let restore = [&start[..], &["--at", &at, "--identity", &key]].concat();
+    let restore = [&start[..], &["--at", &at, "--identity", &key, "--shards", "5"]].concat();
+    let merged = operator.command(&[&start[..], &["--shards", "1"]].concat()).output().unwrap();
+    let said = String::from_utf8_lossy(&merged.stderr);
+    assert!(merged.status.code() == Some(2) && said.contains("--shards 2 or more"), "{said}");
+    assert!(!Path::new(&new).exists());
     let running = Running(Path::new(&new));
     operator.refused(&[&start[..], &["--at", &at]].concat(), &["is encrypted", "--identity"]);
     let wrong_key = [&start[..], &["--at", &at, "--identity", &other_key]].concat();
@@ -234,7 +238,77 @@ async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
     let to_bucket = [location, "--data", &new, "--recipient", &format!("{key}.pub")];
     operator.json(&[&["backup", "create"], &to_bucket[..]].concat());
     operator.json(&["backup", "prune", location, "--keep-last", "1"]);
-    assert_eq!(keys(&bucket, "shop").await.len(), 4, "two shards, the manifest and its hashes");
+    assert_eq!(keys(&bucket, "shop").await.len(), 7, "five shards, the manifest and its hashes");
+}
+
+#[tokio::test]
+async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_interruption() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let (operator, _server) = Operator::with_s3_server(&dir.path().join("s3"));
+    let (bucket, location) = (operator.bucket(), "s3://backups/shop");
+    let (old, key) = (dir.path().join("old"), dir.path().join("key").display().to_string());
+    operator.json(&["backup", "keygen", &key]);
+    let (_running, grpc) = (Running(&old), free_ports().to_string());
+    let start = ["playground", "--nodes", "1", "--apis", "0", "--grpc-port", &grpc, "--detach"];
+    rowctl_json(&start, &old);
+    let to_bucket =
+        [location, "--data", old.to_str().unwrap(), "--recipient", &format!("{key}.pub")];
+    let at_old = |args: &[&'static str]| [&["backup"], args, &to_bucket[..]].concat();
+    let created = operator.json(&at_old(&["create"]));
+    rowctl_json(&["workload", "hotseats", "--clients", "4", "--seconds", "300"], &old);
+    // Nobody follows this feed any more.
+    client(&old).await.register_consumer(ShardId(0), "gone", Some(0)).await.unwrap();
+    let seal = at_old(&["seal", "--no-standby", "--drain-seconds", "1"]);
+    operator.refused(&seal, &["gone lacks", "sells on"]);
+    let sealed = operator.json(&[&seal[..], &["--abandon", "gone"]].concat());
+    assert!(sealed["unhandled"]["gone"].as_u64().unwrap() > 250, "{sealed}");
+
+    let port = free_ports();
+    let (nodes, endpoint) = (restore::start(dir.path(), port), format!("127.0.0.1:{port}"));
+    let take_over = [
+        "backup",
+        "restore",
+        "--take-over",
+        location,
+        "--identity",
+        &key,
+        "--endpoints",
+        &endpoint,
+    ];
+    let archive = format!("shop/log-archive/{}", text(&created, "/cluster"));
+    let last = keys(&bucket, &format!("{archive}/0000")).await.into_iter().max().unwrap();
+    // Without `covered`, only the seal shows that the end is missing.
+    for lost in [last, format!("{archive}/covered").into()] {
+        bucket.delete(&lost).await.unwrap();
+    }
+    operator.refused(&take_over, &["of shard 0", "archive --once"]);
+    operator.json(&at_old(&["archive", "--once"]));
+    let taken = operator.json(&take_over);
+    assert_eq!(taken["old_shards"], sealed["shards"]);
+
+    // The nodes restart as if rowctl had been killed before it began the second shard.
+    drop(nodes);
+    fs::remove_dir_all(dir.path().join("node-1/store")).unwrap();
+    let nodes = restore::start(dir.path(), port);
+    operator.refused(&take_over, &["has taken over before"]);
+    let successor: Key = format!("{archive}/switch/successor-{}", text(&taken, "/cluster")).into();
+    let record = bucket.get(&successor).await.unwrap().bytes().await.unwrap();
+    let mut record: Value = serde_json::from_slice(&record).unwrap();
+    record["served"] = Value::Null;
+    bucket.put(&successor, record.to_string().into()).await.unwrap();
+    operator.json(&take_over);
+    let verified = operator.json(&["verify", "--endpoints", &endpoint]);
+    assert_eq!(sum(&verified, "bookings"), bookings(&client(&old).await).await.len() as u64);
+
+    // The operator goes back before any API server has seen the successor.
+    let undo = at_old(&["seal", "--undo"]);
+    operator.refused(&undo, &["has taken over", "--discard"]);
+    let discard = [&undo[..], &["--discard", text(&taken, "/cluster")]].concat();
+    operator.refused(&discard, &["still listens"]);
+    drop(nodes);
+    assert_eq!(operator.json(&discard)["unsealed_nodes"], json!([1]));
+    client(&old).await.unregister_consumer(ShardId(0), "gone").await.unwrap();
 }
 
 #[tokio::test]

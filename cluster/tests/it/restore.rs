@@ -14,7 +14,7 @@ use crate::playground::free_ports;
 use crate::{require_servers, rowctl};
 
 /// Starts two empty nodes without TLS. Each has one of two shards.
-fn start(dir: &Path, port: u16) -> [Node; 2] {
+pub(crate) fn start(dir: &Path, port: u16) -> [Node; 2] {
     [0, 1].map(|number| {
         let flags = format!(
             "--cluster {} --node {} --listen 127.0.0.1:{} --peers 1=127.0.0.1:{port},2=127.0.0.1:{} --replicas 1",
