@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rowlock_proto::v1::{account_command, call, command, query, query_reply, reply};
 use rowlock_proto::{ErrorCode, UserId, v1};
 
-use crate::cluster::{Client, Cluster, Decided, user};
+use crate::cluster::{Client, Cluster, Decided, until, user};
 
 const ANNA: u128 = 5;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -126,4 +126,35 @@ async fn account_survives_a_full_restart_and_can_be_deleted() {
     assert_eq!(send(&mut client, leave).await, done);
     let gone = account(&mut client).await;
     assert!(gone.deleted && gone.sessions.is_empty() && gone.api_keys.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn evicted_user_is_loaded_for_commands_and_queries_on_all_replicas() {
+    let done = Ok(reply::Kind::Done(v1::Done {}));
+    let cluster = Cluster::start_without_cache(3);
+    let mut client = cluster.client();
+    let count = async |node, what: &str| {
+        cluster.metric(node, "rowlock_user_cache{", &format!("what=\"{what}\"")).await
+    };
+    let evicted = async || {
+        for node in 1..=3 {
+            let is_cold =
+                async || (count(node, "users").await, count(node, "entries").await) == (1, 0);
+            until("the user to leave memory", is_cold).await;
+        }
+    };
+    let email = "anna@example.org".to_owned();
+    let doc = v1::User { email: email.clone(), password_hash: "oak".into(), ..v1::User::default() };
+    let register = v1::RegisterUser { user: user(ANNA), doc: Some(doc) };
+    assert_eq!(execute(&mut client, command::Kind::RegisterUser(register)).await, done);
+    evicted().await;
+    let found =
+        client.query(UserId(ANNA).slot(), query::Kind::FindUser(v1::FindUser { email })).await;
+    assert!(matches!(&found, query_reply::Kind::User(it) if it.user == user(ANNA)), "{found:?}");
+    assert_eq!(send(&mut client, start(0)).await, done);
+    evicted().await;
+    assert_eq!(account(&mut client).await.sessions.len(), 1);
+    for node in 1..=3 {
+        until("each replica to load the user", async || count(node, "loads").await >= 5).await;
+    }
 }

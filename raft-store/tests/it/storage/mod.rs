@@ -8,9 +8,10 @@
 //! - `rocks`: what RocksDB leaves after a power cut
 //! - `damage`: files that are damaged while RocksDB runs; digests at a cut
 //! - `write_behind`: when the state is written
-//! - `pins`: entries that are kept for an archive
+//! - `pins`: entries that are kept for an archive or for a snapshot's receiver, and a long log
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
 //! - `history`: memory and start-up do not grow with receipts, shifts, transfers, names and sessions
+//! - `users`: users that are left on disk, reads that race with everything else, and the index
 //! - `audit`: chains of changes, compared and computed again
 //! - `division`: rows that are divided among more shards, in rounds
 //! - `cluster`: three replicas under openraft, losing power in turn and all at once
@@ -30,5 +31,6 @@ mod reopen;
 mod replica;
 mod rocks;
 mod suite;
+mod users;
 mod versions;
 mod write_behind;
