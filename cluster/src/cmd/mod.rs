@@ -17,6 +17,7 @@ pub mod log_level;
 pub mod node;
 pub mod order;
 pub mod playground;
+pub mod sizing;
 pub mod status;
 pub mod token;
 pub mod top;
@@ -118,6 +119,11 @@ pub enum Command {
     /// The load slows real sales down. It makes up to 1,000 events, which no search shows, and ends their sale
     /// afterwards. They and their bookings stay in the cluster's data, feeds and backups.
     Workload(workload::Args),
+    /// Fill a playground with users, and measure its node's memory, restart, sign-ins and disk.
+    ///
+    /// It needs a new playground of one node, and restarts that node. Five million users take minutes, and a few GB of
+    /// disk. Example: rowctl playground --nodes 1 --apis 0 --detach --data DIR; rowctl sizing --data DIR
+    Sizing(sizing::Args),
     /// Send a crowd through a waiting room, and measure and check it.
     Crowd(crowd::Args),
     /// Print a script that completes rowctl's commands in a shell.
@@ -247,6 +253,7 @@ async fn run(command: Command, context: Context) -> anyhow::Result<bool> {
         Command::Audit(args) => audit::run(args, &context).await,
         Command::Feed(args) => feed::run(args, &context).await,
         Command::Workload(args) => workload::run(&args, &context).await,
+        Command::Sizing(args) => sizing::run(&args, &context).await,
         Command::Crowd(args) => crowd::run(&args, &context).await,
         Command::Completion(args) => completion::run(&args, &context),
     }
