@@ -33,6 +33,7 @@ mod schema;
 mod season;
 mod shared_limits;
 mod shop;
+mod sizing;
 mod slow_node;
 mod tables;
 mod tls_migration;
