@@ -43,6 +43,9 @@ pub struct Args {
     /// Zones, which the nodes get in turn: a,b,c, or one for each, a,a,b,b,c,c [default: those of the last start].
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_zone)]
     zones: Vec<String>,
+    /// Each node's memory for users, in MiB. With 0, users are read from disk again and again [default: as the node's].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=1 << 20))]
+    user_cache_mib: Option<u64>,
     /// Cluster version at which a new playground begins, to rehearse an upgrade [default: the newest].
     #[arg(
         long,
@@ -178,6 +181,7 @@ async fn up(args: Args, context: &Context) -> anyhow::Result<bool> {
         shards: args.shards,
         replicas,
         zones: args.zones,
+        user_cache_mib: args.user_cache_mib,
         http_port: args.http_port,
         initial_version: args.initial_cluster_version,
         grpc_port: args.grpc_port,

@@ -35,6 +35,8 @@ pub struct Request {
     pub replicas: u32,
     /// Zones that the nodes get in turn. Empty: those of the last start.
     pub zones: Vec<String>,
+    /// `None`: the nodes' default.
+    pub user_cache_mib: Option<u64>,
     pub http_port: u16,
     /// Cluster version of a new cluster. `None`: the newest.
     pub initial_version: Option<u32>,
@@ -123,9 +125,10 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
             );
             return Err(Usage(reason).into());
         }
-        // All nodes start together, so TLS can be switched on or off here, and zones can change.
-        if plan.tls != request.tls || !request.zones.is_empty() {
-            plan.tls = request.tls;
+        // All nodes start together, so TLS can be switched on or off here, and zones and caches can change.
+        let settings = (request.tls, request.user_cache_mib);
+        if (plan.tls, plan.user_cache_mib) != settings || !request.zones.is_empty() {
+            (plan.tls, plan.user_cache_mib) = settings;
             if !request.zones.is_empty() {
                 plan.zones.clone_from(&request.zones);
             }
@@ -142,6 +145,7 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
         restoring: saved.is_some(),
         replicas: request.replicas,
         zones: request.zones.clone(),
+        user_cache_mib: request.user_cache_mib,
         grpc_port: request.grpc_port,
         tls: request.tls,
     };
@@ -217,6 +221,7 @@ async fn spawn_node(
         // Safe at every start: a group that has begun is not bootstrapped again.
         args.push("--bootstrap".to_owned());
     }
+    args.extend(plan.user_cache_mib.map(|mib| format!("--user-cache-mib={mib}")));
     args.extend(plan.zone(id).map(|zone| format!("--zone={zone}")));
     args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));

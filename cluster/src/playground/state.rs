@@ -49,6 +49,9 @@ pub struct Plan {
     /// Zones that the nodes get in turn. They may change at a later start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<String>,
+    /// The nodes' `--user-cache-mib` at the last start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_cache_mib: Option<u64>,
     pub grpc_port: u16,
     /// True until the restore of a backup is complete.
     #[serde(default)]

@@ -16,7 +16,8 @@ fn sizing_measures_each_number_of_users_and_needs_a_new_playground() {
     assert!(refusal("10").contains("rowctl playground --nodes 1"));
     assert!(refusal("10,10").contains("rising numbers"));
     let (_running, port) = (Running(data), free_ports().to_string());
-    json(&["playground", "--nodes", "1", "--apis", "0", "--detach", "--grpc-port", &port], data);
+    let start = ["playground", "--nodes=1", "--apis=0", "--user-cache-mib=0", "--detach"];
+    json(&[&start[..], &["--grpc-port", &port]].concat(), data);
 
     let report = json(&["sizing", "--users", "100,400", "--sign-ins", "20"], data);
     assert!(report["empty_mib"].as_u64() > Some(0));
