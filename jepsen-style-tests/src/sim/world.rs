@@ -370,7 +370,7 @@ impl World {
             required,
         };
         let config = self.config(id);
-        let opening = machine.clone().run(Node::open(&config, given));
+        let opening = machine.clone().run(Box::pin(Node::open(&config, given)));
         let node = match tokio::time::timeout(OPEN_MAX, opening).await {
             Ok(Ok(node)) => Arc::new(node),
             // The node can't write what it needs, and says so. Everything that it began ends with its process.
