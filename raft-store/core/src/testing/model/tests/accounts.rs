@@ -82,7 +82,8 @@ pub(super) fn hash(secret: u8) -> SecretHash {
 
 pub(super) fn command(request: AccountRequest) -> (UserId, u64, CommandKind) {
     let AccountRequest { user, by, action } = request;
-    (UserId(by.into()), 0, command_for(UserId(user.into()), action))
+    let by = if let AccountAction::Collect { .. } = action { SYSTEM } else { UserId(by.into()) };
+    (by, 0, command_for(UserId(user.into()), action))
 }
 
 pub(super) fn command_for(user: UserId, action: AccountAction) -> CommandKind {
@@ -100,7 +101,7 @@ pub(super) fn command_for(user: UserId, action: AccountAction) -> CommandKind {
         }
         AccountAction::Collect { other } => {
             let users = vec![user, UserId(other.into())];
-            return (SYSTEM, 0, CommandKind::CollectAccounts { users });
+            return CommandKind::CollectAccounts { users };
         }
         AccountAction::LogIn { number, secret, ttl_ms, password_version: passwords } => {
             let (session, secret) = (number.into(), hash(secret));

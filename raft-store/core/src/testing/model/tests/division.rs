@@ -343,7 +343,7 @@ impl Cluster {
             let view = EventView { revision: 0, ..state.event(id).unwrap() };
             note(&(&view, state.seats(id), state.blocked(id), state.terms_of(id, 0, 1_000)));
             note(&(state.revenue(id), state.refunds_of(id, 0, 1_000, false), state.doors(id)));
-            note(&(state.queue(id), state.waitlist(id), state.waiters_of(id, 0, 1_000)));
+            note(&(state.queue(id), state.waitlist(id), state.waiters_of(id, 0, 1_000, false)));
             note(&(state.request_key(id.0), seat_map(state, view.spec.map)));
             for view in state.bookings_of(id, 0, 1_000).unwrap().0 {
                 let keys = [0, 1, 2].map(|place| state.request_key(view.booking.ticket(place).0));
