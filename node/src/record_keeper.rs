@@ -139,7 +139,7 @@ pub(crate) async fn propose(
         body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
         since,
         deadline: since + CHANGE_WAIT_MAX,
-        event_loaded: false,
+        is_loaded: false,
         answer_to: AnswerTo::One(sender),
         trace: None,
     });

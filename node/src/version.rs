@@ -158,7 +158,7 @@ pub(crate) async fn raise(
         body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
         since,
         deadline: since + ENTRY_WAIT_MAX,
-        event_loaded: false,
+        is_loaded: false,
         answer_to: AnswerTo::One(sender),
         trace: None,
     });

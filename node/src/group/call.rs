@@ -22,7 +22,7 @@ pub(crate) struct Call<T> {
     /// The caller waits until this time.
     pub(crate) deadline: Instant,
     /// True if the call has waited for its event or its rows to be read from disk.
-    pub(crate) event_loaded: bool,
+    pub(crate) is_loaded: bool,
     pub(crate) answer_to: AnswerTo,
     pub(crate) trace: Option<Box<Trace>>,
 }

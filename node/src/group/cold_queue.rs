@@ -94,7 +94,7 @@ impl<T: Needs> ColdQueue<T> {
             let is_cold = |subject: Subject| state.cold_event_for_subject(subject).is_some();
             let is_slow = |call: &Call<T>| call.body.subject().is_some_and(is_cold);
             let waits = |call: &mut Call<T>| {
-                !call.event_loaded && (is_slow(call) || !call.body.missing(state).is_empty())
+                !call.is_loaded && (is_slow(call) || !call.body.missing(state).is_empty())
             };
             calls.extract_if(.., waits).map(|call| (is_slow(&call), call)).collect::<Vec<_>>()
         });
@@ -188,7 +188,7 @@ fn load<T: Needs>(
         if !has_rows || is_expired(&call) || state.read_of(call.body.subject(), |_| ()).is_err() {
             refuse(call);
         } else {
-            call.event_loaded = true;
+            call.is_loaded = true;
             resume(call);
         }
     }
@@ -212,7 +212,7 @@ mod tests {
     fn call(id: u64) -> Call<Query> {
         let (since, body) = (Instant::now(), Query::User(UserId(id.into())));
         let (deadline, answer_to) = (since + Duration::from_secs(600), AnswerTo::Nobody);
-        Call { id, bytes: 0, body, since, deadline, event_loaded: false, answer_to, trace: None }
+        Call { id, bytes: 0, body, since, deadline, is_loaded: false, answer_to, trace: None }
     }
 
     #[tokio::test]

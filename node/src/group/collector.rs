@@ -104,7 +104,7 @@ async fn collect_page(group: &Group, from: UserId, now_ms: u64) -> Option<UserId
             body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
             since,
             deadline: since + TIMEOUT,
-            event_loaded: false,
+            is_loaded: false,
             answer_to: AnswerTo::One(sender),
             trace: None,
         });

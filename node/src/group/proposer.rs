@@ -357,8 +357,8 @@ mod tests {
         let (since, kind) = (Instant::now(), CommandKind::Checksum { nonce: 0 });
         let body = Command { principal: SYSTEM, by: None, key: RequestKey(0), kind };
         let answer_to = AnswerTo::Nobody;
-        let event_loaded = false;
-        Call { id: 0, bytes, body, since, deadline: since, event_loaded, answer_to, trace: None }
+        let is_loaded = false;
+        Call { id: 0, bytes, body, since, deadline: since, is_loaded, answer_to, trace: None }
     }
 
     #[tokio::test(start_paused = true)]

@@ -237,14 +237,14 @@ mod tests {
     fn call(subject_of: Option<Subject>) -> Call<Option<Subject>> {
         let since = Instant::now();
         let answer_to = AnswerTo::Nobody;
-        let event_loaded = false;
+        let is_loaded = false;
         Call {
             id: 0,
             bytes: 0,
             body: subject_of,
             since,
             deadline: since,
-            event_loaded,
+            is_loaded,
             answer_to,
             trace: None,
         }

@@ -91,7 +91,7 @@ impl Sweeper {
             body: Command { principal: SYSTEM, by: None, key: RequestKey(0), kind },
             since,
             deadline: since + TIMEOUT,
-            event_loaded: false,
+            is_loaded: false,
             answer_to: AnswerTo::Nobody,
             trace: None,
         });

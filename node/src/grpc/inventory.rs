@@ -145,7 +145,7 @@ impl<'a> Intake<'a> {
                 return answer_to.send(Answer { id, at: None, body: Body::Retry(*retry) });
             }
         };
-        let (trace, event_loaded) = (call.trace.and_then(|wire| trace(*wire)), false);
+        let (trace, is_loaded) = (call.trace.and_then(|wire| trace(*wire)), false);
         match call.body {
             Some(v1::call::Body::Command(command)) => match command::decode(command) {
                 Ok(body) => group.propose(Call {
@@ -154,7 +154,7 @@ impl<'a> Intake<'a> {
                     body,
                     since,
                     deadline,
-                    event_loaded,
+                    is_loaded,
                     answer_to,
                     trace,
                 }),
@@ -167,16 +167,8 @@ impl<'a> Intake<'a> {
                 let fresh = Consistency::of(&query);
                 match query::decode(query) {
                     Ok(body) => {
-                        let call = Call {
-                            id,
-                            bytes,
-                            body,
-                            since,
-                            deadline,
-                            event_loaded,
-                            answer_to,
-                            trace,
-                        };
+                        let call =
+                            Call { id, bytes, body, since, deadline, is_loaded, answer_to, trace };
                         group.query(call, fresh)
                     }
                     Err(refusal) => refuse(id, answer_to, refusal),

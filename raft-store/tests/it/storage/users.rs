@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use openraft::storage::RaftStateMachine as _;
 use openraft::{EntryPayload as Payload, RaftSnapshotBuilder as _};
-use rowlock_core::rows::Wanted;
+use rowlock_core::rows::{Row, Wanted};
 use rowlock_core::{RecordKey, State};
 use rowlock_proto::ids::UserId;
 use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
@@ -151,7 +151,7 @@ fn meanwhile(point: Point, work: impl Fn(u32) + Sync + 'static) {
 }
 
 /// Returns the index rows of all generations, and the stamp.
-fn index_rows(engine: &MemEngine) -> (KeyRange, Vec<(Vec<u8>, Vec<u8>)>) {
+fn index_rows(engine: &MemEngine) -> (KeyRange, Vec<Row>) {
     let from = keys::meta(SHARD, Meta::Index).to_vec();
     let range = KeyRange { from, to: KeyRange::prefix(&keys::meta(SHARD, Meta::IndexStamp)).to };
     let mut rows = Vec::new();
@@ -164,7 +164,7 @@ fn index_rows(engine: &MemEngine) -> (KeyRange, Vec<(Vec<u8>, Vec<u8>)>) {
 }
 
 /// Leaves the store as a release would that does not know the index, and found it with `rows`.
-fn replace_index(engine: &MemEngine, rows: &[(Vec<u8>, Vec<u8>)]) {
+fn replace_index(engine: &MemEngine, rows: &[Row]) {
     let mut writes = Writes::default();
     writes.delete_range(Space::Meta, &index_rows(engine).0);
     rows.iter().for_each(|(key, value)| writes.put(Space::Meta, key, value));
