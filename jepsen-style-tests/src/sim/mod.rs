@@ -36,10 +36,12 @@ pub mod world;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rowlock_client::{Client, Config, key};
@@ -77,7 +79,7 @@ const FINAL_READS_MAX: Duration = Duration::from_secs(60);
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 
 /// Result of a simulation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Outcome {
     pub operations: usize,
     pub done: usize,
@@ -123,7 +125,9 @@ fn note_panics() {
 
 /// Carries out a plan on this thread. All random numbers come from `seed`.
 pub fn simulate(seed: u64, plan: &Plan) -> Outcome {
-    let (mut outcome, panics) = in_virtual_time(seed, run(seed, plan));
+    // A panic in a flush poisons a replica's locks, so that the run itself panics when it looks at that replica.
+    let (outcome, panics) = in_virtual_time(seed, AssertUnwindSafe(run(seed, plan)).catch_unwind());
+    let mut outcome = outcome.unwrap_or_default();
     let panics = panics.into_iter();
     outcome.violations.extend(panics.map(|what| Violation::new("panic", what)));
     outcome

@@ -69,6 +69,10 @@ fn found(name: &str, kinds: &[Kind], who: Who, bug: Option<Bug>, sabotage: Optio
         if let Some(violation) = outcome.violations.first() {
             // Without the injected fault there must be no violation.
             assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
+            if matches!(bug, Some(Bug::Rule(RuleBug::EvictedRowsReadAsAbsent))) {
+                // Replicas differ too, but callers must notice even if all of them are wrong alike.
+                assert!(outcome.violations.iter().any(|it| it.check == "accounts"), "seed {seed}");
+            }
             let what: String = violation.what.chars().take(120).collect();
             println!("| {name} | {seed} | {} | {what}", violation.check);
             return;
