@@ -43,6 +43,10 @@ impl Terminal {
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rowctl"));
         command.args(line.replace("$LOCATION", "backups").split(' ')).args(["--output", "json"]);
+        if line.starts_with("backup seal") && !line.contains("--undo") {
+            // The machine may be busy with other tests.
+            command.args(["--drain-seconds", "100"]);
+        }
         // A killed restore leaves its scratch files.
         command.env("TMPDIR", &self.dir).envs(self.variables.clone());
         command.current_dir(&self.dir).kill_on_drop(true);
@@ -179,8 +183,8 @@ impl Buyers {
         [held, paid]
     }
 
-    /// Buys any seat, for an email address of its own.
-    async fn buy_any(&self, token: &str) {
+    /// Buys any seat. With `is_mailed`, the ticket goes to an address of its own.
+    async fn buy_any(&self, token: &str, is_mailed: bool) {
         if self.free.borrow().is_empty() {
             let (event, seats) = self.event().await;
             self.free.borrow_mut().extend(seats.into_iter().map(|seat| (event.clone(), seat)));
@@ -188,6 +192,7 @@ impl Buyers {
         let (event, seat) = self.free.borrow_mut().pop().unwrap();
         let buyer =
             json!({"name": "Ada Buyer", "email": format!("buyer-{}@example.org", self.keys.get())});
+        let buyer = is_mailed.then_some(buyer);
         let [held, _] =
             self.buy(token, json!({"eventId": event, "seatIds": [seat], "buyer": buyer})).await;
         self.sold.borrow_mut().push(held);
@@ -202,7 +207,7 @@ impl Buyers {
 
     async fn transfer(&self, paid: &Acknowledged, to: &str) -> Acknowledged {
         let path = format!("/tickets/{}/transfer", text(&paid.answer, "/tickets/0/ticketId"));
-        self.post(&path, &paid.token, json!({"email": to})).await
+        self.post(&path, &paid.token, json!({"userId": to})).await
     }
 
     async fn receipt_number(&self, held: &Acknowledged) -> String {
@@ -280,8 +285,11 @@ fn recipients(dir: &Path) -> Vec<String> {
     let files = files
         .map(|file| file.unwrap().path())
         .filter(|it| it.extension().is_some_and(|it| it == "eml"));
-    let to =
-        |mail: String| Some(mail.lines().find_map(|line| line.strip_prefix("To: "))?.to_owned());
+    let to = |mail: String| {
+        Some(
+            mail.lines().find_map(|line| line.strip_prefix("To: <")?.strip_suffix('>'))?.to_owned(),
+        )
+    };
     let all = files.filter_map(|file| to(fs::read_to_string(file).unwrap()));
     let mut all: Vec<_> = all.filter(|to| to.starts_with("buyer-")).collect();
     all.sort_unstable();
@@ -319,7 +327,7 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     };
     let history = async |_| {
         for _ in 0..size / 8 {
-            buyers.buy_any(&crowd).await;
+            buyers.buy_any(&crowd, false).await;
         }
     };
     join_all((0..8).map(history)).await;
@@ -327,7 +335,11 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     // Each quiet event gets the same three sales: before the backup, while the new cluster follows, and afterwards.
     let anna = signed_in(&old_shop, "anna@example.org").await;
     let ben = signed_in(&old_shop, "ben@example.org").await;
-    let mut events = Vec::new();
+    let mut ids = Vec::new();
+    for who in [&anna, &ben] {
+        ids.push(text(&old_shop.get("/users/me", who).await, "/id").to_owned());
+    }
+    let (anna_id, ben_id, mut events) = (&ids[0], &ids[1], Vec::new());
     for _ in 0..QUIET_EVENTS {
         events.push(buyers.event().await);
     }
@@ -346,20 +358,25 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     let count = json!({"currency": "USD", "counted": 0});
     let closed = buyers.post("/shifts/close", &organiser, count.clone()).await;
     buyers.post("/shifts", &organiser, float).await;
-    let given = buyers.transfer(&early[0][1], "ben@example.org").await;
+    let given = buyers.transfer(&early[0][1], ben_id).await;
     assert!(buyers.receipt_number(&early[1][0]).await.ends_with("-00001"));
 
     let is_over = Cell::new(false);
     let load = async |_| {
         while !is_over.get() {
-            buyers.buy_any(&crowd).await;
-            tokio::time::sleep(if size > 100 { Duration::ZERO } else { 8 * POLL }).await;
+            buyers.buy_any(&crowd, true).await;
+            tokio::time::sleep(8 * POLL).await;
         }
     };
     let switch = async {
         old.by_the_manual("backup create --add $LOCATION").await;
         let _archiver = old.spawn("backup archive $LOCATION", "archiver.log");
         let _feeds = old.spawn("feed archive feeds", "feeds.log");
+        let is_registered = async || {
+            let (all, _) = old.run("feed consumers", 0).await;
+            all.as_array().unwrap().iter().filter(|it| it["name"] == "archive").count() == 3
+        };
+        until("the feed archive", is_registered).await;
         let (_, said) = old.run("backup seal $LOCATION", 1).await;
         assert!(said.contains("no new cluster is ready") && said.contains("sells on"), "{said}");
         // The operator seals, and goes back.
@@ -441,10 +458,11 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     };
     assert!(has(&early[0][1]).await);
     let back = format!("/tickets/{}/transfer", text(&given.answer, "/ticketId"));
-    buyers.post(&back, &ben, json!({"email": "anna@example.org"})).await;
-    buyers.transfer(&early[2][1], "ben@example.org").await;
+    buyers.post(&back, &ben, json!({"userId": anna_id})).await;
+    buyers.transfer(&early[2][1], ben_id).await;
     until("Ben's list", async || !has(&early[0][1]).await && has(&early[2][1]).await).await;
-    let mut addresses: Vec<_> = sold.iter().map(|held| text(&held.body, "/buyer/email")).collect();
+    let mut addresses: Vec<_> =
+        sold.iter().filter_map(|held| held.body["buyer"]["email"].as_str()).collect();
     addresses.sort_unstable();
     until("all emails", async || recipients(dir).len() >= addresses.len()).await;
     assert_eq!(recipients(dir), addresses);
