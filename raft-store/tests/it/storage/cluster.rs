@@ -129,7 +129,7 @@ async fn check(nodes: &[Node], told: &Acknowledged) {
         let there = progress.wait_for(|now| now.applied.is_some_and(|id| id.index >= last));
         timeout(DEADLINE, there).await.expect("the replica catches up").unwrap();
         let (digest, audit) =
-            node.replica.state.read(|state| (state.digest(), state.audit())).unwrap();
+            node.replica.state.read(|state| (state.events_digest(), state.audit())).unwrap();
         assert_eq!(audit, Vec::<String>::new());
         digests.push(digest);
         for (number, booking) in told {

@@ -2,19 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
 use openraft::EntryPayload as Payload;
+use rowlock_core::rows::Wanted;
+use rowlock_core::{RecordKey, State};
 use rowlock_proto::ids::{EventId, NodeId, ReplicaId, RequestKey, UserId};
 use rowlock_proto::shard::ShardId;
 use rowlock_raft_store::engine::Engine;
+use rowlock_raft_store::keys::{KeyRange, Space};
 use rowlock_raft_store::log::GroupLog;
 pub(crate) use rowlock_raft_store::manual_driver::payload;
 use rowlock_raft_store::state_machine::{StateHandle, StateMachine};
 use rowlock_raft_store::store::{self, Config, Identity, Store, Tuning};
 use rowlock_raft_store::types::{Entry, LeaderId, LogId, Membership, ReplicaLocation};
 use rowlock_types::{Batch, Command, CommandKind, SYSTEM};
+use sha2::{Digest as _, Sha256};
 
 use crate::fixture;
 
@@ -73,8 +78,32 @@ impl Replica {
         rowlock_raft_store::manual_driver::apply(&mut self.machine, entries).await
     }
 
+    /// Returns the digest of the state in memory, without a flush. The disk only tells which records there are.
     pub(crate) fn digest(&self) -> [u8; 32] {
-        self.state.read(rowlock_core::State::digest).unwrap()
+        let mut keys = self.state.read(|state| state.clone().take_dirty()).unwrap();
+        keys.insert(RecordKey::Shard);
+        let all = KeyRange::prefix(&SHARD.0.to_be_bytes());
+        let mut note = |row: &[u8], _: &[u8]| {
+            keys.extend(RecordKey::from_bytes(&row[8..]));
+            ControlFlow::Continue(())
+        };
+        self.store.engine().scan(Space::State, &all, &mut note).unwrap();
+        let parts = keys.iter().filter_map(|key| match *key {
+            RecordKey::MapPart(map, part) => Some(Wanted::MapPart(map, part)),
+            _ => None,
+        });
+        let missing = |state: &State| parts.clone().filter_map(|it| state.missing(it)).collect();
+        let digest = |state: &State| {
+            let rows =
+                keys.iter().filter_map(|key| Some([key.to_bytes(), state.encode_record(*key)?]));
+            let mut hash = Sha256::new();
+            for bytes in rows.flatten() {
+                hash.update((bytes.len() as u64).to_le_bytes());
+                hash.update(bytes);
+            }
+            hash.finalize().into()
+        };
+        self.state.read_with(None, missing, digest).unwrap()
     }
 }
 
