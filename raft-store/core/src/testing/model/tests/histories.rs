@@ -127,6 +127,9 @@ fn histories_for(bug: RuleBug) -> Option<fn() -> Histories> {
         | RuleBug::ComplimentaryTicketCharged => Some(payments::payment_history),
         RuleBug::ArchivedWithUnpaidRefund => Some(retention::retention_history),
         RuleBug::BuyerOvertakesWaitlist => Some(waitlists::waitlist_history),
+        RuleBug::LinkUsedAgain | RuleBug::ResetKeepsApiKeys | RuleBug::RevokedApiKeyReissued => {
+            Some(accounts::account_history)
+        }
         RuleBug::PromotionKept => Some(terms::group_promotion_history),
         RuleBug::CapacityExceeded
         | RuleBug::CapacityNotFreed
@@ -155,18 +158,17 @@ fn first_seed(bug: RuleBug) -> u64 {
         RuleBug::VoidTicketAdmitted
         | RuleBug::UpgradeUncharged
         | RuleBug::QuotaIgnored
-        | RuleBug::ResetKeepsApiKeys
         | RuleBug::ExtensionIgnored
         | RuleBug::StaleAttemptAccepted
         | RuleBug::WaitlistReversed
         | RuleBug::RefundOmitsTax => 3,
         RuleBug::ExchangeBypassesRefundPolicy => 4,
-        RuleBug::DrawSkipped | RuleBug::RevokedApiKeyReissued => 6,
+        RuleBug::DrawSkipped => 6,
         RuleBug::OldTicketCodeAccepted => 7,
         RuleBug::ReturnFeeForgotten => 11,
         RuleBug::DeskSaleUnfenced => 15,
         RuleBug::ExchangeSurplusKept => 17,
-        RuleBug::RejoinAddsDrawEntry | RuleBug::LinkUsedAgain => 18,
+        RuleBug::RejoinAddsDrawEntry => 18,
         RuleBug::PaymentCollected | RuleBug::BuyerOvertakesWaitlist => 19,
         RuleBug::LateSaleNotRefunded => 31,
         RuleBug::OfferIgnoresLimits => 48,
