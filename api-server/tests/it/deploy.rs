@@ -39,8 +39,10 @@ fn exported(source: &str, prefix: &str) -> BTreeSet<String> {
         let metric = registered.split(".clone()").next().unwrap();
         let field = metric.rsplit(|it: char| !it.is_alphanumeric() && it != '_').next().unwrap();
         let of = |kind: &str| {
-            let is_it =
-                |line: &str| line.trim().starts_with(&format!("{field}: ")) && line.contains(kind);
+            let is_it = |line: &str| {
+                line.trim().trim_start_matches("pub(crate) ").starts_with(&format!("{field}: "))
+                    && line.contains(kind)
+            };
             source.lines().any(is_it)
         };
         let endings: &[&str] = match (of("Counter"), of("Histogram"), of("Gauge")) {
