@@ -31,6 +31,8 @@ const POLL: Duration = Duration::from_millis(50);
 const NODE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Time for a take-over to answer, and to replay the last entries before the pause.
 const STANDBY_WAIT_MAX: Duration = Duration::from_secs(30);
+/// Sales stop only if the consumers' backlog takes this many times less than `--drain-seconds`.
+const BACKLOG_SHARE: u32 = 3;
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// This consumer of the API servers only retains the feed for webhook endpoints that lag.
 const WEBHOOK_RETRIES: &str = "webhook-retries";
@@ -41,7 +43,8 @@ const PAGE_ORGANISATIONS: u32 = 200;
 #[derive(Clone, Debug, clap::Args)]
 #[group(id = "sealing", multiple = true)]
 pub struct Args {
-    /// Time for the consumers of the feeds to catch up: first while the cluster sells, and again in the pause.
+    /// Time for the consumers of the feeds to catch up: first while the cluster sells, until they are at most a third of
+    /// it behind, and again in the pause.
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
     drain_seconds: u64,
     /// Don't wait for this consumer (see `rowctl feed consumers`). It never gets the changes that it lacks. Repeatable.
@@ -166,8 +169,7 @@ impl Sealer {
                 late.into_iter().collect::<Vec<_>>().join(", ")
             );
         }
-        let (revisions, _) = lags(client, None, &[]).await?;
-        drain(client, Some(&revisions), args).await?;
+        keep_up(client, args).await?;
         let ends = catch_up(archiver).await?;
         self.switch.put(id, &Seal::default()).await?;
         let is_ready = |standby: &Standby| {
@@ -198,7 +200,7 @@ impl Sealer {
         self.output.note("stopping sales; the consumers finish their feeds");
         // Consumers can't acknowledge anything at a node that an earlier run has sealed.
         if !self.set(id, Stage::Draining).await? {
-            drain(client, None, args).await?;
+            drain(client, None, Instant::now(), args).await?;
         }
         self.set(id, Stage::Sealed).await?;
         let nodes = |map: &v1::ClusterMap| map.nodes.iter().map(|it| it.node).collect::<Vec<_>>();
@@ -349,9 +351,32 @@ async fn lags(
     Ok((revisions, lags))
 }
 
+/// Waits until the consumers need only a part of `--drain-seconds` for their backlog. One that is slower than the sales
+/// reaches any revision in the end, but would prolong the pause.
+async fn keep_up(client: &Client, args: &Args) -> anyhow::Result<()> {
+    let began = Instant::now();
+    loop {
+        let (asked, (revisions, _)) = (Instant::now(), lags(client, None, &[]).await?);
+        drain(client, Some(&revisions), began, args).await?;
+        let allowed = Duration::from_secs(args.drain_seconds);
+        if asked.elapsed() <= allowed / BACKLOG_SHARE {
+            return Ok(());
+        }
+        ensure!(
+            began.elapsed() < allowed,
+            "the consumers are too slow: allow more --drain-seconds"
+        );
+    }
+}
+
 /// Waits until the consumers have reached `targets`, or else the ends of feeds that stand still.
-async fn drain(client: &Client, targets: Option<&[u64]>, args: &Args) -> anyhow::Result<()> {
-    let (began, mut before) = (Instant::now(), Vec::new());
+async fn drain(
+    client: &Client,
+    targets: Option<&[u64]>,
+    began: Instant,
+    args: &Args,
+) -> anyhow::Result<()> {
+    let mut before = Vec::new();
     loop {
         let (revisions, lags) = lags(client, targets, &args.abandon).await?;
         // A consumer of one shard writes to the others, which may have been asked a moment earlier.

@@ -24,12 +24,13 @@ use super::switch::{self, End, Seal, Standby, Successor, Switch};
 use super::{origin, time};
 use crate::output::Output;
 
+/// Interval at which the records of the switch are read.
 const POLL: Duration = Duration::from_secs(1);
 /// Interval of the rounds for some time after a seal has appeared.
 const POLL_SEALING: Duration = Duration::from_millis(50);
 const SEALING_MAX: Duration = Duration::from_secs(120);
-/// Interval of the rounds without entries, which show early that a node has lost its staged rows.
-const IDLE_ROUND: Duration = Duration::from_secs(10);
+/// Interval of the rounds otherwise. Those without entries show early that a node has lost its staged rows.
+const ROUND_INTERVAL: Duration = Duration::from_secs(5);
 const AFTER_A_GAP: &str = "Copy them with `rowctl backup archive --once` at the old cluster, or make a new backup \
                            there. Then run this again";
 
@@ -153,10 +154,16 @@ impl TakeOver<'_> {
                 sealing = (!seals.is_empty()).then(Instant::now);
             }
             let ends = records.complete_seal().map_or(&[][..], |(_, seal)| &seal.ends);
+            let is_due = is_news || staged.elapsed() > ROUND_INTERVAL;
+            let is_sealing = sealing.is_some_and(|since| since.elapsed() < SEALING_MAX);
+            if !is_due && !is_sealing && ends.is_empty() {
+                tokio::time::sleep(POLL).await;
+                continue;
+            }
             let archive = self.later_segments(&positions, ends).await?;
             let is_behind =
                 |(shard, it): (u32, &Position)| archive.chain(shard, it.passed).last > it.passed;
-            if is_news || (0..).zip(&positions).any(is_behind) || staged.elapsed() > IDLE_ROUND {
+            if is_due || (0..).zip(&positions).any(is_behind) {
                 let passed = positions.iter().map(|it| it.passed).collect::<Vec<_>>();
                 positions =
                     self.round(&mut division, &archive, &passed, &ProgressBar::hidden()).await?;
@@ -178,8 +185,7 @@ impl TakeOver<'_> {
                     return Ok((successor, seal.clone()));
                 }
             }
-            let is_sealing = sealing.is_some_and(|since| since.elapsed() < SEALING_MAX);
-            tokio::time::sleep(if is_sealing { POLL_SEALING } else { POLL }).await;
+            tokio::time::sleep(POLL_SEALING).await;
         }
     }
 

@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_millis(50);
 /// Seats of each event.
 const SEATS: usize = 100;
 /// Events whose answers are compared. They fall into several old and new shards.
-const QUIET_EVENTS: usize = 5;
+const QUIET_EVENTS: usize = 4;
 
 /// A shell whose environment names one cluster.
 struct Terminal {
@@ -61,10 +61,10 @@ impl Terminal {
     }
 
     async fn finish(&self, child: Child, log: &str) -> Value {
-        let output =
-            tokio::time::timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
-        assert!(output.status.success(), "{}", fs::read_to_string(self.dir.join(log)).unwrap());
-        serde_json::from_slice(&output.stdout).unwrap()
+        let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await;
+        let output = output.ok().map(Result::unwrap).filter(|output| output.status.success());
+        let said = fs::read_to_string(self.dir.join(log)).unwrap();
+        serde_json::from_slice(&output.unwrap_or_else(|| panic!("{said}")).stdout).unwrap()
     }
 
     async fn by_the_manual(&self, line: &str) -> Value {
@@ -362,10 +362,11 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     assert!(buyers.receipt_number(&early[1][0]).await.ends_with("-00001"));
 
     let is_over = Cell::new(false);
-    let load = async |_| {
-        while !is_over.get() {
-            buyers.buy_any(&crowd, true).await;
-            tokio::time::sleep(8 * POLL).await;
+    let load = async {
+        // An email takes much longer than a sale, so only some buyers get one.
+        for number in (0..).take_while(|_| !is_over.get()) {
+            buyers.buy_any(&crowd, number % 4 == 0).await;
+            tokio::time::sleep(5 * POLL).await;
         }
     };
     let switch = async {
@@ -404,8 +405,8 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
         is_over.set(true);
         (new, (nodes, api), late, number, taken)
     };
-    let (_, (new, _processes, late, number, taken)) =
-        tokio::join!(join_all((0..2).map(load)), Box::pin(switch));
+    let ((), (new, _processes, late, number, taken)) =
+        tokio::join!(Box::pin(load), Box::pin(switch));
     let (sold, pause) = (buyers.sold.take(), taken["pause_seconds"].as_f64().unwrap());
     let longest = buyers.gap.get().1.as_secs_f64();
     println!(

@@ -33,7 +33,7 @@ use super::time;
 pub const FOLDER: &str = "log-archive";
 const COVERED: &str = "covered";
 /// A segment counts as recent if it begins at most this many entries before a reader's position.
-const RECENT_ENTRIES: u64 = 1_000;
+const RECENT_ENTRIES: u64 = 5_000;
 /// First bytes of a segment, with the version of its format. An encoded `LogPart` follows.
 const MAGIC: &[u8] = b"rowlock-log-1\n";
 
