@@ -23,6 +23,7 @@ use rowlock_client::organisations::{MemberRole, OrganisationOrder};
 use rowlock_client::transport::Transport;
 use rowlock_client::types::{Booking, BookingId, Change, OrganisationId, ShardId, User, UserId};
 use rowlock_client::{CLUSTER, Client, Config, key, subject};
+use rowlock_core::rows::{Family, Scan};
 use rowlock_core::{RecordKey, State};
 use rowlock_proto::version::ClusterVersion;
 
@@ -149,25 +150,31 @@ impl Cluster {
     /// content; answers that are kept for repeated requests; positions of consumers, and copies in users' records; and
     /// tills, which count for nobody until a shift names them.
     pub(crate) async fn records(&self) -> BTreeMap<RecordKey, Vec<u8>> {
-        let query = |state: &State| {
-            let all = state.record_keys().into_iter().filter(|key| {
-                !matches!(
-                    key,
-                    RecordKey::Shard
-                        | RecordKey::MapPart(..)
-                        | RecordKey::Refusals(..)
-                        | RecordKey::Requests(_)
-                        // An account's address is noted before its payment. Block 0 has the organiser's rules.
-                        | RecordKey::AddressNotes(_, 1..)
-                        | RecordKey::Consumers
-                        | RecordKey::UserList(..)
-                        | RecordKey::Memberships(_)
-                        | RecordKey::Till(..)
-                )
-            });
-            all.map(|key| (key, state.encode_record(key).unwrap_or_default())).collect()
-        };
-        self.read(query).await
+        let read = self.site.state().await.scan_rows(|rows| {
+            let (mut scan, mut all) = (Scan::new(Family::Records, &[]), BTreeMap::new());
+            while let Some((key, bytes)) = scan.next(rows)? {
+                all.insert(RecordKey::from_bytes(&key).unwrap(), bytes);
+            }
+            Ok(all)
+        });
+        let mut all = read.unwrap();
+        all.retain(|key, _| {
+            !matches!(
+                key,
+                RecordKey::Shard
+                    | RecordKey::Chain(_)
+                    | RecordKey::MapPart(..)
+                    | RecordKey::Refusals(..)
+                    | RecordKey::Requests(_)
+                    // An account's address is noted before its payment. Block 0 has the organiser's rules.
+                    | RecordKey::AddressNotes(_, 1..)
+                    | RecordKey::Consumers
+                    | RecordKey::UserList(..)
+                    | RecordKey::Memberships(_)
+                    | RecordKey::Till(..)
+            )
+        });
+        all
     }
 
     /// Returns the keys whose records changed since [`Self::records`] returned `before`.

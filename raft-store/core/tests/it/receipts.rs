@@ -1,6 +1,8 @@
 //! Receipts and credit notes: kept as they were first issued, and numbered without gaps.
 
+use rowlock_core::codec::ReceiptNumberRecord;
 use rowlock_core::directory::organisations::receipt_numbers::RunningNumber;
+use rowlock_core::{RecordKey, State};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, OrganisationId, UserId};
 use rowlock_types::money::{DirectSale, Paper};
@@ -34,6 +36,19 @@ fn sell(world: &mut World, event: EventId, seat: u32) -> BookingId {
     let sale = CommandKind::Money(MoneyCommand::ConfirmDirect { booking, sale });
     world.answer(SYSTEM, world.index.into(), sale).expect("it is a live hold");
     booking
+}
+
+#[test]
+fn audit_finds_a_missing_or_repeated_receipt_number() {
+    for (numbers, is_whole) in [(&[3, 1, 2][..], true), (&[1, 3], false), (&[1, 1, 3], false)] {
+        let mut state = State::default();
+        for (place, &number) in (0..).zip(numbers) {
+            let key = RecordKey::ReceiptNumber(SELLER, BookingId::from_bytes([0; 16]), place);
+            let given = RunningNumber { series: 0, year: 2030, number };
+            state.load_record(key, &ReceiptNumberRecord::encode(given)).unwrap();
+        }
+        assert_eq!(state.audit().is_empty(), is_whole, "{numbers:?}");
+    }
 }
 
 #[test]
