@@ -153,19 +153,20 @@ fn first_seed(bug: RuleBug) -> u64 {
         | RuleBug::ReturnDeadlineIgnored
         | RuleBug::ChargedBackTicketAdmitted
         | RuleBug::AllocatedSeatSold
-        | RuleBug::QuotaCountsSoldSeats
-        | RuleBug::InvitationUsedAgain => 2,
+        | RuleBug::QuotaCountsSoldSeats => 2,
         RuleBug::VoidTicketAdmitted
         | RuleBug::UpgradeUncharged
         | RuleBug::QuotaIgnored
         | RuleBug::ExtensionIgnored
         | RuleBug::StaleAttemptAccepted
         | RuleBug::WaitlistReversed
+        | RuleBug::InvitationUsedAgain
         | RuleBug::RefundOmitsTax => 3,
         RuleBug::ExchangeBypassesRefundPolicy => 4,
         RuleBug::DrawSkipped => 6,
         RuleBug::OldTicketCodeAccepted => 7,
         RuleBug::ReturnFeeForgotten => 11,
+        RuleBug::LinkUsedAgain => 14,
         RuleBug::DeskSaleUnfenced => 15,
         RuleBug::ExchangeSurplusKept => 17,
         RuleBug::RejoinAddsDrawEntry => 18,
