@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use crate::checker::coverage::Counts;
 use crate::checker::deadline::{Timed, Way};
 use crate::checker::feed::Evidence;
-use crate::checker::record::{self, End, Line};
+use crate::checker::record::{self, Line};
 use crate::checker::{
     self, Violation, accounts, blind, conservation, coverage, crowd, deadline, expiry, feed,
     final_state, money, office, queue, retry, user_list, waitlist, witness,
@@ -172,13 +172,7 @@ impl Analysis {
             let Line::Call(call) = line else { continue };
             if is_work(&call.ask) {
                 self.violations.extend(deadline::call(call));
-                let outcome = match &call.end {
-                    End::Done(_) => Outcome::Done,
-                    End::Refused(_) => Outcome::Refused,
-                    End::Undecided => Outcome::Undecided,
-                    End::Unknown => Outcome::Unknown,
-                };
-                let (start_ns, end_ns) = (call.start_ns, call.end_ns);
+                let (start_ns, end_ns, outcome) = (call.start_ns, call.end_ns, call.end.outcome());
                 done += usize::from(self.hear(Asked { start_ns, end_ns, outcome }));
             }
         }

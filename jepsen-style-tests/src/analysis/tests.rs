@@ -2,7 +2,7 @@ use serde::Serialize;
 
 use super::*;
 use crate::checker::deadline::Way;
-use crate::checker::record::Call;
+use crate::checker::record::{Call, End};
 use crate::history::{Function, Kind, Position, Value};
 
 /// An empty history, and records beside it.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::deadline::Way;
 use super::refusals::UNPAID;
-use crate::history::Position;
+use crate::history::{Outcome, Position};
 
 /// Outcome of a call, as far as its caller knows.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -29,6 +29,15 @@ impl<T> End<T> {
         match self {
             Self::Done(response) => Some(response),
             Self::Refused(_) | Self::Undecided | Self::Unknown => None,
+        }
+    }
+
+    pub const fn outcome(&self) -> Outcome {
+        match self {
+            Self::Done(_) => Outcome::Done,
+            Self::Refused(_) => Outcome::Refused,
+            Self::Undecided => Outcome::Undecided,
+            Self::Unknown => Outcome::Unknown,
         }
     }
 

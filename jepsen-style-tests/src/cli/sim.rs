@@ -22,7 +22,7 @@ pub(super) struct Args {
     #[arg(long, value_parser = steps, num_args = 0..=1, default_missing_value = "")]
     steps: Option<Steps>,
     /// Nodes have room for a few users at most, so that they evict all the time. Users register, sign in and change
-    /// their accounts, and fewer callers buy. The verdict counts loads and evictions.
+    /// their accounts, and most seeds are short. The verdict counts loads and evictions.
     #[arg(long)]
     tiny_user_cache: bool,
     /// Shows the plan of the first seed and runs nothing.

@@ -52,6 +52,7 @@ use rowlock_raft_store::runtime;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::checker::coverage::Counts;
 use crate::checker::deadline::{self, CALL_TIMEOUT, Way};
 use crate::checker::feed::Evidence;
 use crate::checker::{self, Violation, feed};
@@ -216,9 +217,9 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         *faults.entry(done.kind).or_insert(0) += 1;
     }
     Outcome {
-        operations: counts.0,
-        done: counts.1,
-        unknown: counts.2,
+        operations: counts.0 + ran.calls.total,
+        done: counts.1 + ran.calls.done,
+        unknown: counts.2 + ran.calls.unknown,
         undecided,
         charges: ran.charges,
         user_cache: world.user_cache(),
@@ -243,6 +244,8 @@ struct Ran {
     is_finalized: bool,
     /// Impossible answers to callers.
     part_violations: Vec<Violation>,
+    /// Calls of the accounts, which are not in the history.
+    calls: Counts,
 }
 
 /// Setup before anything is broken.
@@ -335,14 +338,16 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     };
     while workers.join_next().await.is_some() {}
     parts.leave().await;
-    tokio::time::sleep_until(settled + HOLDS_END).await;
+    if plan.workers > 0 {
+        tokio::time::sleep_until(settled + HOLDS_END).await;
+    }
     read_all(world, &clients[0], &shared).await;
     if let Some(desk) = &desk {
         money::verify(world, desk, &clients[0]).await;
     }
     let (entries, rules) = (shared.recorder.entries(), parts.rules());
     let operations = history::operations(&entries).unwrap_or_default();
-    let part_violations = parts.verify(world, &clients[0], &operations, plan.clocks).await;
+    let (part_violations, calls) = parts.verify(world, &clients[0], &operations, plan.clocks).await;
     caught_up(world).await;
     observing.abort();
     let shown = {
@@ -355,7 +360,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     let clocks_wrong = plan.clocks == Clocks::Any;
     let log = FaultLog { recorded: true, unrest, clocks_wrong, ..FaultLog::default() };
     let charges = desk.map_or(0, |desk| desk.charges());
-    Ran { entries, faults, log, shown, charges, is_finalized, part_violations }
+    Ran { entries, faults, log, shown, charges, is_finalized, part_violations, calls }
 }
 
 /// The last reads of every event that workers asked for.

@@ -222,6 +222,9 @@ const RESTART_MS: std::ops::Range<u64> = 20..400;
 const KINDS_OF_ONE: std::ops::RangeInclusive<usize> = 2..=6;
 /// Sizes of a shard's tiny user cache. A user with an account and an email claim takes about a kilobyte.
 const TINY_CACHE_BYTES: &[u64] = &[0, 0, 1_000, 4_000];
+/// With a tiny user cache, one seed in this many keeps its whole plan. The faults of the others end early.
+const FULL_LENGTH_EVERY: u64 = 50;
+const SHORT_LENGTH: Duration = Duration::from_secs(7);
 
 impl Plan {
     pub fn of(seed: u64) -> Self {
@@ -326,21 +329,36 @@ impl Plan {
         Self { versions: Versions::Upgraded { finalize_from }, ..self }
     }
 
-    /// Gives each shard's user cache room for a few rows at most, and lets users change their accounts. Lists or a box
-    /// office run beside them. Fewer callers buy, so that a seed costs no more than another.
+    /// Gives each shard's user cache room for a few rows at most, and lets users change their accounts. Most of these
+    /// plans are [`Self::shortened`], so that a thousand are quick even without optimisation.
     #[must_use]
     pub fn with_tiny_user_cache(mut self, seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed ^ 0x7573_6572_7300);
         self.shape.tiny_user_cache = TINY_CACHE_BYTES.choose(&mut random).copied();
+        if seed.is_multiple_of(FULL_LENGTH_EVERY) {
+            self.parts.push(Part::Accounts);
+            return self;
+        }
         self.parts = vec![Part::Accounts];
-        // The other parts are checked by the end of holds, which needs right clocks.
-        if self.clocks == Clocks::One {
-            self.parts.extend([Part::Lists, Part::Lists, Part::Office].choose(&mut random));
+        // Lists are checked by the end of holds, which needs right clocks.
+        if self.clocks == Clocks::One && random.random_ratio(1, 4) {
+            self.parts.push(Part::Lists);
         }
-        if !self.steps.iter().any(|step| step.kind.breaks_payments()) {
-            self.shoppers = 0;
+        self.shortened()
+    }
+
+    /// Keeps the first faults, and only the callers of the parts. A cluster that would be upgraded stays at version 1.
+    fn shortened(mut self) -> Self {
+        self.shape.shards = self.shape.shards.min(if self.shape.nodes > 3 { 1 } else { 2 });
+        self.steps.retain(|step| step.at < SHORT_LENGTH && step.kind != Kind::RollingUpgrade);
+        // There are no API servers to break.
+        for step in self.steps.iter_mut().filter(|step| step.kind.breaks_payments()) {
+            step.kind = if step.kind == Kind::KillApi { Kind::Kill } else { Kind::Snapshot };
         }
-        Self { workers: 2, rate: 10, ..self }
+        if matches!(self.versions, Versions::Upgraded { .. }) {
+            self.versions = Versions::Fixed(ClusterVersion::V1);
+        }
+        Self { length: SHORT_LENGTH, workers: 0, shoppers: 0, ..self }
     }
 
     /// Returns the plan with only the faults of these numbers.

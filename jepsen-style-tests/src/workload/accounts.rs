@@ -34,6 +34,8 @@ const CALLERS: u64 = 4;
 const ADDRESSES: usize = 3;
 /// Users who may try to register one address.
 const USERS: u8 = 3;
+/// Addresses whose last reads are sent together.
+const READ_AT_ONCE: usize = 16;
 const PACE_MS: std::ops::Range<u64> = 0..160;
 /// Longest time for which a request is repeated.
 const DECIDED_MAX: Duration = Duration::from_secs(60);
@@ -340,9 +342,16 @@ pub fn open(
     }
     let last = last(move |client, _| async move {
         let addresses = std::mem::take(&mut *shared.finished());
-        for address in &addresses {
-            let reads = (0..=address.holder).flat_map(Address::reads);
-            let reads: Vec<_> = reads.map(|ask| shared.decide(&client, address, ask)).collect();
+        for some in addresses.chunks(READ_AT_ONCE) {
+            let mut reads = Vec::new();
+            for address in some {
+                let asks = Address::reads(address.holder).into_iter();
+                let former =
+                    (address.holder > 0).then_some([Ask::ReadUser(0), Ask::ReadAccount(0)]);
+                for ask in asks.chain(former.into_iter().flatten()) {
+                    reads.push(shared.decide(&client, address, ask));
+                }
+            }
             join_all(reads).await.into_iter().try_for_each(|read| read.map(drop))?;
         }
         Ok(())

@@ -53,7 +53,7 @@ fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
     let verdict = sweep(&tiny).unwrap().verdict;
     assert_eq!(verdict.failures, []);
     let counts = verdict.user_cache.unwrap();
-    assert!(counts.loads.min(counts.evictions) > 500 * seeds, "{counts:?}");
+    assert!(counts.loads.min(counts.evictions) > 100 * seeds, "{counts:?}");
 }
 
 #[test]

@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::ledger::Rules;
 use super::plan::Clocks;
 use super::world::World;
+use crate::checker::coverage::Counts;
 use crate::checker::deadline::{self, Way};
 use crate::checker::{Violation, accounts, crowd, feed, office, witness};
 use crate::history::Operation;
@@ -169,15 +170,15 @@ impl Parts {
         }
     }
 
-    /// Checks the final state, once there are no more faults and requests.
+    /// Checks the final state, once there are no more faults and requests. Also counts the calls of the accounts.
     pub async fn verify(
         self,
         world: &World,
         client: &Client,
         operations: &[Operation],
         clocks: Clocks,
-    ) -> Vec<Violation> {
-        let mut found = Vec::new();
+    ) -> (Vec<Violation>, Counts) {
+        let (mut found, mut calls) = (Vec::new(), Counts::default());
         for part in self.playing {
             match part {
                 Playing::Crowd(mut crowd) => {
@@ -206,10 +207,12 @@ impl Parts {
                     }),
                     Err(error) => world.find(format!("record of the office: {error}")),
                 },
-                Playing::Accounts(accounts) => match check_accounts(accounts, client).await {
-                    Ok(violations) => found.extend(violations),
-                    Err(error) => world.find(format!("last reads of the accounts: {error}")),
-                },
+                Playing::Accounts(accounts) => {
+                    match check_accounts(accounts, client, &mut calls).await {
+                        Ok(violations) => found.extend(violations),
+                        Err(error) => world.find(format!("last reads of the accounts: {error}")),
+                    }
+                }
                 Playing::People(_) => {}
                 Playing::Feed(followers) => {
                     let ends = world.revisions().into_iter().collect();
@@ -221,17 +224,23 @@ impl Parts {
                 }
             }
         }
-        found
+        (found, calls)
     }
 }
 
 async fn check_accounts(
     mut running: RunningWorkload,
     client: &Client,
+    calls: &mut Counts,
 ) -> Result<Vec<Violation>, Failed> {
     running.read_last(client, Instant::now() + READS_MAX).await?;
     let lines = running.record.map_or(Ok(Vec::new()), |record| record.lines())?;
     let mut found = accounts::check(&lines);
+    for line in &lines {
+        if let accounts::Line::Call(call) = line {
+            calls.count(call.end.outcome());
+        }
+    }
     found.extend(witness::calls(&lines));
     Ok(found)
 }
