@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-
 use crate::playground::{PATIENCE, Running, free_ports, json};
 use crate::redis::{PASSWORD, Redis};
-use crate::{http_client, ports, require_servers, rowctl};
+use crate::shop::{Shop, buy_two, token};
+use crate::{http_client, ports, require_servers};
 
 #[tokio::test]
 async fn user_gets_100_requests_a_minute_in_total_and_sales_outlive_the_store() {
@@ -14,10 +13,11 @@ async fn user_gets_100_requests_a_minute_in_total_and_sales_outlive_the_store() 
     let dir = tempfile::tempdir().unwrap();
     let (data, store_port) = (dir.path(), ports::reserve(1));
     let (redis, _running) = (Redis::start(store_port), Running(data));
-    let (grpc, http) = (free_ports().to_string(), free_ports().to_string());
-    let start = ["playground", "--detach", "--nodes", "1", "--apis", "3", "--sample"];
+    let (grpc, http) = (free_ports().to_string(), free_ports());
+    let start = ["playground", "--detach", "--nodes", "1", "--apis", "3"];
     let url = Redis::url(store_port);
-    let flags = ["--grpc-port", &grpc, "--http-port", &http, "--rate-limit-store", &url];
+    let flags =
+        ["--grpc-port", &grpc, "--http-port", &http.to_string(), "--rate-limit-store", &url];
     let started = json(&[&start[..], &flags].concat(), data);
     let apis = started["apis"].as_array().unwrap();
     let address =
@@ -36,13 +36,8 @@ async fn user_gets_100_requests_a_minute_in_total_and_sales_outlive_the_store() 
             }
         }
     };
-    let token = |subject: &str| {
-        let args =
-            ["token", "--role", "customer", "--subject", subject, "--data", data.to_str().unwrap()];
-        String::from_utf8(rowctl(&args).stdout).unwrap().trim().to_owned()
-    };
     until_up(1).await;
-    let (ann, mut admitted) = (token("ann"), 0);
+    let (ann, mut admitted) = (token(data, "customer", "ann"), 0);
     for at in 0..150 {
         let request = client.get(address(at, "/api/v1/users/me/bookings")).bearer_auth(&ann);
         admitted += u32::from(request.send().await.unwrap().status() == 200);
@@ -51,18 +46,7 @@ async fn user_gets_100_requests_a_minute_in_total_and_sales_outlive_the_store() 
     assert_ne!(redis.command("DBSIZE"), "0");
 
     redis.signal("KILL");
-    let found: Value = serde_json::from_str(&get(0, "/api/v1/events/search").await).unwrap();
-    let mut events = found["events"].as_array().unwrap().iter();
-    let event = &events.find(|event| event["status"] == "ON_SALE").unwrap()["id"];
-    for at in 0..3 {
-        let hold = serde_json::json!({"eventId": event, "bestAvailable": {"quantity": 2}});
-        let request = client
-            .post(address(at, "/api/v1/bookings"))
-            .header("content-type", "application/json")
-            .body(hold.to_string());
-        let reply = request.bearer_auth(token(&format!("buyer-{at}"))).send().await.unwrap();
-        assert_eq!(reply.status(), 201, "{}", reply.text().await.unwrap());
-    }
+    buy_two(&Shop::at([http, http + 1]), &token(data, "organiser", "olga")).await;
     until_up(0).await;
     for (number, api) in (1..).zip(apis) {
         let log = std::fs::read_to_string(data.join(format!("api-{number}.log"))).unwrap();
