@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{join_all, try_join, try_join_all};
 use jiff::Timestamp;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
@@ -160,15 +160,7 @@ impl Sealer {
              so. With --no-standby, the pause lasts for a whole restore"
         );
         self.output.note("checking the consumers, the log archive and the new cluster");
-        if !args.abandon.iter().any(|name| name == WEBHOOK_RETRIES) {
-            let late = late_endpoints(client).await?;
-            ensure!(
-                late.is_empty(),
-                "webhook endpoints of {} have yet to accept messages, which a successor can't send. Wait for them, or \
-                 give those up with --abandon {WEBHOOK_RETRIES}",
-                late.into_iter().collect::<Vec<_>>().join(", ")
-            );
-        }
+        check_webhooks(client, args).await?;
         keep_up(client, args).await?;
         let ends = catch_up(archiver).await?;
         self.switch.put(id, &Seal::default()).await?;
@@ -209,7 +201,9 @@ impl Sealer {
             ensure!(nodes(&map) == nodes(&self.map), "the cluster's nodes have changed meanwhile");
         }
         self.output.note("all nodes are sealed; copying the last entries");
-        seal.ends = catch_up(archiver).await?;
+        let (ends, ()) =
+            Box::pin(try_join(catch_up(archiver), check_finished(client, args))).await?;
+        seal.ends = ends;
         self.switch.put(id, seal).await
     }
 
@@ -384,17 +378,52 @@ async fn drain(
             return Ok(());
         }
         if began.elapsed().as_secs() >= args.drain_seconds {
-            let each = lags.iter().map(|(name, changes)| format!("{name} lacks {changes} changes"));
             ensure!(!lags.is_empty(), "the feeds do not stand still");
             bail!(
                 "consumers are behind, and a successor does not have their changes: {}. Keep the API servers and \
                  `rowctl feed` services running, allow more --drain-seconds, or give a consumer up with --abandon NAME",
-                each.collect::<Vec<_>>().join(", ")
+                described(&lags)
             );
         }
         before = revisions;
         sleep(POLL).await;
     }
+}
+
+/// Fails if the sealed cluster still owes a message. An endpoint may have failed since the first check. Even a
+/// consumer's last command can make changes, since it cancels the events whose grace period is over.
+async fn check_finished(client: &Client, args: &Args) -> anyhow::Result<()> {
+    check_no_lags(&lags(client, None, &args.abandon).await?.1)?;
+    check_webhooks(client, args).await
+}
+
+fn check_no_lags(lags: &BTreeMap<String, u64>) -> anyhow::Result<()> {
+    ensure!(
+        lags.is_empty(),
+        "the seal came before the consumers had finished ({}): run this again",
+        described(lags)
+    );
+    Ok(())
+}
+
+fn described(lags: &BTreeMap<String, u64>) -> String {
+    let each = lags.iter().map(|(name, changes)| format!("{name} lacks {changes} changes"));
+    each.collect::<Vec<_>>().join(", ")
+}
+
+/// Fails if a webhook endpoint lags, unless the operator has given its messages up.
+async fn check_webhooks(client: &Client, args: &Args) -> anyhow::Result<()> {
+    if args.abandon.iter().any(|name| name == WEBHOOK_RETRIES) {
+        return Ok(());
+    }
+    let late = late_endpoints(client).await?;
+    ensure!(
+        late.is_empty(),
+        "webhook endpoints of {} have yet to accept messages, which a successor can't send. Wait for them, or give \
+         those up with --abandon {WEBHOOK_RETRIES}",
+        late.into_iter().collect::<Vec<_>>().join(", ")
+    );
+    Ok(())
 }
 
 /// Returns the organisations with a webhook endpoint that lags.
@@ -416,4 +445,17 @@ async fn late_endpoints(client: &Client) -> anyhow::Result<BTreeSet<String>> {
         }
     }
     Ok(late)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn consumer_that_is_behind_at_the_seal_is_named() {
+        check_no_lags(&BTreeMap::new()).unwrap();
+        let lags = BTreeMap::from([("letters".to_owned(), 2), ("webhooks".to_owned(), 3)]);
+        let said = check_no_lags(&lags).unwrap_err().to_string();
+        assert!(said.contains("letters lacks 2 changes, webhooks lacks 3 changes"), "{said}");
+    }
 }

@@ -19,7 +19,7 @@
 //! | The archive lacks the last entries | The seal records each shard's last index and revision, which its leader confirms after all nodes are sealed. The take-over must replay to exactly these |
 //! | The new cluster serves or sweeps too early | Its rows are only staged until then |
 //! | The old cluster is sealed before the new one is ready, or that died | The seal waits for a standby that has seen it, and is up to date |
-//! | Emails, webhooks or feed archives are behind | Consumers must keep up before sales stop, and reach the end before the last entry |
+//! | Emails, webhooks or feed archives are behind | Consumers must keep up before sales stop, and reach the end before the last entry. The sealed cluster is checked again, also for webhook endpoints that lag |
 //! | The seal fails while sales are stopped | It undoes itself |
 //! | `seal` is killed | The nodes stay as they are. The next run continues the same seal, or undoes it |
 //! | `restore` is killed | The next run stages again, and begins the shards that are left. They get the same rows |
