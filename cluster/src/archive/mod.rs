@@ -58,7 +58,11 @@ impl Archive {
     }
 
     /// Returns the shard that `slot` had in the archived cluster, which may have had fewer shards than today's.
-    pub fn shard_of(&self, slot: Slot) -> io::Result<ShardId> {
+    /// Today it is in `shard` of `cluster`, whose own archive may lack the folders of the other shards.
+    pub fn shard_of(&self, slot: Slot, cluster: [u8; 16], shard: ShardId) -> io::Result<ShardId> {
+        if fs::read_to_string(self.root.join("cluster"))?.trim() == hex::encode(cluster) {
+            return Ok(shard);
+        }
         let mut shards = 1;
         for entry in fs::read_dir(&self.root)? {
             let name = entry?.file_name();

@@ -1,7 +1,7 @@
 use std::fs;
 
 use prost::Message as _;
-use rowlock_client::types::{Change, ShardId};
+use rowlock_client::types::{Change, ShardId, Slot};
 use rowlock_proto::v1;
 
 use super::segment::{Damage, Segment, name, segments};
@@ -26,6 +26,16 @@ fn archive(dir: &tempfile::TempDir) -> Archive {
 
 fn read(archive: &Archive, after: u64) -> Vec<u64> {
     archive.changes(SHARD, after).unwrap().map(|change| change.unwrap().revision).collect()
+}
+
+#[test]
+fn folders_are_counted_only_in_the_archive_of_another_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = archive(&dir);
+    Writer::open(&archive.shard(SHARD)).unwrap();
+    // Of five shards, the slot is in the one whose folder was copied. Of four, it is in the first.
+    let shard_of = |cluster| archive.shard_of(Slot::new(8).unwrap(), cluster, SHARD).unwrap();
+    assert_eq!([shard_of([7; 16]), shard_of([8; 16])], [SHARD, ShardId(0)]);
 }
 
 #[test]

@@ -141,7 +141,8 @@ async fn verify(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
     walk.begin(which.since.as_deref())?;
     for dir in &which.from {
         let archive = Archive::open(dir)?;
-        for change in archive.changes(archive.shard_of(event.slot())?, walk.revision())? {
+        let archived = archive.shard_of(event.slot(), client.map().cluster, shard)?;
+        for change in archive.changes(archived, walk.revision())? {
             let change =
                 change.with_context(|| format!("read the archive in {}", dir.display()))?;
             if change.revision > expected.revision || walk.restores.is_lost(change.revision) {

@@ -148,9 +148,10 @@ pub(super) async fn show(
     context: &Context,
 ) -> anyhow::Result<bool> {
     let client = context.connect().await?;
+    let (cluster, shard) = (client.map().cluster, client.shard_of(event.slot()));
     let open = |dir: &PathBuf| {
         let archive = Archive::open(dir)?;
-        anyhow::Ok(archive.changes(archive.shard_of(event.slot())?, 0)?)
+        anyhow::Ok(archive.changes(archive.shard_of(event.slot(), cluster, shard)?, 0)?)
     };
     let archived = archives.iter().map(open).collect::<anyhow::Result<Vec<_>>>()?;
     let was = client.event_as_of_with(event, until, archived.into_iter().flatten()).await;
