@@ -180,6 +180,22 @@ fn eviction_ends_when_all_rows_are_unwritten() {
 }
 
 #[test]
+fn eviction_ends_when_unwritten_rows_exceed_the_limit_and_queries_keep_loading() {
+    let mut host = Host::with_users(1_500);
+    for user in (1..=1_500).map(UserId) {
+        assert_eq!(host.apply(rename(user)), Ok(Reply::Done));
+    }
+    let ends = (2_000..2_010).map(UserId).any(|unknown| {
+        assert_eq!(host.user_by_email(&address(unknown)), None);
+        !host.state.evict_rows(0).more
+    });
+    assert!(ends, "the host would never flush again");
+    host.flush();
+    host.evict(0);
+    assert_eq!(host.state.cached_rows(), Default::default());
+}
+
+#[test]
 fn listing_in_a_long_list_reads_two_rows_and_the_list_does_not_push_users_out() {
     let mut host = Host::with_users(20);
     assert_eq!(host.apply(list(0..2_000, 1)), Ok(Reply::Done));

@@ -17,6 +17,8 @@
 //!   was evicted.
 //! - Rows are evicted between `install` and their use: the host asks what is missing under the lock under which it
 //!   applies or queries.
+//! - Unwritten rows alone exceed the limit, and other rows keep arriving: eviction gives up after a few passes, since
+//!   the host can't flush while it evicts.
 //! - The node crashes: records and index are of the same flush, and the log has the rest.
 
 mod index;
@@ -62,6 +64,8 @@ pub const CACHED_TAGS: &[u8] = &[
 
 /// Most entries that one call of [`State::evict_rows`] looks at.
 const STEPS_MAX: usize = 1_024;
+/// Passes after which consecutive calls give up. One spares, one evicts, and one finds that the rest is pinned.
+const PASSES_MAX: u64 = 3;
 
 /// Lists the state's `Cached` maps.
 macro_rules! caches {
@@ -159,6 +163,8 @@ pub(super) struct RowEviction {
     map: usize,
     /// Number of consecutive entries that were pinned.
     pinned: u64,
+    /// Steps until eviction gives up, if the last call asked for another.
+    steps_left: Option<u64>,
     /// Number of evicted entries that had changed while they were in memory.
     changed_evicted: u64,
 }
@@ -243,11 +249,15 @@ impl State {
         let mut evicted = Evicted::default();
         let mut caches = self.caches_mut();
         let mut may_have_huge = true;
+        let pass = size.entries + CACHES as u64;
+        let mut steps_left = progress.steps_left.unwrap_or(PASSES_MAX * pass);
         for steps in 0.. {
-            evicted.more = size.bytes > bytes_max && progress.pinned < size.entries;
+            evicted.more =
+                size.bytes > bytes_max && progress.pinned < size.entries && steps_left > 0;
             if !evicted.more || steps == STEPS_MAX {
                 break;
             }
+            steps_left -= 1;
             // An entry that takes half of the cache goes first, however often it is used.
             let find_huge = || caches.iter_mut().find_map(|it| it.evict_larger_than(bytes_max / 2));
             let huge = may_have_huge.then(find_huge).flatten();
@@ -268,6 +278,7 @@ impl State {
         if !evicted.more {
             progress.pinned = 0;
         }
+        progress.steps_left = evicted.more.then_some(steps_left);
         self.row_eviction = progress;
         evicted
     }
