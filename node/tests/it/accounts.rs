@@ -10,13 +10,21 @@ const ANNA: u128 = 5;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 async fn execute(client: &mut Client, kind: command::Kind) -> Result<reply::Kind, ErrorCode> {
+    execute_as(client, ANNA, kind).await
+}
+
+async fn execute_as(
+    client: &mut Client,
+    number: u128,
+    kind: command::Kind,
+) -> Result<reply::Kind, ErrorCode> {
     let command = v1::Command {
-        principal: user(ANNA),
+        principal: user(number),
         by: Bytes::new(),
         key: client.key(),
         kind: Some(kind),
     };
-    match client.execute(UserId(ANNA).slot(), call::Body::Command(command)).await.1 {
+    match client.execute(UserId(number).slot(), call::Body::Command(command)).await.1 {
         Decided::Reply(reply) => Ok(reply),
         Decided::Refusal(refusal) => Err(ErrorCode::from_number(refusal.code).unwrap()),
         other => panic!("{other:?}"),
@@ -157,4 +165,30 @@ async fn evicted_user_is_loaded_for_commands_and_queries_on_all_replicas() {
     for node in 1..=3 {
         until("each replica to load the user", async || count(node, "loads").await >= 5).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_searches_the_accounts_on_disk_by_itself_and_keeps_a_live_session() {
+    // The first walk after a start begins at a random ID, and reaches this one without a pause.
+    const LATE: u128 = u128::MAX - 1;
+    let done = Ok(reply::Kind::Done(v1::Done {}));
+    let mut cluster = Cluster::start(1);
+    let mut client = cluster.client();
+    let email = "anna@example.org".to_owned();
+    let doc = v1::User { email, password_hash: "oak".into(), ..v1::User::default() };
+    let register = v1::RegisterUser { user: user(LATE), doc: Some(doc) };
+    assert_eq!(execute_as(&mut client, LATE, command::Kind::RegisterUser(register)).await, done);
+    let sign_in = v1::AccountCommand { user: user(LATE), kind: Some(start(0)) };
+    assert_eq!(execute_as(&mut client, LATE, command::Kind::Account(sign_in)).await, done);
+    cluster.stop(1);
+    cluster.restart(1);
+
+    let scanned = async || cluster.metric(1, "rowlock_accounts_scanned_total{", "").await > 0;
+    until("the collector to read the account", scanned).await;
+    let get = query::Kind::GetAccount(v1::GetAccount { user: user(LATE) });
+    let found = cluster.client().query(UserId(LATE).slot(), get).await;
+    assert!(
+        matches!(&found, query_reply::Kind::Account(it) if it.sessions.len() == 1),
+        "{found:?}"
+    );
 }
