@@ -131,7 +131,8 @@ impl Plan {
 struct Run<'a> {
     endpoints: &'a [String],
     parallel: usize,
-    output: Output,
+    /// Receives a line for each move, if there is one.
+    output: Option<Output>,
     made: Vec<Move>,
     /// Reasons why leaderships were not transferred.
     refused: BTreeMap<u32, String>,
@@ -143,7 +144,7 @@ pub async fn run(
     endpoints: &[String],
     mut plan: Plan,
     parallel: u16,
-    output: Output,
+    output: Option<Output>,
 ) -> anyhow::Result<(Vec<Move>, Plan)> {
     let (parallel, refused) = (usize::from(parallel.max(1)), BTreeMap::new());
     let mut run = Run { endpoints, parallel, output, made: Vec::new(), refused };
@@ -169,7 +170,7 @@ pub async fn finish_placement(endpoints: &[String], output: Output) -> Option<Vi
             return Ok::<_, anyhow::Error>(plan.view);
         }
         output.note("the cluster serves; spreading its replicas over the zones and nodes");
-        Ok(run(endpoints, plan, u16::MAX, output).await?.1.view)
+        Ok(run(endpoints, plan, u16::MAX, None).await?.1.view)
     };
     let unfinished = |error: anyhow::Error| {
         output.note(&format!(
@@ -208,7 +209,9 @@ impl Run<'_> {
                     continue;
                 }
                 self.made.push(next);
-                self.output.note(&format!("{}/{all} {next}", self.made.len()));
+                if let Some(output) = self.output {
+                    output.note(&format!("{}/{all} {next}", self.made.len()));
+                }
             }
         }
         Ok(())

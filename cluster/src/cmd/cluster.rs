@@ -69,7 +69,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     }
     let (moves, plan) = match dry_run {
         true => (planned, plan),
-        false => rebalance::run(&endpoints, plan, parallel, output).await?,
+        false => rebalance::run(&endpoints, plan, parallel, Some(output)).await?,
     };
     let Plan { view, problems, .. } = &plan;
     let is_exposed = |shard: &u32| majority_zone(&view.record, view.wanted(*shard)).is_some();

@@ -100,10 +100,10 @@ impl<'a> Checks<'a> {
             "One node leads a shard and does most of its work, so at most {shards} of the {nodes} nodes can lead. A \
              rebalance can't change that: a restore into a new cluster with more shards can."
         );
-        let finding = Finding::new("too-few-shards", "CLUSTER.md#rebalancing", &what, &why)
+        let finding = Finding::new("too-few-shards", "GROWING.md", &what, &why)
             .severity(Severity::Advice)
             .step(
-                "If the leaders are busy, move to a cluster with more shards (docs/GROWING.md). See their load",
+                "See how busy the leaders are. If they limit sales, follow the manual",
                 &self.rowctl("top --once"),
             );
         self.findings.push(finding);
