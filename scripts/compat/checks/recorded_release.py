@@ -1,4 +1,4 @@
-"""Checks a build against a full record: first on the release's data directory, then on its backup, whole and divided."""
+"""Checks a build against a full record: on the release's data directory, then on its backup, whole and divided."""
 
 import shutil
 import time
@@ -63,7 +63,7 @@ ON_THE_BACKUP: list[Step] = [
     replicas_agree,
 ]
 ON_THE_DIVIDED_BACKUP: list[Step] = [
-    reads.answers_are_the_same,
+    reads.answers_are_the_same_on_more_shards,
     reads.audit_hashes_are_restored,
     reads.repeats_get_first_answers,
     writes.open_shift_and_review_can_be_closed,
