@@ -16,7 +16,7 @@ const SEEDS_MAX: u64 = 300;
 /// with the other seeds, and prints the one to write here.
 const FIRST_SEEDS: &[(&str, u64)] = &[
     ("empty disk under an old id", 3),
-    ("late listing taken", 70),
+    ("late listing taken", 100),
     ("members forgotten with a snapshot", 4),
     ("overtaken attempt obeyed", 12),
     ("read not confirmed", 137),
