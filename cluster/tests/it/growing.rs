@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
@@ -391,6 +392,26 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
         let standby = new.standby().await;
         let late = sell(1).await;
         let number = buyers.receipt_number(&late[0][0]).await;
+        let mut reads = vec![
+            (format!("/venues/{venue}/seat-map"), &organiser),
+            ("/shifts".to_owned(), &organiser),
+        ];
+        for who in [&anna, &ben] {
+            reads.extend(["/users/me", "/users/me/bookings"].map(|path| (path.to_owned(), who)));
+        }
+        for (event, _) in &events {
+            let parts = ["", "/seats", "/bookings", "/money", "/terms", "/refunds"];
+            reads.extend(parts.map(|part| (format!("/events/{event}{part}"), &organiser)));
+        }
+        reads.extend(early.iter().chain(&late).map(|[held, _]| (booking(held), &anna)));
+        reads.extend(
+            [&early[1], &late[0]].map(|[held, _]| (format!("{}/receipts", booking(held)), &anna)),
+        );
+        reads.push((format!("/tickets/{}", text(&given.answer, "/ticketId")), &ben));
+        let mut answers = Vec::new();
+        for (path, who) in reads {
+            answers.push((old_shop.get(&path, who).await, path, who.clone()));
+        }
         let status = new.command("status").output().await.unwrap();
         let status: Value = serde_json::from_slice(&status.stdout).unwrap();
         assert!(
@@ -403,9 +424,9 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
         assert_eq!((&sealed["unhandled"], &sealed["shards"]), (&json!({}), &taken["old_shards"]));
         buyers.await_sales(4).await;
         is_over.set(true);
-        (new, (nodes, api), late, number, taken)
+        (new, (nodes, api), late, number, answers, taken)
     };
-    let ((), (new, _processes, late, number, taken)) =
+    let ((), (new, _processes, late, number, answers, taken)) =
         tokio::join!(Box::pin(load), Box::pin(switch));
     let (sold, pause) = (buyers.sold.take(), taken["pause_seconds"].as_f64().unwrap());
     let longest = buyers.gap.get().1.as_secs_f64();
@@ -418,24 +439,12 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     for held in &sold {
         assert_eq!(new_shop.get(&booking(held), &crowd).await["status"], "CONFIRMED");
     }
-    // The sealed cluster still answers reads.
-    let mut reads =
-        vec![(format!("/venues/{venue}/seat-map"), &organiser), ("/shifts".to_owned(), &organiser)];
-    for who in [&anna, &ben] {
-        reads.extend(["/users/me", "/users/me/bookings"].map(|path| (path.to_owned(), who)));
+    for (before, path, who) in answers {
+        assert_eq!(new_shop.get(&path, &who).await, before, "{path}");
     }
-    for (event, _) in &events {
-        let parts = ["", "/seats", "/bookings", "/money", "/terms", "/refunds"];
-        reads.extend(parts.map(|part| (format!("/events/{event}{part}"), &organiser)));
-    }
-    reads.extend(early.iter().chain(&late).map(|[held, _]| (booking(held), &anna)));
-    reads.extend(
-        [&early[1], &late[0]].map(|[held, _]| (format!("{}/receipts", booking(held)), &anna)),
-    );
-    reads.push((format!("/tickets/{}", text(&given.answer, "/ticketId")), &ben));
-    for (path, who) in reads {
-        assert_eq!(new_shop.get(&path, who).await, old_shop.get(&path, who).await, "{path}");
-    }
+    // P6: the old server can read no booking to act on at the payment provider.
+    let (status, _) = old_shop.call(Method::GET, &booking(&sold[0]), &crowd, Value::Null).await;
+    assert_eq!(status, 503);
     for request in [&early[1][1], &late[1][1], &closed, &given] {
         assert_eq!(buyers.send(request).await, request.answer, "{}", request.path);
     }

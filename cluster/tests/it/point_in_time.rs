@@ -257,6 +257,7 @@ async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_i
     let at_old = |args: &[&'static str]| [&["backup"], args, &to_bucket[..]].concat();
     let created = operator.json(&at_old(&["create"]));
     rowctl_json(&["workload", "hotseats", "--clients", "4", "--seconds", "300"], &old);
+    let sold = bookings(&client(&old).await).await.len() as u64;
     // Nobody follows this feed any more.
     client(&old).await.register_consumer(ShardId(0), "gone", Some(0)).await.unwrap();
     let seal = at_old(&["seal", "--no-standby", "--drain-seconds", "1"]);
@@ -299,7 +300,7 @@ async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_i
     bucket.put(&successor, record.to_string().into()).await.unwrap();
     operator.json(&take_over);
     let verified = operator.json(&["verify", "--endpoints", &endpoint]);
-    assert_eq!(sum(&verified, "bookings"), bookings(&client(&old).await).await.len() as u64);
+    assert_eq!(sum(&verified, "bookings"), sold);
 
     // The operator goes back before any API server has seen the successor.
     let undo = at_old(&["seal", "--undo"]);

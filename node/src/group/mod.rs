@@ -321,6 +321,10 @@ impl Group {
 
     /// Queues a query, or answers it at once if this replica is current enough. Never waits.
     pub(crate) fn query(&self, call: Call<Query>, consistency: Consistency) {
+        if self.health.seal.refuses_query(&call.body) {
+            self.metrics.query_retries.count(Retry::Sealed, 1);
+            return call.retry(Retry::Sealed);
+        }
         // A replica that has applied nothing may have lost its disk, so it must not answer "not found".
         if consistency.allows(self.staleness.age()) && self.state.applied_index().is_some() {
             self.metrics.queries.inc();

@@ -10,6 +10,7 @@
 //! backup. The code handles these failures:
 //! - A command was queued before the seal: the proposer asks just before it proposes.
 //! - An entry is in flight: [`Seal::change`] returns after its answers, so the log then has all that was acknowledged.
+//! - An API server was forgotten: it can read nothing to act on at the payment provider, and is no longer ready.
 //! - The node restarts: the file is read before any group runs. If it is damaged, the node does not start.
 //! - Two operators seal at once: a seal never goes back to draining, and another one never replaces it.
 
@@ -23,6 +24,7 @@ use rowlock_proto::v1::seal::Stage;
 use rowlock_types::{CommandKind as Kind, OrganisationCommand as Organisation};
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
+use crate::group::Query;
 use crate::meta::write_synced;
 
 pub(super) const ALARM: &str = "sealed";
@@ -106,6 +108,13 @@ impl Seal {
         }
     }
 
+    /// P6: a sealed cluster's state is outdated once its successor sells, and an API server that read it would cancel
+    /// or refund payments by it. Only the queries of `rowctl backup` are answered.
+    pub(crate) fn refuses_query(&self, query: &Query) -> bool {
+        self.stage() == Stage::Sealed
+            && !matches!(query, Query::Consumers | Query::Organisations { .. } | Query::Stats)
+    }
+
     pub(super) fn alarm(&self) -> Option<v1::Alarm> {
         let detail = match self.stage() {
             Stage::Open => return None,
@@ -122,8 +131,8 @@ fn unless_missing(error: io::Error) -> io::Result<()> {
 
 /// Returns true for the commands by which consumers work off their feeds.
 fn is_of_a_consumer(command: &Kind) -> bool {
-    // The lists of guests belong to users without a password, who are registered on demand.
-    matches!(command, Kind::RegisterUser { doc, .. } if doc.password_hash.is_empty())
+    // The consumer of users' lists registers a user for each guest, under a name that no address has.
+    matches!(command, Kind::RegisterUser { doc, .. } if doc.email.starts_with("guest "))
         || matches!(
             command,
             Kind::Consumer(_)
@@ -164,6 +173,28 @@ mod tests {
         }
         std::fs::write(dir.path().join(FILE), "").unwrap();
         Seal::default().load(dir.path()).await.unwrap_err();
+    }
+
+    #[tokio::test]
+    async fn draining_registers_only_guests_and_sealing_ends_reads() {
+        let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
+        let register = |email: &str| {
+            let doc = rowlock_types::User {
+                email: email.to_owned(),
+                password_hash: String::new(),
+                first_name: String::new(),
+                last_name: String::new(),
+                phone: String::new(),
+                created_ms: 0,
+            };
+            Kind::RegisterUser { user: rowlock_proto::UserId(1), doc: Box::new(doc) }
+        };
+        let read = Query::User(rowlock_proto::UserId(1));
+        node.change(dir.path(), seal(1, Stage::Draining)).await.unwrap();
+        assert!(node.refuses(&register("a@example.org")) && !node.refuses(&register("guest 0f")));
+        assert!(!node.refuses_query(&read));
+        node.change(dir.path(), seal(1, Stage::Sealed)).await.unwrap();
+        assert!(node.refuses_query(&read) && !node.refuses_query(&Query::Consumers));
     }
 
     #[tokio::test]
