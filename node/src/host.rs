@@ -244,9 +244,7 @@ impl Bootstrap {
             await_founders(&self.transports, self.here, self.incarnation, members).await;
         let Some(members) = connected else { return };
         // Nobody refuses an empty node whose replicas have moved away, and two such would be a majority of founders.
-        if let Some(peers) = &self.peers
-            && peers.know_a_record().await
-        {
+        if self.was_reconfigured(version).await {
             tracing::info!(%shard, "the cluster was reconfigured, so the shard has begun before");
             return;
         }
@@ -254,6 +252,20 @@ impl Bootstrap {
             Ok(()) => tracing::info!(%shard, %version, "begun"),
             Err(error) => {
                 tracing::error!(%shard, error = format!("{error:#}"), "a shard can't begin")
+            }
+        }
+    }
+
+    /// Returns true if another node has a cluster record. Under version 1 only the founders have to be up, so silence
+    /// counts as no record.
+    async fn was_reconfigured(&self, version: ClusterVersion) -> bool {
+        const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(200);
+        let Some(peers) = &self.peers else { return false };
+        loop {
+            match peers.know_a_record().await {
+                Some(is_known) => return is_known,
+                None if version == ClusterVersion::V1 => return false,
+                None => tokio::time::sleep(RETRY_PAUSE).await,
             }
         }
     }

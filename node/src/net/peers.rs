@@ -142,14 +142,16 @@ impl Peers {
         channel(addr, self.tls.as_ref()).ok().map(MembersClient::new)
     }
 
-    /// Returns true if another node says that the cluster was reconfigured.
-    pub(crate) async fn know_a_record(&self) -> bool {
+    /// Returns true if another node says that the cluster was reconfigured, and `None` if none does but some are silent.
+    pub(crate) async fn know_a_record(&self) -> Option<bool> {
         let asked = self.all_members().into_iter().map(|(_, mut node)| async move {
             let asked = node.look(v1::LookRequest { epoch: Some(0) });
             let reply = tokio::time::timeout(LOOK_WAIT_MAX, asked).await.ok()?.ok()?.into_inner();
-            reply.record.filter(|_| reply.cluster[..] == self.here.layout.cluster.0)
+            (reply.cluster[..] == self.here.layout.cluster.0).then(|| reply.record.is_some())
         });
-        join_all(asked).await.iter().any(Option::is_some)
+        let answers = join_all(asked).await;
+        let is_known = answers.contains(&Some(true));
+        (is_known || !answers.contains(&None)).then_some(is_known)
     }
 
     /// Returns true if the two nodes are connected.
