@@ -32,7 +32,7 @@ pub enum Point {
     EventAudited,
     /// Rows that the cache lacks are found, and not yet read.
     RowsMissed,
-    /// Those rows are read, and not yet inserted into the state.
+    /// The rows are read, and not yet inserted into the state.
     RowsRead,
     /// A part of the index is written, while it is built from the state on disk.
     IndexPart,

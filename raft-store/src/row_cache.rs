@@ -55,7 +55,7 @@ pub struct Usage {
     /// Users of the shard, in memory or not.
     pub users: u64,
     pub loads: u64,
-    /// Those loads for which other commands had to wait.
+    /// Loads for which other commands had to wait.
     pub blocking_loads: u64,
     pub evictions: u64,
 }

@@ -71,7 +71,7 @@ pub struct Division {
     maps: BTreeSet<(ShardId, SeatMapHash)>,
 }
 
-/// Where a record goes.
+/// The destination of a record.
 enum Destination {
     Slot(u16),
     Tills,

@@ -119,9 +119,10 @@ impl Cluster {
     }
 
     /// Numbers one more receipt, and returns its series and number.
-    async fn number_receipt(&mut self, paper: u32) -> (u64, u32) {
+    async fn number_receipt(&mut self, place: u32) -> (u64, u32) {
         let (organisation, booking) = (SELLER, BookingId(1));
-        let number = OrganisationCommand::NumberPaper { organisation, booking, paper, year: 2026 };
+        let number =
+            OrganisationCommand::NumberPaper { organisation, booking, paper: place, year: 2026 };
         self.apply(SELLER.slot(), CommandKind::Organisation(number)).await;
         // The command has loaded the row, and nothing has evicted it since.
         let numbers = self.at(SELLER.slot()).read(|state| state.receipt_numbers(SELLER, booking));

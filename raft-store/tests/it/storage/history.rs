@@ -152,9 +152,13 @@ fn sign_up(user: UserId, ttl_ms: u64) -> [Command; 2] {
         .map(system)
 }
 
-fn number_receipt(booking: BookingId, paper: u32) -> Command {
-    let number =
-        OrganisationCommand::NumberPaper { organisation: SELLER, booking, paper, year: 2030 };
+fn number_receipt(booking: BookingId, place: u32) -> Command {
+    let number = OrganisationCommand::NumberPaper {
+        organisation: SELLER,
+        booking,
+        paper: place,
+        year: 2030,
+    };
     system(CommandKind::Organisation(number))
 }
 
