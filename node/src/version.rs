@@ -149,7 +149,7 @@ pub(crate) async fn raise(
     // The map may not know a learner yet, or may have dropped a node that is still a member.
     let mut others: BTreeSet<NodeId> = map.others(here).map(|(node, _)| node).collect();
     others.extend(members(group).into_iter().filter(|&node| node != here));
-    require_of(versions, transports, others, version).await?;
+    require_of(versions, transports, others, version, HANDSHAKE_WAIT_MAX).await?;
     let (sender, answer) = oneshot::channel();
     let (since, kind) = (Instant::now(), CommandKind::RaiseVersion { version: version.number() });
     group.propose(Call {
@@ -169,17 +169,18 @@ pub(crate) async fn raise(
     Ok(())
 }
 
-/// Requires `version` if all `others` are up and support it. Every program supports version 1.
+/// Requires `version` if all `others` connect within `wait_max` and support it. Every program supports version 1.
 pub(crate) async fn require_of(
     versions: &Versions,
     transports: &Transports,
     others: BTreeSet<NodeId>,
     version: ClusterVersion,
+    wait_max: Duration,
 ) -> Result<(), Error> {
     if version == ClusterVersion::V1 {
         return Ok(());
     }
-    let checks = others.into_iter().map(|node| check_node(transports, node, version));
+    let checks = others.into_iter().map(|node| check_node(transports, node, version, wait_max));
     let reasons: Vec<String> = join_all(checks).await.into_iter().filter_map(Result::err).collect();
     if !reasons.is_empty() {
         return Err(Error::NotReady(reasons.join("; ")));
@@ -198,11 +199,12 @@ async fn check_node(
     transports: &Transports,
     node: NodeId,
     version: ClusterVersion,
+    wait_max: Duration,
 ) -> Result<(), String> {
     let down =
         || format!("node {node} is down or refused: start it, or remove it from the cluster");
     let transport = transports.get(node).ok_or_else(down)?;
-    let remote = tokio::time::timeout(HANDSHAKE_WAIT_MAX, transport.await_handshake()).await;
+    let remote = tokio::time::timeout(wait_max, transport.await_handshake()).await;
     let supported = remote.map_err(|_| down())?.version_max;
     if supported < version { Err(too_old(node, supported, version)) } else { Ok(()) }
 }
