@@ -244,7 +244,7 @@ impl Service {
     /// Refuses a cluster version that any node does not support.
     async fn require_version(&self, version: ClusterVersion) -> Result<(), Status> {
         // A restore often follows the start of the nodes at once, and they may still be connecting.
-        const CONNECT_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(20);
+        const CONNECT_WAIT_MAX: Duration = Duration::from_secs(20);
         let map = Arc::clone(&self.map.borrow());
         let others = map.others(self.here).map(|(node, _)| node).collect();
         let required = version::require_of(
