@@ -12,17 +12,24 @@
 //! - A snapshot arrives: its rows are indexed on the way, under its generation. The batch that installs it writes the
 //!   stamp. Until then, its index rows are orphans, which are deleted with its other rows.
 
-use rowlock_core::codec;
-use rowlock_core::rows::{Family, INDEX_VERSION, INDEXED_TAGS, Indexer, Row, RowSource as _};
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use rowlock_core::rows::{
+    EVENT_INDEX_TAG, Family, INDEX_VERSION, INDEXED_TAGS, Indexer, Row, RowSource as _,
+};
+use rowlock_core::{PAGE_MAX, State, codec};
+use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
 
 use crate::applied::Applied;
 use crate::engine::Batch;
 use crate::failpoint::Point;
 use crate::fault::{Disk, Fault};
+use crate::group::Group;
 use crate::keys::{Generation, KeyRange, Meta, Space};
 use crate::stored_rows::StoredRows;
-use crate::{checksum, failpoint, keys, stored_rows};
+use crate::{checksum, failpoint, keys, residency, stored_rows};
 
 const BUILD: &str = "build the index";
 /// Rows between two log lines about the progress of a build: a few seconds.
@@ -135,4 +142,37 @@ pub(crate) fn ensure(disk: &Disk, group: ShardId, applied: &Applied) -> Result<(
     disk.write(BUILD, &batch)?;
     tracing::info!(shard, rows, "built the index of users");
     Ok(())
+}
+
+impl Group {
+    /// Returns a page of event IDs from memory and from the index, and whether there are more.
+    pub(crate) fn event_ids_after(
+        &self,
+        after: Option<EventId>,
+        limit: usize,
+    ) -> Result<(Vec<EventId>, bool), residency::Error> {
+        let limit = limit.min(PAGE_MAX);
+        let generation = self.read().generation;
+        // An event leaves memory only after a flush. So one that is not in memory now is in the index afterwards.
+        let in_memory = |state: &State| state.event_ids_after(after).take(limit + 1).collect();
+        let mut ids: BTreeSet<EventId> = self.read_of(None, in_memory)?;
+        let prefix = [&keys::index(self.id, generation)[..], &[EVENT_INDEX_TAG]].concat();
+        let mut range = KeyRange::prefix(&prefix);
+        if let Some(after) = after {
+            range.from = [&prefix[..], &after.to_bytes(), &[0]].concat();
+        }
+        let mut rows = 0;
+        self.disk.scan(Space::Meta, &range, &mut |key, _| {
+            ids.extend(key.strip_prefix(&prefix[..]).and_then(EventId::from_slice));
+            rows += 1;
+            if rows > limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        let live = self.read();
+        // An installation deletes the index of the old generation, even if it then fails.
+        self.disk.check()?;
+        if live.installing || live.generation != generation {
+            return Err(residency::Error::Installing);
+        }
+        Ok((ids.iter().copied().take(limit).collect(), ids.len() > limit))
+    }
 }

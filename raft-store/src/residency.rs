@@ -18,11 +18,14 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, RETENTION_TAG, event_prefixes};
-use rowlock_core::codec::{RetentionRecord, ShardRecord};
+use rowlock_core::codec::record_key::{
+    BODY_TAGS, EVENT_TAG, EventNo, RETENTION_TAG, event_prefixes,
+};
+use rowlock_core::codec::{EventRecord, RetentionRecord, ShardRecord};
+use rowlock_core::events::event::Event;
 use rowlock_core::events::eviction::Left;
-use rowlock_core::rows::{CACHED_TAGS, audit_rows};
-use rowlock_core::{RecordKey, State, codec};
+use rowlock_core::rows::{CACHED_TAGS, Wanted, audit_rows};
+use rowlock_core::{ColdEventReader, RecordKey, State, codec};
 use rowlock_proto::shard::ShardId;
 use rowlock_types::Subject;
 use sha2::{Digest as _, Sha256};
@@ -140,6 +143,20 @@ fn read_event_rows(
     if corrupt { Err(disk.raise("read an event back", Corruption::Key)) } else { Ok(rows) }
 }
 
+/// Reads a cold event, and its seat map if no event in memory uses that.
+fn read_event(
+    disk: &Disk,
+    group: ShardId,
+    generation: Generation,
+    mut reader: ColdEventReader,
+    no: EventNo,
+) -> Result<Event, Fault> {
+    let rows = read_event_rows(disk, group, generation, no)?;
+    let map = reader.read_seat_map(&rows, &mut StoredRows::latest(disk, group, generation));
+    map.and_then(|()| Ok(reader.read(&rows)?))
+        .map_err(|error| error.raise(disk, "read an event back"))
+}
+
 fn load_event(
     state: &mut State,
     disk: &Disk,
@@ -147,9 +164,9 @@ fn load_event(
     generation: Generation,
     no: EventNo,
 ) -> Result<(), Fault> {
-    let rows = read_event_rows(disk, group, generation, no)?;
+    let event = read_event(disk, group, generation, state.cold_event_reader(no), no)?;
     state
-        .load_cold_event(no, &rows)
+        .install_cold_event(no, event)
         .map_err(|error| disk.raise("read an event back", Corruption::State(error)))
 }
 
@@ -179,7 +196,7 @@ fn load_rows(
 }
 
 /// Loads the state of a generation. It loads and evicts event by event, so that memory use stays within `bytes_max`.
-/// It does not touch the rows that are read on demand, so their number has no effect on its time.
+/// Of the rows that are read on demand it touches only the seat maps of current events, so the others take no time.
 pub(crate) fn load_state(
     disk: &Disk,
     config: rowlock_core::Config,
@@ -194,18 +211,28 @@ pub(crate) fn load_state(
     let raise = |corruption: Corruption| disk.raise("load a state", corruption);
     let prefix = keys::generation(group, generation);
     let mut archived = BTreeSet::new();
-    let retention = KeyRange::prefix(&[&prefix[..], &[RETENTION_TAG]].concat());
-    load_rows(disk, &prefix, &retention, |key, bytes| {
+    let tagged = |tag: u8| KeyRange::prefix(&[&prefix[..], &[tag]].concat());
+    load_rows(disk, &prefix, &tagged(RETENTION_TAG), |key, bytes| {
         let is_archived = RetentionRecord::decode(bytes)?.is_archived();
         archived.extend(key.event().filter(|_| is_archived));
         Ok(())
     })?;
-    let mut load = |key: RecordKey, bytes: &[u8]| {
-        if key.event().is_some_and(|no| archived.contains(&no)) {
-            state.load_archived_record(key, bytes)
-        } else {
-            state.load_record(key, bytes)
+    let is_archived = |key: RecordKey| key.event().is_some_and(|no| archived.contains(&no));
+    let mut maps = BTreeSet::new();
+    load_rows(disk, &prefix, &tagged(EVENT_TAG), |key, bytes| {
+        if !is_archived(key) {
+            maps.insert(EventRecord::decode(bytes)?.spec.map);
         }
+        Ok(())
+    })?;
+    for map in maps {
+        if let Some(missing) = state.missing(Wanted::SeatMap(map)) {
+            let read = missing.read(&mut stored);
+            state.install(read.map_err(|error| error.raise(disk, "load a state"))?);
+        }
+    }
+    let mut load = |key: RecordKey, bytes: &[u8]| {
+        if is_archived(key) { Ok(()) } else { state.load_record(key, bytes) }
     };
     let mut from = prefix.to_vec();
     for tag in BODY_TAGS.iter().chain(CACHED_TAGS).collect::<BTreeSet<_>>() {
@@ -219,7 +246,9 @@ pub(crate) fn load_state(
         load_event(&mut state, disk, group, generation, no)?;
         drop(state.evict_over(bytes_max));
     }
-    state.finish_load().map_err(|error| raise(Corruption::State(error)))?;
+    state
+        .finish_load_without(archived.len() as u64)
+        .map_err(|error| raise(Corruption::State(error)))?;
     let found = state.revision();
     if found == revision {
         Ok(state)
@@ -262,7 +291,8 @@ impl Live {
 }
 
 impl Group {
-    /// Calls `inspect` with the state, after loading the event of `subject` if it is cold.
+    /// Calls `inspect` with the state, after loading the event of `subject` if it is known to be cold. An archived event
+    /// needs [`Self::read_with`].
     pub(crate) fn read_of<T>(
         &self,
         subject: Option<Subject>,
@@ -302,8 +332,7 @@ impl Group {
         // If the event turns out not to be needed, it is freed after the lock is released.
         let mut found = None;
         if let Some((no, generation, reader)) = cold {
-            let rows = read_event_rows(&self.disk, self.id, generation, no)?;
-            let event = reader.and_then(|reader| reader.read(&rows)).map_err(corrupt)?;
+            let event = read_event(&self.disk, self.id, generation, reader, no)?;
             failpoint::pass(Point::EventRead);
             found = Some((no, event));
         }
@@ -372,9 +401,7 @@ impl Group {
             }
             (live.generation, live.state.cold_event_reader(no))
         };
-        let rows = read_event_rows(&self.disk, self.id, generation, no)?;
-        let corrupt = |error| self.disk.raise("audit an event", Corruption::State(error));
-        let event = reader.and_then(|reader| reader.read(&rows)).map_err(corrupt)?;
+        let event = read_event(&self.disk, self.id, generation, reader, no)?;
         failpoint::pass(Point::EventRead);
         let live = self.read();
         // A command may have loaded and changed it meanwhile.
@@ -458,7 +485,7 @@ impl Group {
         let live = self.read();
         Residency {
             bytes: live.state.resident_bytes(),
-            cold_events: live.state.cold_events().len() as u64,
+            cold_events: live.state.cold_event_count(),
             hits: live.cache.hits,
             loads: live.cache.loads,
             evictions: live.cache.evictions,

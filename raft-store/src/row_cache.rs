@@ -127,10 +127,21 @@ impl Group {
         missing: impl Fn(&State) -> Vec<Missing>,
         mut inspect: impl FnOnce(&State) -> T,
     ) -> Result<T, Error> {
+        let missing = |state: &State| {
+            let mut rows = missing(state);
+            rows.extend(subject.and_then(|subject| state.missing_for_subject(subject)));
+            rows
+        };
         let (mut rounds, mut pause) = (0, None);
         loop {
             let attempt = |state: &State| {
-                if missing(state).is_empty() { Ok(inspect(state)) } else { Err(inspect) }
+                // Another reader may just have loaded the number of an archived event.
+                let is_cold = subject.and_then(|it| state.cold_event_for_subject(it)).is_some();
+                if is_cold || !missing(state).is_empty() {
+                    Err(inspect)
+                } else {
+                    Ok(inspect(state))
+                }
             };
             match self.read_of(subject, attempt)? {
                 Ok(found) => return Ok(found),
@@ -140,7 +151,7 @@ impl Group {
             if rounds > ROUNDS_MAX {
                 pause.get_or_insert_with(|| EvictionPause::begin(&self.eviction_pauses));
             }
-            let (generation, rows) = self.find_missing(&missing);
+            let (generation, rows) = self.find_missing(missing);
             self.fetch(generation, &rows)?;
         }
     }
@@ -206,7 +217,12 @@ impl Group {
         match fetched {
             _ if live.generation != generation => {}
             Ok(fetched) => live.install(fetched),
-            Err(_) => live.load_blocking(self, missing)?,
+            Err(_) => {
+                // Rows that are in memory by now may be in the middle of a flush.
+                let rows = missing.iter().filter_map(|row| live.state.missing(row.wanted()));
+                let rows: Vec<Missing> = rows.collect();
+                live.load_blocking(self, &rows)?;
+            }
         }
         Ok(())
     }

@@ -21,7 +21,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload as Payload, OptionalSend};
 use rowlock_core::fault_injection::{Bug, is_injected};
-use rowlock_core::rows::Missing;
+use rowlock_core::rows::{Missing, Wanted};
 use rowlock_core::{AUDIT_EVERY, State, codec};
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_proto::version::{ClusterVersion, TooNew};
@@ -122,7 +122,7 @@ impl StateHandle {
         subject: Option<Subject>,
         inspect: impl FnOnce(&State) -> T,
     ) -> Result<T, residency::Error> {
-        self.group.read_of(subject, inspect)
+        self.group.read_with(subject, |_| Vec::new(), inspect)
     }
 
     /// Like [`Self::read_of`], and also loads the rows that `missing` names. Use this to read users. Blocks if anything
@@ -274,8 +274,22 @@ impl StateHandle {
 
     /// Returns the current head of an event's audit chain; `None`: there is no such event. Flushes.
     pub fn audit_head(&self, event: EventId) -> Result<Option<audit::Head>, residency::Error> {
-        let no = self.read(|state| state.event_number(event))?;
-        no.map(|no| self.group.audit_head(no)).transpose()
+        self.event_number(event)?.map(|no| self.group.audit_head(no)).transpose()
+    }
+
+    /// Returns the number of an event, even if it is archived; `None`: there is no such event. May block.
+    pub fn event_number(&self, event: EventId) -> Result<Option<(u16, u32)>, residency::Error> {
+        let missing = |state: &State| Vec::from_iter(state.missing(Wanted::EventNumber(event)));
+        self.read_with(None, missing, |state| state.event_number(event))
+    }
+
+    /// Returns a page of event IDs in order, archived events included, and whether there are more. Blocks.
+    pub fn event_ids_after(
+        &self,
+        after: Option<EventId>,
+        limit: usize,
+    ) -> Result<(Vec<EventId>, bool), residency::Error> {
+        self.group.event_ids_after(after, limit)
     }
 
     /// Returns the shard's restores, with the audit chain that an event had at the last one.

@@ -4,13 +4,15 @@
 //! proposes or answers. If it has been evicted again by then, it is loaded once more: eviction never changes an answer.
 //!
 //! There are two queues, so that a sign-in never waits behind an event:
-//! - Loading a sold-out event takes some 20 ms. Such calls go one at a time, as do queries that flush the state.
-//! - Loading a user takes a few reads of single rows. Such calls go in small batches, on several threads.
+//! - Loading a sold-out event takes some 20 ms. Such calls go one at a time, as do those that need a seat map, and
+//!   queries that flush the state.
+//! - Loading a user takes a few reads of single rows. Such calls go in small batches, on several threads. So does the
+//!   lookup of an event that is not in memory. If the event turns out to be archived, its call moves to the other queue.
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use rowlock_core::State;
-use rowlock_core::rows::Missing;
+use rowlock_core::rows::{Missing, Wanted};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_types::{Command, Subject};
 use tokio::time::Instant;
@@ -50,6 +52,13 @@ impl Needs for Command {
     }
 }
 
+/// Returns true if loading the data of a call is known to take long.
+fn is_slow(body: &impl Needs, state: &State) -> bool {
+    let is_map = |row: &Missing| matches!(row.wanted(), Wanted::SeatMap(_));
+    body.subject().is_some_and(|subject| state.cold_event_for_subject(subject).is_some())
+        || body.missing(state).iter().any(is_map)
+}
+
 /// Sending side of the queues.
 #[derive(Debug)]
 pub(super) struct ColdQueue<T> {
@@ -63,6 +72,8 @@ pub(super) struct ColdQueue<T> {
 pub(super) struct ColdLoader<T> {
     slow: Receiver<T>,
     quick: Receiver<T>,
+    /// For calls whose event turns out to be archived.
+    to_slow: Sender<T>,
     state: StateHandle,
     retries: Retries,
 }
@@ -74,9 +85,16 @@ pub(super) fn cold_queue<T: Needs>(
     retries: &Retries,
 ) -> (ColdQueue<T>, ColdLoader<T>) {
     let (slow, quick) = (queue(capacity, T::subject), queue(capacity, T::subject));
+    let to_slow = slow.0.clone();
     (
         ColdQueue { state: state.clone(), slow: slow.0, quick: quick.0, retries: retries.clone() },
-        ColdLoader { slow: slow.1, quick: quick.1, state: state.clone(), retries: retries.clone() },
+        ColdLoader {
+            slow: slow.1,
+            quick: quick.1,
+            to_slow,
+            state: state.clone(),
+            retries: retries.clone(),
+        },
     )
 }
 
@@ -92,28 +110,37 @@ impl<T: Needs> ColdQueue<T> {
     pub(super) fn divert(&self, calls: &mut Vec<Call<T>>) {
         let cold = self.state.read(|state| {
             let is_cold = |subject: Subject| state.cold_event_for_subject(subject).is_some();
-            let is_slow = |call: &Call<T>| call.body.subject().is_some_and(is_cold);
             let waits = |call: &mut Call<T>| {
-                !call.is_loaded && (is_slow(call) || !call.body.missing(state).is_empty())
+                !call.is_loaded
+                    && (!call.body.missing(state).is_empty()
+                        || call.body.subject().is_some_and(is_cold))
             };
-            calls.extract_if(.., waits).map(|call| (is_slow(&call), call)).collect::<Vec<_>>()
+            calls
+                .extract_if(.., waits)
+                .map(|call| (is_slow(&call.body, state), call))
+                .collect::<Vec<_>>()
         });
         // If the group has halted, no call is diverted: each fails in its next step.
         for (is_slow, call) in cold.unwrap_or_default() {
-            self.put_in(if is_slow { &self.slow } else { &self.quick }, call);
+            put(if is_slow { &self.slow } else { &self.quick }, &self.retries, call);
         }
     }
 
     /// Queues a call that may keep the disk busy for long.
     pub(super) fn put(&self, call: Call<T>) {
-        self.put_in(&self.slow, call);
+        put(&self.slow, &self.retries, call);
     }
 
-    /// If the queue is full, the call is answered with a retry.
-    fn put_in(&self, queue: &Sender<T>, call: Call<T>) {
-        if let Err(retry) = queue.put(call) {
-            self.retries.count(retry, 1);
-        }
+    /// Queues a call that makes a few small reads.
+    pub(super) fn put_quick(&self, call: Call<T>) {
+        put(&self.quick, &self.retries, call);
+    }
+}
+
+/// If the queue is full, the call is answered with a retry.
+fn put<T>(queue: &Sender<T>, retries: &Retries, call: Call<T>) {
+    if let Err(retry) = queue.put(call) {
+        retries.count(retry, 1);
     }
 }
 
@@ -124,14 +151,16 @@ impl<T: Needs> ColdLoader<T> {
         shutdown: CancellationToken,
         resume: impl Fn(Call<T>) + Clone + Send + 'static,
     ) {
-        let Self { slow, quick, state, retries } = self;
-        let load = {
+        let Self { slow, quick, to_slow, state, retries } = self;
+        let loader = |to_slow: Option<Sender<T>>| {
             let (state, shutdown) = (state.clone(), shutdown.clone());
-            move |calls| load(&state, &shutdown, &retries, calls, &resume)
+            let (retries, resume) = (retries.clone(), resume.clone());
+            move |calls| load(&state, &shutdown, &retries, to_slow.as_ref(), calls, &resume)
         };
+        let (load_slow, load_quick) = (loader(None), loader(Some(to_slow)));
         futures_util::future::join(
-            serve(slow, SLOW, &state, &shutdown, load.clone()),
-            serve(quick, QUICK, &state, &shutdown, load),
+            serve(slow, SLOW, &state, &shutdown, load_slow),
+            serve(quick, QUICK, &state, &shutdown, load_quick),
         )
         .await;
     }
@@ -167,11 +196,12 @@ async fn serve<T: Needs>(
     }
 }
 
-/// Loads the data of `calls`, and passes each to `resume`. Blocks.
+/// Loads the data of `calls`, and passes each to `resume`. Calls for cold events go to `to_slow` instead. Blocks.
 fn load<T: Needs>(
     state: &StateHandle,
     shutdown: &CancellationToken,
     retries: &Retries,
+    to_slow: Option<&Sender<T>>,
     mut calls: Vec<Call<T>>,
     resume: &impl Fn(Call<T>),
 ) {
@@ -184,6 +214,13 @@ fn load<T: Needs>(
     calls.extract_if(.., |call| is_expired(call)).for_each(refuse);
     let missing = |state: &State| calls.iter().flat_map(|call| call.body.missing(state)).collect();
     let has_rows = state.read_with(None, missing, |_| ()).is_ok();
+    if let Some(to_slow) = to_slow {
+        let take_slow =
+            |state: &State| Vec::from_iter(calls.extract_if(.., |call| is_slow(&call.body, state)));
+        for call in state.read(take_slow).unwrap_or_default() {
+            put(to_slow, retries, call);
+        }
+    }
     for mut call in calls {
         if !has_rows || is_expired(&call) || state.read_of(call.body.subject(), |_| ()).is_err() {
             refuse(call);

@@ -256,7 +256,8 @@ impl Needs for Query {
     }
 
     fn missing(&self, state: &State) -> Vec<Missing> {
-        self.wanted().and_then(|wanted| state.missing(wanted)).into_iter().collect()
+        let event = Self::subject(self).and_then(|subject| state.missing_for_subject(subject));
+        self.wanted().and_then(|wanted| state.missing(wanted)).into_iter().chain(event).collect()
     }
 }
 
@@ -276,6 +277,7 @@ impl Query {
             Self::RequestKey(subject) => Wanted::RequestKey(*subject),
             Self::Attributes(holder) => Wanted::attributes(*holder)?,
             Self::SeatMap { map, part } => Wanted::MapPart(*map, *part),
+            Self::HasSeatMap(map) => Wanted::SeatMap(*map),
             _ => return None,
         })
     }
@@ -352,10 +354,6 @@ impl Query {
             Self::Events { after, limit } => {
                 let (events, more) = state.events_after(after, limit);
                 Ok(Found::Events { events, more })
-            }
-            Self::EventIds { after, limit } => {
-                let (events, more) = state.event_ids_after(after, limit);
-                Ok(Found::EventIds { events, more })
             }
             Self::Seats(id) => {
                 let event = state.event(id).ok_or(ErrorCode::EventNotFound)?;
@@ -479,7 +477,9 @@ impl Query {
                 Ok(Found::ImportRoom(outcome.ok_or(ErrorCode::EventNotFound)?))
             }
             // These are answered from disk.
-            Self::AuditHead(_) | Self::OldListings { .. } => Err(ErrorCode::Unavailable),
+            Self::AuditHead(_) | Self::OldListings { .. } | Self::EventIds { .. } => {
+                Err(ErrorCode::Unavailable)
+            }
             Self::Consumers => Ok(Found::Consumers(state.consumers())),
             Self::Waitlist(id) => {
                 Ok(Found::Waitlist(state.waitlist(id).ok_or(ErrorCode::EventNotFound)?))

@@ -153,8 +153,7 @@ fn audit_head(
     handle: &StateHandle,
     event: EventId,
 ) -> Result<(u64, u64, Result<Found, ErrorCode>), residency::Error> {
-    let inspect = |state: &State| (state.clock_ms(), state.event_number(event));
-    let (clock_ms, no) = handle.read(inspect)?;
+    let (clock_ms, no) = (handle.read(State::clock_ms)?, handle.event_number(event)?);
     let found = match (no, handle.audit_head(event)?) {
         (Some(no), Some(head)) => Ok(Found::AuditHead(head, no.1, Box::new(handle.restores(no)?))),
         _ => Err(ErrorCode::EventNotFound),
@@ -179,6 +178,9 @@ pub(super) fn answer_all(
         // These flush the state, which would stall Raft on this thread.
         if matches!(call.body, Query::AuditHead(_) | Query::OldListings { .. }) {
             cold_queue.put(call);
+        } else if matches!(call.body, Query::EventIds { .. }) {
+            // API servers probe the shards with this query, so it must not wait behind cold events.
+            cold_queue.put_quick(call);
         } else {
             answer(handle, shard, staleness, call);
         }
@@ -202,6 +204,13 @@ pub(super) fn answer(
             let at = handle.progress();
             let page = handle.scan_rows(|rows| old_listings(rows, source, revision, after, limit));
             page.map(|page| (at.revision, at.clock_ms, Ok(Found::OldListings(page))))
+        }
+        Query::EventIds { after, limit } => {
+            let at = handle.progress();
+            let page = handle.event_ids_after(after, limit);
+            page.map(|(events, more)| {
+                (at.revision, at.clock_ms, Ok(Found::EventIds { events, more }))
+            })
         }
         query => {
             let wanted = query.wanted();

@@ -67,6 +67,7 @@ pub use self::events::retention::{ARCHIVE_AFTER_MS, KEPT_MS, Retention};
 pub use self::events::revenue::Revenue;
 pub use self::payments::cancellation::RefundLine;
 pub use self::record_key::RecordKey;
+pub use self::request::PAGE_MAX;
 pub use self::restores::LosslessRestores;
 pub use self::seats::blocked::Blocked;
 pub use self::seats::booking::{Booking, Extras, Payment, Place, Places};

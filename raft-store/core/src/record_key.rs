@@ -130,6 +130,8 @@ pub const MEMBERSHIPS_TAG: u8 = 27;
 pub const RECEIPT_NUMBER_TAG: u8 = 31;
 pub const SHIFT_TAG: u8 = 33;
 
+pub const MAP_PART_TAG: u8 = 1;
+pub const EVENT_TAG: u8 = 4;
 pub const RETENTION_TAG: u8 = 25;
 pub const REQUEST_KEY_TAG: u8 = 36;
 pub const ATTRIBUTES_TAG: u8 = 59;

@@ -10,7 +10,7 @@ use rowlock_types::{Answer, Refusal, SYSTEM};
 use crate::fault_injection::hooks;
 
 /// Most items on one page.
-pub(crate) const PAGE_MAX: usize = 1_000;
+pub const PAGE_MAX: usize = 1_000;
 
 pub(crate) fn refuse(code: ErrorCode) -> Answer {
     Err(Refusal::of(code))

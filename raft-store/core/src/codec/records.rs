@@ -21,6 +21,7 @@ use crate::events::grace_period::GracePeriod;
 use crate::events::imports::Barcodes;
 use crate::events::requests::Requests;
 use crate::events::retention::Retention;
+use crate::events::seat_maps::Part;
 use crate::events::waiting_room::{Pass, WaitingRoom};
 use crate::events::waitlist::{Waiter, Waitlist};
 use crate::feed::consumers::Consumers;
@@ -143,6 +144,12 @@ impl ReceiptNumberRecord {
 pub struct MapPartRecord {
     pub parts: u32,
     pub data: Vec<u8>,
+}
+
+impl From<MapPartRecord> for Part {
+    fn from(MapPartRecord { parts, data }: MapPartRecord) -> Self {
+        Self { parts, data }
+    }
 }
 
 impl MapPartRecord {

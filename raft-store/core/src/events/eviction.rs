@@ -12,7 +12,7 @@
 //! - An event with timed work is never cold: one with a place held or in payment, an open waiting room, a waitlist to
 //!   be served, a pending cancellation, or refunds of a cancellation to decide.
 //! - An event with a record that is not on disk is never cold.
-//! - Only the number of an archived event stays in memory. Every request for it reads it back first.
+//! - Nothing of an archived event stays in memory. Every request for it reads it back first.
 //! - A cold event is not touched: [`Event`]'s seats and bookings are asserted to be there.
 //! - The counts, areas and revenue that are read back equal those kept in memory.
 

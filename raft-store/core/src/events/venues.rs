@@ -1,13 +1,12 @@
 //! Venues: documents that live in the shard of their own slot, each with a seat map.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{SeatMapHash, VenueId};
 use rowlock_types::{Answer, ChangeKind, Reply, Venue};
 
-use super::seat_maps::{Sealed, Upload};
+use super::seat_maps::{Part, StoredMap};
 use crate::cached::Cached;
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
@@ -17,16 +16,14 @@ use crate::request::refuse;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Venues {
     pub by_id: BTreeMap<VenueId, Venue>,
-    /// Readers of cold events share this map.
-    pub sealed: Arc<BTreeMap<SeatMapHash, Sealed>>,
+    pub maps: Cached<SeatMapHash, StoredMap>,
     /// The bytes of sealed maps, by part. No rule reads them, so only queries load them from disk.
-    pub parts: Cached<(SeatMapHash, u32), Vec<u8>>,
-    pub uploads: BTreeMap<SeatMapHash, Upload>,
+    pub parts: Cached<(SeatMapHash, u32), Part>,
 }
 
 impl Venues {
     pub(crate) fn put_venue(&mut self, outbox: &mut Outbox, id: VenueId, doc: &Venue) -> Answer {
-        if !self.sealed.contains_key(&doc.map) {
+        if self.layout(doc.map).is_none() {
             return refuse(ErrorCode::SeatMapNotFound);
         }
         if self.by_id.get(&id).is_some_and(|known| known.organisation != doc.organisation) {

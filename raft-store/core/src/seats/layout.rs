@@ -15,6 +15,7 @@ use rowlock_proto::seat_map::{Row, Seat, SeatMap, Section, Shape, flag};
 use rowlock_types::AreaCounts;
 
 use super::booking::Place;
+use crate::cached::allocation;
 
 /// A gap counts as an aisle if it is wider than this many quarters of the row's median seat distance.
 const AISLE_FOURTHS: u64 = 7;
@@ -90,6 +91,14 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// Returns the estimated size of the layout in memory.
+    pub(crate) fn bytes(&self) -> usize {
+        let zones = self.zones.iter().map(|zone| size_of::<Zone>() + size_of_val(&*zone.stretches));
+        let seats = size_of_val(&*self.categories) + size_of_val(&*self.distances_mm);
+        let lists = size_of_val(&*self.stretches) + size_of_val(&*self.wheelchairs);
+        allocation(size_of::<Self>() + seats + lists + zones.sum::<usize>())
+    }
+
     pub fn of(map: &SeatMap) -> Self {
         let focus = map.focus_mm.unwrap_or_else(|| front_middle(map));
         let categories: Box<[u8]> = map.seats().map(|(_, _, _, seat)| seat.category).collect();

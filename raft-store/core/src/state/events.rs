@@ -2,17 +2,22 @@
 //!
 //! A command finds its event by one hash lookup, of the event's ID or of its number, and keeps the [`Handle`].
 //!
-//! Invariants: the three indexes have one entry for each event. Handles and the order of the tables differ between
+//! Invariants: the three indexes have one entry for each event, and `layouts` counts each once. Handles and the order of the tables differ between
 //! replicas, so every iteration goes through `ordered`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use rowlock_proto::ids::EventId;
+use rowlock_proto::ids::{EventId, SeatMapHash};
 
 use crate::events::event::Event;
 use crate::record_key::EventNo;
 use crate::request::after;
+use crate::seats::layout::Layout;
 use crate::table::Table;
+
+/// The layouts that events in memory use, each with the number of those events. Readers of cold events share it.
+pub(super) type Layouts = Arc<BTreeMap<SeatMapHash, (Arc<Layout>, usize)>>;
 
 /// The position of an event in [`Events`]. It is valid until an event is removed, which no command does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +31,7 @@ pub(super) struct Events {
     by_id: Table<EventId, Handle>,
     by_no: Table<EventNo, Handle>,
     ordered: BTreeMap<EventId, Handle>,
+    layouts: Layouts,
 }
 
 impl Events {
@@ -65,6 +71,10 @@ impl Events {
         self.at_mut(self.find_no(no)?)
     }
 
+    pub(super) const fn layouts(&self) -> &Layouts {
+        &self.layouts
+    }
+
     /// Adds an event, in place of any with the same ID.
     pub(super) fn insert(&mut self, event: Event) {
         self.remove(event.id);
@@ -72,6 +82,8 @@ impl Events {
         self.by_id.insert(event.id, handle);
         self.by_no.insert(event.no(), handle);
         self.ordered.insert(event.id, handle);
+        let used = Arc::make_mut(&mut self.layouts).entry(event.spec.map);
+        used.or_insert_with(|| (Arc::clone(&event.layout), 0)).1 += 1;
         let event = Some(Box::new(event));
         match self.slab.get_mut(handle.0) {
             Some(vacant) => *vacant = event,
@@ -85,6 +97,11 @@ impl Events {
         self.by_id.remove(id);
         self.by_no.remove(event.no());
         self.vacant.push(handle);
+        let layouts = Arc::make_mut(&mut self.layouts);
+        match layouts.get_mut(&event.spec.map) {
+            Some((_, events)) if *events > 1 => *events -= 1,
+            Some(_) | None => drop(layouts.remove(&event.spec.map)),
+        }
         Some(*event)
     }
 

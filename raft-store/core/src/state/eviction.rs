@@ -5,20 +5,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
 
-use rowlock_proto::ids::EventId;
+use rowlock_proto::ids::{EventId, SeatMapHash};
 use rowlock_types::Subject;
 
 use super::State;
-use super::events::Handle;
+use super::events::{Handle, Layouts};
 use super::invariants::audit_event;
+use super::rows::{RowSource, read_map};
 use crate::codec::{Error, EventRecord};
 use crate::events::event::Event;
 use crate::events::eviction::{Left, Residency};
+use crate::events::seat_maps::StoredMap;
 use crate::record_key::{EventNo, RecordKey};
 
 impl State {
-    /// Returns the event that `subject` is or belongs to, if that event is cold and must be loaded first.
+    /// Returns the event that `subject` is or belongs to, if that event is known to be cold, and must be loaded
+    /// first. See also [`Self::missing_for_subject`].
     pub fn cold_event_for_subject(&self, subject: Subject) -> Option<EventNo> {
+        if self.missing_for_subject(subject).is_some() {
+            return None;
+        }
         self.find_unless_cold(subject).err()
     }
 
@@ -26,14 +32,12 @@ impl State {
     /// if it is cold and must be loaded first.
     pub(super) fn find_unless_cold(&self, subject: Subject) -> Result<Option<Handle>, EventNo> {
         let found = self.find(subject);
-        let archived = |id: EventId| self.archived.get(&id).copied();
         let cold = match (found.and_then(|found| self.events.at(found)), subject) {
             (Some(_), Subject::EventAlone(_)) => None,
             (Some(event), Subject::Event(_) | Subject::Booking(_)) => {
                 event.residency.is_cold().then(|| event.no())
             }
-            (None, Subject::Event(id) | Subject::EventAlone(id)) => archived(id),
-            (None, Subject::Booking(locator)) => self.event_of(locator).and_then(archived),
+            (None, _) => self.find_archived(subject),
         };
         cold.map_or(Ok(found), Err)
     }
@@ -43,26 +47,24 @@ impl State {
         self.resident_bytes
     }
 
-    pub fn event_number(&self, event: EventId) -> Option<EventNo> {
-        let here = self.events.get(&event).map(Event::no);
-        here.or_else(|| self.archived.get(&event).copied())
-    }
-
-    /// Returns the numbers of all events that are not in the archive.
-    pub fn event_numbers(&self) -> Vec<EventNo> {
-        let here = self.by_no.iter().filter(|(_, id)| !self.archived.contains_key(id));
-        here.map(|(&no, _)| no).collect()
+    /// Returns the numbers of the events in memory, in order.
+    pub fn event_numbers(&self) -> BTreeSet<EventNo> {
+        self.events.values().map(Event::no).collect()
     }
 
     pub fn is_cold(&self, no: EventNo) -> bool {
-        let Some(id) = self.by_no.get(&no) else { return false };
-        let event = self.events.get(id);
-        event.map_or_else(|| self.archived.contains_key(id), |event| event.residency.is_cold())
+        self.events.numbered(no).map_or_else(|| self.exists(no), |event| event.residency.is_cold())
     }
 
     pub fn cold_events(&self) -> Vec<EventNo> {
+        let slots = self.events_created.iter();
+        let all = slots.flat_map(|(&slot, &created)| (1..=created).map(move |no| (slot, no)));
+        all.filter(|&no| self.is_cold(no)).collect()
+    }
+
+    pub fn cold_event_count(&self) -> u64 {
         let cold = self.events.values().filter(|event| event.residency.is_cold());
-        cold.map(Event::no).chain(self.archived.values().copied()).collect()
+        cold.count() as u64 + self.archived_on_disk()
     }
 
     /// Returns the cold events whose sale begins soon.
@@ -152,28 +154,6 @@ impl State {
         Some(evicted)
     }
 
-    /// Removes an archived event from memory entirely, keeping only its ID and number.
-    fn evict_archived(&mut self, id: EventId) {
-        let Some(event) = self.events.remove(id) else { return };
-        let to_do = (event.lifecycle.due_ms, event.retention.due_ms);
-        assert_eq!(to_do, (None, None), "of an event in the archive nothing is to be done");
-        self.indexes.archived_here.remove(&id);
-        self.archived.insert(id, event.no());
-    }
-
-    /// Takes the place of [`Self::load_record`] for the records of an archived event. It keeps only the event's ID and
-    /// number, so that loading a state never holds the archive in memory.
-    pub fn load_archived_record(&mut self, key: RecordKey, bytes: &[u8]) -> Result<(), Error> {
-        let RecordKey::Event(no) = key else { return Ok(()) };
-        let id = EventRecord::decode(bytes)?.event;
-        if id.slot().number() != no.0 {
-            return Err(Error::Meaning);
-        }
-        self.by_no.insert(no, id);
-        self.archived.insert(id, no);
-        Ok(())
-    }
-
     /// Checks every invariant of a cold event, which was read separately from this state.
     pub fn audit_cold(&self, mut event: Event) -> Vec<String> {
         // The invariants include the indexes that `install_cold_event` would build.
@@ -188,33 +168,32 @@ impl State {
         found
     }
 
-    /// Loads a cold event into memory. `rows` are all its records, in the order of their keys.
+    /// Loads a cold event into memory. `rows` are all its records, in the order of their keys. An event in memory must
+    /// use its seat map; otherwise see [`ColdEventReader::read_seat_map`].
     pub fn load_cold_event(
         &mut self,
         no: EventNo,
         rows: &[(RecordKey, Vec<u8>)],
     ) -> Result<(), Error> {
-        let event = self.cold_event_reader(no)?.read(rows)?;
+        let event = self.cold_event_reader(no).read(rows)?;
         self.install_cold_event(no, event)
     }
 
     /// Returns a reader for a cold event. The reader does not borrow this state, so commands can be applied while it
     /// runs.
-    pub fn cold_event_reader(&self, no: EventNo) -> Result<ColdEventReader, Error> {
-        self.by_no.get(&no).ok_or(Error::Orphan)?;
-        let mut state = Self::new(self.outbox.clock.config);
-        state.venues.sealed = Arc::clone(&self.venues.sealed);
-        Ok(ColdEventReader { state, no })
+    pub fn cold_event_reader(&self, no: EventNo) -> ColdEventReader {
+        let layouts = Arc::clone(self.events.layouts());
+        ColdEventReader { state: Self::new(self.outbox.clock.config), layouts, no }
     }
 
     /// Installs a cold event that was read from disk. The part in memory may be newer than the records, because of
     /// timed changes.
     pub fn install_cold_event(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
-        let id = *self.by_no.get(&no).filter(|&&id| id == event.id).ok_or(Error::Orphan)?;
-        let mut resident = self.events.remove(id);
-        if resident.is_none() && self.archived.remove(&id).is_none() {
+        let is_other = self.events.numbered(no).is_some_and(|resident| resident.id != event.id);
+        if event.no() != no || !self.exists(no) || is_other {
             return Err(Error::Orphan);
         }
+        let mut resident = self.events.remove(event.id);
         if let Some(resident) = &mut resident {
             // The shard's indexes refer to these, so they must outlive the replacement.
             (event.marks, event.deadlines) =
@@ -250,12 +229,30 @@ fn matches_resident(read: &Event, resident: &Event) -> bool {
 #[derive(Debug)]
 pub struct ColdEventReader {
     state: State,
+    layouts: Layouts,
     no: EventNo,
 }
 
 impl ColdEventReader {
+    /// Reads the event's seat map from `source`, unless an event in memory uses it. `rows` are the event's records.
+    pub fn read_seat_map<S: RowSource>(
+        &mut self,
+        rows: &[(RecordKey, Vec<u8>)],
+        source: &mut S,
+    ) -> Result<(), S::Error> {
+        let map = seat_map_of(rows)?;
+        if !self.layouts.contains_key(&map) {
+            self.state.venues.maps.load(map, read_map(source, map)?);
+        }
+        Ok(())
+    }
+
     /// Builds an event from all its records, which are in the order of their keys.
     pub fn read(mut self, rows: &[(RecordKey, Vec<u8>)]) -> Result<Event, Error> {
+        let map = seat_map_of(rows)?;
+        if let Some((layout, _)) = self.layouts.get(&map) {
+            self.state.venues.maps.load(map, Some(StoredMap::Sealed(Arc::clone(layout))));
+        }
         for (key, bytes) in rows {
             if key.event() != Some(self.no) {
                 return Err(Error::Meaning);
@@ -267,4 +264,9 @@ impl ColdEventReader {
         let id = event.id;
         self.state.events.remove(id).ok_or(Error::Orphan)
     }
+}
+
+fn seat_map_of(rows: &[(RecordKey, Vec<u8>)]) -> Result<SeatMapHash, Error> {
+    let record = rows.iter().find(|(key, _)| matches!(key, RecordKey::Event(_)));
+    Ok(EventRecord::decode(&record.ok_or(Error::Orphan)?.1)?.spec.map)
 }

@@ -120,15 +120,11 @@ impl State {
         if *self.indexes.deadlines.earliest() != self.events.values().filter_map(first).collect() {
             found.push("the index of earliest deadlines disagrees with the events".to_owned());
         }
-        for (no, id) in self.by_no.iter().filter(|(no, id)| self.archived.get(id) != Some(*no)) {
-            if self.events.get(id).map(|event| (event.id.slot().number(), event.event_no))
-                != Some(*no)
-            {
+        for event in self.events.values() {
+            let (id, no) = (event.id, event.no());
+            if !self.exists(no) || self.event_at(no).map(|found| found.id) != Some(id) {
                 found.push(format!("event {id} is not number {} of slot {}", no.1, no.0));
             }
-        }
-        if self.by_no.len() != self.events.len() + self.archived.len() {
-            found.push("events and event numbers differ in count".to_owned());
         }
         let revisions = self.outbox.changes.windows(2);
         if revisions.into_iter().any(|pair| match pair {

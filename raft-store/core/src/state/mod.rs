@@ -4,6 +4,7 @@
 //! the waitlists, dispatches the command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in
 //! `sweeps.rs`. Only in tests can an injected bug intercept a command (`fault_injection/`).
 
+mod archive;
 mod attributes;
 pub(crate) mod dispatch;
 mod events;
@@ -17,9 +18,10 @@ pub(crate) mod stored;
 pub(crate) mod sweeps;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId, RequestKey};
+use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId, RequestKey, SeatMapHash};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::attributes::Attributes;
 use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply, Subject};
@@ -38,18 +40,17 @@ use crate::feed::consumers::Consumers;
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
 use crate::request::refuse;
+use crate::seats::layout::Layout;
 
 /// The state of one shard.
 #[derive(Clone, Debug, Default)]
 pub struct State {
     outbox: Outbox,
     events: Events,
-    /// Event IDs by slot and event number, which is how a booking's ID refers to its event. Archived events are included.
-    by_no: BTreeMap<EventNo, EventId>,
     /// Events created so far in each slot.
     events_created: BTreeMap<u16, u32>,
-    /// Archived events that are not in memory.
-    archived: BTreeMap<EventId, EventNo>,
+    /// Numbers of all events in their slots, to find those that are not in memory: see `archive.rs`.
+    event_numbers: Cached<EventId, u32>,
     /// Estimated size of the seats and bookings in memory.
     resident_bytes: u64,
     indexes: Indexes,
@@ -192,9 +193,15 @@ impl State {
         })
     }
 
-    /// Returns the ID of the event that a booking belongs to.
+    /// Returns the ID of the event that a booking belongs to, if that event is in memory.
     pub fn event_of(&self, locator: BookingLocator) -> Option<EventId> {
-        self.by_no.get(&event_no_of(locator)).copied()
+        self.events.numbered(event_no_of(locator)).map(|event| event.id)
+    }
+
+    /// Returns the layout of a sealed map. All events of a map share one, even if the map was read more than once.
+    fn layout(&self, map: SeatMapHash) -> Option<Arc<Layout>> {
+        let used = self.events.layouts().get(&map).map(|(layout, _)| layout);
+        used.or_else(|| self.venues.layout(map)).cloned()
     }
 
     fn create_event(&mut self, id: EventId, spec: &EventSpec) -> Answer {
@@ -203,11 +210,11 @@ impl State {
             let same = event.spec == *spec;
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::EventExists) };
         }
-        let Some(map) = self.venues.sealed.get(&spec.map) else {
+        let Some(layout) = self.layout(spec.map) else {
             return refuse(ErrorCode::SeatMapNotFound);
         };
-        if spec.prices.len() != map.layout.category_count {
-            return price_count_mismatch(map.layout.category_count, spec.prices.len());
+        if spec.prices.len() != layout.category_count {
+            return price_count_mismatch(layout.category_count, spec.prices.len());
         }
         let slot = id.slot();
         let created = self.events_created.get(&slot.number()).copied().unwrap_or(0);
@@ -216,9 +223,9 @@ impl State {
         }
         let event_no = created + 1;
         self.events_created.insert(slot.number(), event_no);
-        let mut event = Event::new(id, event_no, spec.clone(), map.layout.clone());
+        let mut event = Event::new(id, event_no, spec.clone(), layout);
         event.created_ms = self.outbox.clock.now_ms;
-        self.by_no.insert((slot.number(), event_no), id);
+        self.index_event_number(id, event_no);
         self.events.insert(event);
         if let Some(mut context) = self.context(id) {
             context.event_changed();

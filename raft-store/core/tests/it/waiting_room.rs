@@ -330,6 +330,6 @@ fn event_read_from_disk_with_a_closed_waiting_room_passes_the_audit() {
     let no = state.event_number(EVENT).unwrap();
     let keys = state.record_keys().into_iter().filter(|key| key.event() == Some(no));
     let rows: Vec<_> = keys.filter_map(|key| Some((key, state.encode_record(key)?))).collect();
-    let event = state.cold_event_reader(no).unwrap().read(&rows).unwrap();
+    let event = state.cold_event_reader(no).read(&rows).unwrap();
     assert_eq!(state.audit_cold(event), Vec::<String>::new());
 }

@@ -269,7 +269,7 @@ fn p3_a_crash_after_an_eviction_loses_nothing() {
     });
 }
 
-/// This also applies to a replica with room for everything: an archived event leaves memory, except for its number.
+/// This also applies to a replica with room for everything: an archived event leaves memory.
 #[test]
 fn p4_an_event_in_the_archive_is_read_back_when_it_is_asked_for() {
     run(async {
@@ -289,7 +289,7 @@ fn p4_an_event_in_the_archive_is_read_back_when_it_is_asked_for() {
             let seen = replica.state.read_of(alone, |state| state.event(EVENT));
             let listed = replica.state.read(|state| state.events_after(None, 10)).unwrap();
             assert_eq!(listed, (Vec::new(), false), "it is in no list");
-            let ids = replica.state.read(|state| state.event_ids_after(None, 10)).unwrap();
+            let ids = replica.state.event_ids_after(None, 10).unwrap();
             assert_eq!(ids, (vec![EVENT], false), "its number is known");
             let stats = replica.state.read(State::stats).unwrap();
             assert_eq!((stats.events, stats.archived, stats.bookings), (0, 1, 0));

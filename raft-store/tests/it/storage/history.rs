@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use openraft::EntryPayload as Payload;
 use rowlock_core::rows::Wanted;
 use rowlock_core::{ARCHIVE_AFTER_MS, State};
-use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, EventId, OrganisationId, RequestKey, UserId};
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::engine::{self, Engine, View, Visit};
 use rowlock_raft_store::keys::{KeyRange, Space};
@@ -19,7 +19,7 @@ use rowlock_types::money::DirectSale;
 use rowlock_types::shifts::{Opening, Till};
 use rowlock_types::{
     AccountCommand, Batch, COLLECT_MAX, Command, CommandKind, LifeCommand, MoneyCommand,
-    OrganisationCommand, Reply, SYSTEM, Tender, User,
+    OrganisationCommand, Reply, SYSTEM, Subject, Tender, User,
 };
 
 use super::replica::{
@@ -122,6 +122,12 @@ impl Pair {
         found
     }
 
+    fn restarted(self) -> Self {
+        let Self { engine, replica, plain, index, now_ms } = self;
+        drop(replica);
+        Self { replica: open(&engine, 0), engine, plain, index, now_ms }
+    }
+
     fn compare_all(&self) {
         assert_eq!(self.replica.state.digest().unwrap().digest, self.plain.digest());
         assert_eq!(self.replica.state.audit().unwrap(), Vec::<String>::new());
@@ -209,10 +215,8 @@ async fn cost_of(days: u32) -> [usize; 3] {
     pair.apply(vec![system(CommandKind::Life(archive))]).await;
     let running = pair.size();
 
-    let Pair { engine, replica, plain, index, now_ms } = pair;
-    drop(replica);
-    engine.1.store(0, Ordering::Relaxed);
-    let mut pair = Pair { replica: open(&engine, 0), engine, plain, index, now_ms };
+    pair.engine.1.store(0, Ordering::Relaxed);
+    let mut pair = pair.restarted();
     let cost = [running, pair.engine.1.load(Ordering::Relaxed), pair.size()];
 
     pair.apply(vec![number_receipt(first, 0), number_receipt(first, 1)]).await;
@@ -242,6 +246,101 @@ fn memory_and_start_do_not_grow_with_history() {
     // Counters have more digits. One more entry for each day would add thousands of characters.
     assert!(long[0] < running + 200, "{running} became {}", long[0]);
     assert!(long[2] < started + 200, "{started} became {}", long[2]);
+}
+
+fn put_part(bytes: &[u8], part: u32, parts: u32) -> Command {
+    let data = bytes.chunks(bytes.len().div_ceil(parts as usize)).nth(part as usize).unwrap();
+    let map = fixture::map_hash(bytes);
+    system(CommandKind::PutSeatMapPart { map, part, parts, data: data.to_vec() })
+}
+
+fn create_event(number: u32) -> Command {
+    let spec = Box::new(fixture::spec(fixture::map_hash(&fixture::map_bytes(number + 1))));
+    system(CommandKind::CreateEvent { event: EventId(number.into()), spec })
+}
+
+/// Returns a restarted replica with archived events, each with a map of its own, and as many abandoned uploads.
+async fn with_archive(events: u32) -> Pair {
+    let mut pair = Pair::new(0).await;
+    for number in 1..=events {
+        let bytes = fixture::map_bytes(number + 1);
+        // The upload starts again in fewer parts, and is evicted between any two.
+        for (part, parts) in [(2, 3), (0, 2), (1, 2)] {
+            pair.apply(vec![put_part(&bytes, part, parts)]).await;
+        }
+        let abandoned = put_part(&fixture::map_bytes(number + 100), 0, 2);
+        let publish = system(CommandKind::PublishEvent { event: EventId(number.into()) });
+        pair.apply(vec![abandoned, create_event(number), publish]).await;
+    }
+    pair.now_ms = pair.plain.event(EventId(1)).unwrap().spec.date_ms + ARCHIVE_AFTER_MS;
+    let archive =
+        |event| system(CommandKind::Life(LifeCommand::Collect { event, max: COLLECT_MAX }));
+    pair.apply((1..=events.into()).map(EventId).map(archive).collect()).await;
+    pair
+}
+
+#[test]
+fn archived_events_and_their_seat_maps_take_no_memory() {
+    run(async {
+        let mut pair = with_archive(10).await;
+        for _ in 0..2 {
+            pair.replica.state.evict_rows().unwrap();
+            let inspect =
+                |state: &State| (format!("{state:?}"), state.cached_rows(), state.stats());
+            let (text, cache, stats) = pair.replica.state.read(inspect).unwrap();
+            assert!(!text.contains("Layout") && !text.contains("Upload"), "{text}");
+            assert_eq!((cache.entries, stats.events, stats.archived), (0, 0, 10));
+            pair = pair.restarted();
+        }
+        pair.replica.state.read_of(Some(Subject::Event(EventId(1))), |_| ()).unwrap();
+        pair.replica.state.flush().unwrap();
+        pair.replica.state.evict_rows().unwrap();
+        assert_eq!(pair.replica.state.user_cache().entries, 0, "a read leaves nothing behind");
+        pair.compare_all();
+    });
+}
+
+#[test]
+fn p4_archived_event_is_found_by_its_id_and_not_created_again() {
+    run(async {
+        let mut pair = with_archive(3).await.restarted();
+        let changes = pair.plain.revision();
+        pair.apply(vec![create_event(2)]).await;
+        assert_eq!(pair.replica.state.read(State::revision).unwrap(), changes);
+        for event in (1..=4).map(EventId) {
+            let seats = |state: &State| state.seats(event);
+            let found = pair.replica.state.read_of(Some(Subject::Event(event)), seats).unwrap();
+            assert_eq!(found, seats(&pair.plain));
+            let number = pair.replica.state.event_number(event).unwrap();
+            assert_eq!(number, pair.plain.event_number(event));
+        }
+        // The fourth event was read as absent.
+        pair.apply(vec![put_part(&fixture::map_bytes(5), 0, 1), create_event(4)]).await;
+        assert!(pair.replica.state.event_number(EventId(4)).unwrap().is_some());
+        pair.apply(vec![put_part(&fixture::map_bytes(101), 1, 2), create_event(100)]).await;
+        pair.compare_all();
+    });
+}
+
+#[test]
+fn pages_of_event_ids_have_archived_and_unwritten_events_once() {
+    run(async {
+        let mut pair = with_archive(3).await;
+        pair.apply(vec![put_part(&fixture::map_bytes(5), 0, 1), create_event(4)]).await;
+        let commands = vec![put_part(&fixture::map_bytes(6), 0, 1), create_event(5)];
+        let payload = Payload::Normal(payload(&Batch { stamp_ms: pair.now_ms, commands }));
+        let unwritten = Entry { log_id: log_id(1, pair.index + 1), payload };
+        pair.replica.apply(vec![unwritten]).await.unwrap();
+        let page = |after: Option<u128>, limit| {
+            let (ids, more) =
+                pair.replica.state.event_ids_after(after.map(EventId), limit).unwrap();
+            (Vec::from_iter(ids.iter().map(|id| id.0)), more)
+        };
+        assert_eq!(page(None, 2), (vec![1, 2], true));
+        assert_eq!(page(Some(2), 2), (vec![3, 4], true));
+        assert_eq!(page(Some(3), 2), (vec![4, 5], false));
+        assert_eq!(page(Some(5), 2), (vec![], false));
+    });
 }
 
 #[test]

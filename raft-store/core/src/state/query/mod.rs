@@ -75,16 +75,9 @@ impl State {
         (page, rest.next().is_some())
     }
 
-    /// Returns a page of event IDs, archived events included, and whether there are more. Reads nothing from disk.
-    pub fn event_ids_after(&self, from: Option<EventId>, limit: usize) -> (Vec<EventId>, bool) {
-        let limit = limit.min(PAGE_MAX);
-        let here = self.events.after(from).map(|event| event.id).take(limit + 1);
-        let away = self.archived.range(after(from)).map(|(&id, _)| id).take(limit + 1);
-        let mut ids: Vec<EventId> = here.chain(away).collect();
-        ids.sort_unstable();
-        let more = ids.len() > limit;
-        ids.truncate(limit);
-        (ids, more)
+    /// Returns the IDs of the events in memory, in order. The node's index has those of the others.
+    pub fn event_ids_after(&self, from: Option<EventId>) -> impl Iterator<Item = EventId> {
+        self.events.after(from).map(|event| event.id)
     }
 
     /// Returns one `seat_state` byte per seat, in the order of the seat map.
@@ -117,12 +110,12 @@ impl State {
 
     /// Returns one part of a sealed seat map, and the map's number of parts.
     pub fn seat_map_part(&self, map: SeatMapHash, part: u32) -> Option<(&[u8], u32)> {
-        let parts = self.venues.sealed_part_count(map, part)?;
-        Some((self.venues.parts.get(&(map, part))?, parts))
+        let record = self.has_seat_map(map).then(|| self.venues.parts.get(&(map, part)))??;
+        Some((&record.data, record.parts))
     }
 
     pub fn has_seat_map(&self, map: SeatMapHash) -> bool {
-        self.venues.sealed.contains_key(&map)
+        self.venues.layout(map).is_some()
     }
 
     /// Returns the blocked seats and places of an event, with the reasons.
@@ -167,7 +160,7 @@ impl State {
     pub fn stats(&self) -> ShardStats {
         ShardStats {
             events: (self.events.len() - self.indexes.archived_here.len()) as u64,
-            archived: (self.archived.len() + self.indexes.archived_here.len()) as u64,
+            archived: self.archived_on_disk() + self.indexes.archived_here.len() as u64,
             bookings: self
                 .events
                 .values()

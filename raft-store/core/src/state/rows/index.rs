@@ -3,6 +3,7 @@
 //! ```text
 //! 60 sha256(email):32       user:16       the user who has this address
 //! 61                        count:u64     the number of users; absent: 0
+//! 62 event:16               number:u32    the number of an event in its slot
 //! 64 seller:16              (series:u64 year:u16 number:u32)*    the seller's last receipt numbers
 //! ```
 //!
@@ -12,20 +13,23 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_proto::ids::OrganisationId;
+use rowlock_proto::ids::{EventId, OrganisationId};
 use sha2::{Digest as _, Sha256};
 
-use super::source::{Family, RowSource, Scan};
-use crate::codec::{Error, ReceiptNumberRecord, UserRecord};
+use super::source::{Family, Row, RowSource, Scan};
+use crate::codec::{Error, EventRecord, ReceiptNumberRecord, UserRecord};
 use crate::directory::organisations::receipt_numbers::LastNumbers;
 use crate::directory::users::{EmailHash, USER_COUNT_KEY};
-use crate::record_key::{RECEIPT_NUMBER_TAG, RecordKey, USER_TAG};
+use crate::record_key::{EVENT_TAG, RECEIPT_NUMBER_TAG, RecordKey, USER_TAG};
 
 /// Version of the index's layout. The host builds an index of another version again.
-pub const INDEX_VERSION: u8 = 1;
+pub const INDEX_VERSION: u8 = 2;
 
 /// Tags of the records from which the index is derived, in order.
-pub const INDEXED_TAGS: &[u8] = &[USER_TAG, RECEIPT_NUMBER_TAG];
+pub const INDEXED_TAGS: &[u8] = &[USER_TAG, EVENT_TAG, RECEIPT_NUMBER_TAG];
+
+/// First byte of the keys of events' numbers. The event's ID follows it.
+pub const EVENT_INDEX_TAG: u8 = 62;
 
 /// Derives the index from records that pass by. Its callbacks get the key and the value of a row of the index.
 #[derive(Debug, Default)]
@@ -43,6 +47,7 @@ impl Indexer {
         put: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<(), Error> {
         self.users += u64::from(email_row(key, value, put)?);
+        event_row(key, value, put)?;
         if let Some(RecordKey::ReceiptNumber(seller, ..)) = RecordKey::from_bytes(key) {
             self.last_numbers.entry(seller).or_default().raise(ReceiptNumberRecord::decode(value)?);
         }
@@ -59,7 +64,7 @@ impl Indexer {
     ) -> Result<(), Error> {
         let removed = u64::from(email_row(key, value, delete)?);
         self.users = self.users.checked_sub(removed).ok_or(Error::Orphan)?;
-        Ok(())
+        event_row(key, value, delete)
     }
 
     /// Gives the rows that depend on all records so far. It may be called again after more records.
@@ -76,6 +81,31 @@ fn email_row(key: &[u8], value: &[u8], row: &mut dyn FnMut(&[u8], &[u8])) -> Res
     let Some((&USER_TAG, user)) = key.split_first() else { return Ok(false) };
     row(&EmailHash::of(&UserRecord::decode(value)?.email).index_key(), user);
     Ok(true)
+}
+
+/// If the record is an event, gives the row of its number.
+fn event_row(key: &[u8], value: &[u8], row: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), Error> {
+    if let Some(RecordKey::Event((_, no))) = RecordKey::from_bytes(key) {
+        let (key, value) = event_index_row(EventRecord::decode(value)?.event, no);
+        row(&key, &value);
+    }
+    Ok(())
+}
+
+fn event_index_key(id: EventId) -> Vec<u8> {
+    [&[EVENT_INDEX_TAG][..], &id.to_bytes()].concat()
+}
+
+pub(in crate::state) fn event_index_row(id: EventId, no: u32) -> Row {
+    (event_index_key(id), no.to_be_bytes().to_vec())
+}
+
+pub(super) fn read_event_number<S: RowSource>(
+    rows: &mut S,
+    id: EventId,
+) -> Result<Option<u32>, S::Error> {
+    let Some(bytes) = rows.get(Family::Index, &event_index_key(id))? else { return Ok(None) };
+    Ok(Some(u32::from_be_bytes(bytes.try_into().map_err(|_| Error::Meaning)?)))
 }
 
 /// Derives the whole index from the records, and calls `put` with each of its rows, in no particular order.

@@ -30,13 +30,14 @@ mod source;
 use std::fmt::Debug;
 use std::mem::take;
 
-use rowlock_proto::ids::{BookingId, OrganisationId, SeatMapHash, UserId};
+use rowlock_proto::ids::{BookingId, EventId, OrganisationId, SeatMapHash, UserId};
 use rowlock_types::attributes::Holder;
 use rowlock_types::{AccountCommand, CommandKind, OrganisationCommand, UserListCommand};
 
-pub use self::index::{INDEX_VERSION, INDEXED_TAGS, Indexer, build_index};
+pub(super) use self::index::event_index_row;
+pub use self::index::{EVENT_INDEX_TAG, INDEX_VERSION, INDEXED_TAGS, Indexer, build_index};
 pub use self::read::Fetched;
-pub(super) use self::read::load_list_record;
+pub(super) use self::read::{load_list_record, read_map};
 pub use self::scans::{audit_rows, old_listings};
 pub use self::source::{Family, Row, RowSource, Scan};
 use super::{State, attributes};
@@ -45,13 +46,15 @@ use crate::cached::{Cache, Step};
 use crate::clock::Config;
 use crate::directory::user_lists::needs_whole_list;
 pub use crate::directory::users::EmailHash;
+use crate::events::seat_maps::StoredMap;
 use crate::record_key::{
-    ACCOUNT_TAG, ATTRIBUTES_TAG, MEMBERSHIPS_TAG, RECEIPT_NUMBER_TAG, REQUEST_KEY_TAG, SHIFT_TAG,
-    USER_LIST_TAG, USER_TAG,
+    ACCOUNT_TAG, ATTRIBUTES_TAG, MAP_PART_TAG, MEMBERSHIPS_TAG, RECEIPT_NUMBER_TAG,
+    REQUEST_KEY_TAG, SHIFT_TAG, USER_LIST_TAG, USER_TAG,
 };
 
 /// Tags of the records that are read on demand, in order. A state with its rows on disk is loaded without them.
 pub const CACHED_TAGS: &[u8] = &[
+    MAP_PART_TAG,
     USER_TAG,
     ACCOUNT_TAG,
     USER_LIST_TAG,
@@ -95,7 +98,9 @@ caches![
     directory.shifts,
     request_keys,
     attributes,
+    venues.maps,
     venues.parts,
+    event_numbers,
 ];
 
 /// Rows that are read together.
@@ -119,7 +124,12 @@ pub enum Wanted {
     RequestKey(u128),
     /// See [`Self::attributes`].
     Attributes(u8, u128),
+    /// The layout of a seat map, or the parts so far of its upload.
+    SeatMap(SeatMapHash),
+    /// A seat map, and the bytes of one of its parts.
     MapPart(SeatMapHash, u32),
+    /// The number of an event that is not in memory.
+    EventNumber(EventId),
 }
 
 impl Wanted {
@@ -204,9 +214,13 @@ impl State {
             Wanted::Shifts(seller) => directory.shifts.knows(&seller),
             Wanted::RequestKey(subject) => self.request_keys.knows(&subject),
             Wanted::Attributes(kind, id) => self.attributes.knows(&(kind, id)),
-            Wanted::MapPart(map, part) => {
-                self.venues.sealed_part_count(map, part).is_none()
-                    || self.venues.parts.knows(&(map, part))
+            Wanted::SeatMap(map) => self.venues.maps.knows(&map),
+            Wanted::MapPart(map, part) => match self.venues.maps.peek(&map) {
+                Some(StoredMap::Sealed(_)) => self.venues.parts.knows(&(map, part)),
+                Some(StoredMap::Upload(_)) | None => return self.missing(Wanted::SeatMap(map)),
+            },
+            Wanted::EventNumber(id) => {
+                self.events.find(id).is_some() || self.event_numbers.knows(&id)
             }
         };
         (!is_known).then_some(Missing { wanted, ticket: self.row_eviction.changed_evicted })
@@ -214,7 +228,8 @@ impl State {
 
     /// Returns the next rows to read for a command, each once. The command may be applied only if there are none.
     pub fn missing_for(&self, kind: &CommandKind) -> Vec<Missing> {
-        let mut missing = Vec::new();
+        let mut missing =
+            Vec::from_iter(kind.subject().and_then(|it| self.missing_for_subject(it)));
         wanted_by(kind, &mut |wanted| missing.extend(self.missing(wanted)));
         if missing.len() > 1 {
             missing.sort_unstable();
@@ -284,7 +299,7 @@ impl State {
     }
 }
 
-/// Calls `want` with all rows that a command may read, whatever the state is.
+/// Calls `want` with all rows that a command may read, whatever the state is, except the number of its event.
 fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
     match kind {
         CommandKind::RegisterUser { user, doc } => {
@@ -292,6 +307,9 @@ fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
             want(Wanted::User(*user));
             want(Wanted::Account(*user));
         }
+        CommandKind::PutSeatMapPart { map, .. } => want(Wanted::SeatMap(*map)),
+        CommandKind::PutVenue { doc, .. } => want(Wanted::SeatMap(doc.map)),
+        CommandKind::CreateEvent { spec, .. } => want(Wanted::SeatMap(spec.map)),
         CommandKind::UpdateUser { user, .. } => want(Wanted::User(*user)),
         CommandKind::Account(command) => wanted_by_account(command, want),
         CommandKind::Organisation(OrganisationCommand::Note(note)) => {
@@ -346,7 +364,6 @@ fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
         | CommandKind::SetBuyerRules { .. }
         | CommandKind::NoteAccountAddress { .. }
         | CommandKind::ImportOrders { .. }
-        | CommandKind::CreateEvent { .. }
         | CommandKind::UpdateEvent { .. }
         | CommandKind::PublishEvent { .. }
         | CommandKind::CancelEvent { .. }
@@ -359,8 +376,6 @@ fn wanted_by(kind: &CommandKind, want: &mut impl FnMut(Wanted)) {
         | CommandKind::Waitlist(_)
         | CommandKind::Money(_)
         | CommandKind::Risk(_)
-        | CommandKind::PutSeatMapPart { .. }
-        | CommandKind::PutVenue { .. }
         | CommandKind::Organisation(_)
         | CommandKind::Consumer(_)
         | CommandKind::SetClusterRecord { .. }

@@ -1,9 +1,10 @@
 //! Reads missing rows from disk, and adds them to the state.
 
-use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, SeatMapHash, UserId};
+use rowlock_proto::ids::{BookingId, EventId, OrganisationId, RequestKey, SeatMapHash, UserId};
 use rowlock_types::User;
 use rowlock_types::attributes::Attributes;
 
+use super::index::read_event_number;
 use super::sellers::{read_last_numbers, read_numbers, read_shifts};
 use super::source::{Family, RowSource, Scan};
 use super::{Missing, Wanted};
@@ -17,7 +18,8 @@ use crate::directory::organisations::receipt_numbers::{LastNumbers, Numbers};
 use crate::directory::organisations::shifts::Shifts;
 use crate::directory::user_lists::UserList;
 use crate::directory::users::EmailHash;
-use crate::record_key::RecordKey;
+use crate::events::seat_maps::{Part, StoredMap, Upload};
+use crate::record_key::{MAP_PART_TAG, RecordKey};
 use crate::state::State;
 
 /// Rows that were read and decoded, for [`State::install`].
@@ -42,7 +44,9 @@ enum Value {
     Shifts(OrganisationId, Shifts),
     RequestKey(u128, Option<RequestKey>),
     Attributes((u8, u128), Option<Attributes>),
-    MapPart((SeatMapHash, u32), Option<Vec<u8>>),
+    SeatMap(SeatMapHash, Option<StoredMap>),
+    MapPart((SeatMapHash, u32), Option<Part>),
+    EventNumber(EventId, Option<u32>),
 }
 
 impl Missing {
@@ -84,11 +88,13 @@ impl Missing {
                 let key = RecordKey::Attributes(kind, id);
                 Value::Attributes((kind, id), read_record(rows, key, AttributesRecord::decode)?)
             }
+            Wanted::SeatMap(map) => Value::SeatMap(map, read_map(rows, map)?),
             Wanted::MapPart(map, part) => {
                 let record =
                     read_record(rows, RecordKey::MapPart(map, part), MapPartRecord::decode)?;
-                Value::MapPart((map, part), record.map(|record| record.data))
+                Value::MapPart((map, part), record.map(Part::from))
             }
+            Wanted::EventNumber(id) => Value::EventNumber(id, read_event_number(rows, id)?),
         };
         Ok(Fetched { value, ticket: self.ticket })
     }
@@ -116,7 +122,9 @@ impl State {
             Value::Shifts(seller, read) => directory.shifts.load(seller, Some(read)),
             Value::RequestKey(subject, key) => self.request_keys.load(subject, key),
             Value::Attributes(holder, attributes) => self.attributes.load(holder, attributes),
-            Value::MapPart(part, data) => self.venues.parts.load(part, data),
+            Value::SeatMap(hash, map) => self.venues.maps.load(hash, map),
+            Value::MapPart(part, content) => self.venues.parts.load(part, content),
+            Value::EventNumber(id, no) => self.event_numbers.load(id, no),
         }
         true
     }
@@ -129,6 +137,25 @@ pub(super) fn read_record<S: RowSource, T>(
 ) -> Result<Option<T>, S::Error> {
     let bytes = rows.get(Family::Records, &key.to_bytes())?;
     Ok(bytes.as_deref().map(decode).transpose()?)
+}
+
+/// Reads all parts of a seat map, and seals it if none is missing.
+pub(in crate::state) fn read_map<S: RowSource>(
+    rows: &mut S,
+    hash: SeatMapHash,
+) -> Result<Option<StoredMap>, S::Error> {
+    let mut scan = Scan::new(Family::Records, &[&[MAP_PART_TAG][..], &hash.0[..]].concat());
+    let mut found: Option<Upload> = None;
+    while let Some((key, bytes)) = scan.next(rows)? {
+        let Some(RecordKey::MapPart(_, part)) = RecordKey::from_bytes(&key) else {
+            return Err(Error::Meaning.into());
+        };
+        let upload = found.get_or_insert_default();
+        if upload.add(part, MapPartRecord::decode(&bytes)?.into()) {
+            return Ok(Some(StoredMap::Sealed(upload.seal(hash).map_err(Error::SeatMap)?)));
+        }
+    }
+    Ok(found.map(StoredMap::Upload))
 }
 
 fn read_list<S: RowSource>(rows: &mut S, user: UserId) -> Result<UserList, S::Error> {

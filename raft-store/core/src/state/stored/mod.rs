@@ -224,7 +224,7 @@ impl State {
     }
 
     /// Loads one record into a new state. Records must come in the order of their keys, each once;
-    /// [`State::finish_load`] completes the state.
+    /// [`State::finish_load`] completes the state. If its rows are on disk, read an event's seat map before its record.
     pub fn load_record(&mut self, key: RecordKey, bytes: &[u8]) -> Result<(), Error> {
         match key {
             RecordKey::Shard => {
@@ -241,8 +241,8 @@ impl State {
                 self.outbox.lossless = LosslessRestoresRecord::decode(bytes)?;
             }
             RecordKey::MapPart(hash, part) => {
-                let MapPartRecord { parts, data } = MapPartRecord::decode(bytes)?;
-                self.venues.load_map_part((hash, part), parts, data).map_err(Error::SeatMap)?;
+                let content = MapPartRecord::decode(bytes)?.into();
+                self.venues.load_map_part((hash, part), content).map_err(Error::SeatMap)?;
             }
             RecordKey::Venue(venue) => {
                 self.venues.by_id.insert(venue, VenueRecord::decode(bytes)?);
@@ -399,8 +399,7 @@ impl State {
 
     fn load_event(&mut self, no: EventNo, bytes: &[u8]) -> Result<(), Error> {
         let record = EventRecord::decode(bytes)?;
-        let map = self.venues.sealed.get(&record.spec.map);
-        let layout = map.ok_or(Error::Orphan)?.layout.clone();
+        let layout = self.layout(record.spec.map).ok_or(Error::Orphan)?;
         let mut event = Event::new(record.event, no.1, record.spec, layout);
         if event.no() != no {
             return Err(Error::Meaning);
@@ -409,14 +408,13 @@ impl State {
         event.created_ms = record.created_ms;
         event.revision = record.revision;
         event.refusals_from = record.refusals_from;
-        self.by_no.insert(no, event.id);
         self.events.insert(event);
         Ok(())
     }
 
     /// Adds an event to the indexes by which the state finds work that is due.
     pub(crate) fn index_event(&mut self, no: EventNo) -> Result<(), Error> {
-        let id = *self.by_no.get(&no).ok_or(Error::Orphan)?;
+        let id = self.event_at(no).ok_or(Error::Orphan)?.id;
         let mut context = self.context(id).ok_or(Error::Orphan)?;
         if !context.event.bookings().is_empty() {
             context.indexes.booked.insert(id);
@@ -435,6 +433,15 @@ impl State {
 
     /// Completes a loaded state. Cold events are complete already.
     pub fn finish_load(&mut self) -> Result<(), Error> {
+        self.finish_load_without(0)
+    }
+
+    /// Completes a loaded state whose `archived` events were skipped.
+    pub fn finish_load_without(&mut self, archived: u64) -> Result<(), Error> {
+        let is_counted = self.events.values().all(|event| self.exists(event.no()));
+        if !is_counted || self.archived_on_disk() != archived {
+            return Err(Error::Orphan);
+        }
         for id in self.events.ids() {
             let mut context = self.context(id).ok_or(Error::Orphan)?;
             if !context.event.residency.is_cold() {
@@ -452,7 +459,7 @@ impl State {
     /// Returns the keys of all records, in order. All events and rows must be in memory.
     pub fn record_keys(&self) -> BTreeSet<RecordKey> {
         self.events.values().for_each(Event::assert_whole);
-        assert!(self.archived.is_empty(), "an event in the archive is read back before");
+        assert_eq!(self.archived_on_disk(), 0, "an event in the archive is read back before");
         let mut keys = BTreeSet::from([RecordKey::Shard, RecordKey::Consumers, RecordKey::Cluster]);
         keys.extend([RecordKey::Version, RecordKey::LosslessRestores]);
         keys.extend(self.venues.part_keys());

@@ -133,7 +133,7 @@ impl Cluster {
     }
 
     fn events(&self) -> Vec<EventId> {
-        let all = self.states().flat_map(|state| state.event_ids_after(None, 1_000).0);
+        let all = self.states().flat_map(|state| state.event_ids_after(None));
         all.collect::<BTreeSet<_>>().into_iter().collect()
     }
 

@@ -7,8 +7,8 @@ use rowlock_proto::shard::mix64;
 use rowlock_types::Applied;
 
 use super::*;
-use crate::codec::RetentionRecord;
-use crate::codec::record_key::event_prefixes;
+use crate::codec::record_key::{BODY_TAGS, EVENT_TAG, event_prefixes};
+use crate::codec::{EventRecord, RetentionRecord};
 use crate::rows::{self, CACHED_TAGS, Fetched, audit_rows};
 use crate::testing::MemoryRows;
 
@@ -39,10 +39,6 @@ fn is_cached(row: &[u8]) -> bool {
     CACHED_TAGS.contains(&row[0])
 }
 
-fn is_always_in_memory(key: RecordKey) -> bool {
-    !is_cached(&key.to_bytes()) && !matches!(key, RecordKey::MapPart(..))
-}
-
 fn rows_of(disk: &MemoryRows, no: (u16, u32)) -> Vec<(RecordKey, Vec<u8>)> {
     let rows = event_prefixes(no).flat_map(|prefix| {
         let from = disk.records.range(prefix.to_vec()..);
@@ -59,9 +55,15 @@ impl EvictingReplica {
     fn reload(&mut self, no: (u16, u32)) {
         self.reloaded += 1;
         let rows = rows_of(&self.disk, no);
-        let cold = self.state.cold_event_reader(no).unwrap().read(&rows).unwrap();
-        assert_eq!(self.state.audit_cold(cold), Vec::<String>::new(), "audit of a cold event");
-        self.state.load_cold_event(no, &rows).unwrap();
+        let mut reader = self.state.cold_event_reader(no);
+        reader.read_seat_map(&rows, &mut self.disk).unwrap();
+        let cold = reader.read(&rows).unwrap();
+        assert_eq!(
+            self.state.audit_cold(cold.clone()),
+            Vec::<String>::new(),
+            "audit of a cold event"
+        );
+        self.state.install_cold_event(no, cold).unwrap();
         assert_eq!(self.state.cold_events().iter().find(|&&cold| cold == no), None);
     }
 
@@ -173,28 +175,28 @@ impl EvictingReplica {
         }
         let config = Config { clock_bound_ms: BOUND_MS };
         let mut state = State::with_rows_on_disk(config, &mut self.disk).unwrap();
-        let is_of_event = |key: RecordKey| key.event().is_some();
+        let records = self.disk.records.clone();
         let is_archived = |no| {
-            let row = self.disk.records.get(&RecordKey::Retention(no).to_bytes());
+            let row = records.get(&RecordKey::Retention(no).to_bytes());
             row.is_some_and(|bytes| RetentionRecord::decode(bytes).unwrap().is_archived())
         };
-        for (row, bytes) in self.disk.records.iter().filter(|(row, _)| !is_cached(row)) {
+        for (row, bytes) in records.iter().filter(|(row, _)| !is_cached(row)) {
             let key = RecordKey::from_bytes(row).unwrap();
-            let is_event_header = matches!(
-                key,
-                RecordKey::Event(_) | RecordKey::Retention(_) | RecordKey::EventAttributes(_)
-            );
-            if key.event().is_some_and(is_archived) {
-                state.load_archived_record(key, bytes).unwrap();
-            } else if !is_of_event(key) || is_event_header {
-                state.load_record(key, bytes).unwrap();
+            if key.event().is_some_and(is_archived) || BODY_TAGS.contains(&row[0]) {
+                continue;
             }
+            if matches!(key, RecordKey::Event(_)) {
+                let map = EventRecord::decode(bytes).unwrap().spec.map;
+                self.disk.load(&mut state, rows::Wanted::SeatMap(map));
+            }
+            state.load_record(key, bytes).unwrap();
         }
         for no in state.event_numbers() {
             state.load_cold_event(no, &rows_of(&self.disk, no)).unwrap();
             drop(state.evict_over(0));
         }
-        state.finish_load().unwrap();
+        let events = records.keys().filter(|row| row[0] == EVENT_TAG).count();
+        state.finish_load_without((events - state.event_numbers().len()) as u64).unwrap();
         self.state = state;
         for (stamp_ms, index, command) in std::mem::take(&mut self.log) {
             self.apply(stamp_ms, index, &command);
@@ -214,7 +216,7 @@ impl EvictingReplica {
             self.reload(no);
         }
         let keys = expected.record_keys();
-        for &key in keys.iter().filter(|&&key| is_always_in_memory(key)) {
+        for &key in keys.iter().filter(|&&key| !is_cached(&key.to_bytes())) {
             assert_eq!(self.state.encode_record(key), expected.encode_record(key), "{key:?}");
         }
         let rows = keys.into_iter();

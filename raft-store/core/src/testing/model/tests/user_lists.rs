@@ -153,9 +153,9 @@ pub(super) fn compare(model: &Model, state: &State) {
 
 /// Checks that the index of bookings by user agrees with the events' bookings.
 fn compare_bookings(state: &State) {
-    let events = state.event_ids_after(None, 1_000).0;
+    let events = state.event_ids_after(None);
     let bookings = |event| state.bookings_of(event, 0, 1_000).unwrap().0;
-    let mut all: Vec<BookingView> = events.into_iter().flat_map(bookings).collect();
+    let mut all: Vec<BookingView> = events.flat_map(bookings).collect();
     all.sort_by_key(|booking| std::cmp::Reverse((booking.created_ms, booking.booking)));
     let users: BTreeSet<UserId> = all.iter().map(|booking| booking.user).collect();
     for user in users {
