@@ -90,8 +90,12 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let empty_mib = memory_mib(&node, "VmRSS")?;
     let above_empty =
         |node: &NodeProcess, kind| memory_mib(node, kind).map(|it| it.saturating_sub(empty_mib));
-    let (mut sizes, mut registered) = (Vec::new(), 0);
+    let (mut report, mut registered) = (Report { empty_mib, sizes: Vec::new() }, 0);
     for &users in &args.users {
+        if registered > 0 {
+            // The next step may take hours, and may be interrupted.
+            context.output.note(&table(&report));
+        }
         context.output.note(&format!("registering up to {users} users"));
         let began = Instant::now();
         register_all(&client, registered..users).await.context("register users")?;
@@ -106,7 +110,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
         let found = count_users(&client).await?;
         anyhow::ensure!(found == users, "{users} users were registered, but the node has {found}");
         let times = sign_in_all(&client, users, args.sign_ins).await.context("sign in")?;
-        sizes.push(Measured {
+        report.sizes.push(Measured {
             users,
             registered_per_s,
             memory_mib,
@@ -118,7 +122,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
             disk_bytes_per_user: state_bytes(&node).await? / users,
         });
     }
-    context.output.show(&Report { empty_mib, sizes }, table)?;
+    context.output.show(&report, table)?;
     Ok(true)
 }
 
