@@ -126,14 +126,14 @@ struct Node {
     addr: String,
     up: bool,
     draining: bool,
-    /// True if its replicas were placed elsewhere, since it did not answer for too long.
-    dead: bool,
-    zone: Option<String>,
     /// Shards that have a replica there.
     replicas: usize,
     /// Shards that should have one.
     wanted: usize,
     leads: usize,
+    /// True if its replicas were placed elsewhere, since it did not answer for too long.
+    dead: bool,
+    zone: Option<String>,
 }
 
 /// A node that is to be started.
@@ -374,11 +374,11 @@ fn nodes(view: &View) -> Vec<Node> {
             addr: node.addr.clone(),
             up: view.up.contains(&id),
             draining: node.draining,
-            dead: node.dead,
-            zone: view.zone(id),
             replicas: count(&has),
             wanted: count(&|shard| view.wanted(shard).contains(&id)),
             leads: count(&|shard| view.shards.get(&shard).is_some_and(|(leader, _)| *leader == id)),
+            dead: node.dead,
+            zone: view.zone(id),
         }
     };
     view.record.nodes.iter().map(node).collect()
