@@ -12,6 +12,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
+use rowlock_core::State;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::rocks::{RocksEngine, Setup};
 use rowlock_raft_store::store::{Group, Identity, Store, Tuning};
@@ -199,7 +200,7 @@ impl Replica {
         }
         entries.retain(|entry| entry.log_id.index >= applied);
         manual_driver::apply(&mut self.group.machine, entries).await?;
-        let digest = hex::encode(self.group.state.digest().map_err(io::Error::other)?.digest);
+        let digest = hex::encode(self.group.state.read(State::events_digest)?);
         say(&ReplicaReport::State { shard, next: self.next, digest })?;
         Ok(true)
     }

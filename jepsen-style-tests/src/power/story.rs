@@ -126,7 +126,7 @@ impl Model {
             self.state.take_dirty();
             self.next += 1;
         }
-        hex::encode(self.state.digest())
+        hex::encode(self.state.events_digest())
     }
 }
 
