@@ -117,6 +117,13 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     if !context.endpoints.is_empty() {
         return Err(Usage("a playground is named by --data".to_owned()).into());
     }
+    // An API server checks the rest, but only after the nodes have started.
+    let is_store = |url: &String| url.starts_with("redis://") || url.starts_with("rediss://");
+    if !args.rate_limit_store.iter().all(is_store) {
+        return Err(
+            Usage("--rate-limit-store must begin with redis:// or rediss://".to_owned()).into()
+        );
+    }
     match args.action {
         None => up(args, context).await,
         Some(Action::Stop) => {

@@ -21,6 +21,7 @@ fn wrong_usage_exits_with_2() {
     check(&far, "playground");
     check(&["status", "--data", "x", "--endpoints", "127.0.0.1:1"], "twice");
     check(&["playground", "--nodes", "2", "--replicas", "3", "--data", "x"], "replicas");
+    check(&["playground", "--rate-limit-store", "http://127.0.0.1:1", "--data", "x"], "redis://");
     check(&["token", "--role", "king", "--subject", "x"], "invalid value");
     check(&["log-level", "verbose"], "not a log level");
     check(&["log-level", "debug", "--for", "10"], "such as 90s");
