@@ -154,8 +154,9 @@ impl Sealer {
         args: &Args,
     ) -> anyhow::Result<()> {
         let location = &self.location;
+        let has_staged = |standby: &Standby| !standby.passed.is_empty();
         ensure!(
-            args.no_standby || !self.switch.read().await?.standbys.is_empty(),
+            args.no_standby || self.switch.read().await?.standbys.values().any(has_staged),
             "no new cluster is ready: run `rowctl backup restore --take-over {location}` at it, and wait until that says \
              so. With --no-standby, the pause lasts for a whole restore"
         );

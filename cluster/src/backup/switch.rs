@@ -18,6 +18,7 @@
 //! | An API server or a sweeper of the old cluster goes on, or its nodes come back | Every node has the seal on its disk |
 //! | The archive lacks the last entries | The seal records each shard's last index and revision, which its leader confirms after all nodes are sealed. The take-over must replay to exactly these |
 //! | The new cluster serves or sweeps too early | Its rows are only staged until then |
+//! | An ordinary restore begins the new cluster meanwhile | It finds the standby's record, and refuses |
 //! | The old cluster is sealed before the new one is ready, or that died | The seal waits for a standby that has seen it, and is up to date |
 //! | Emails, webhooks or feed archives are behind | Consumers must keep up before sales stop, and reach the end before the last entry. The sealed cluster is checked again, also for webhook endpoints that lag |
 //! | The seal fails while sales are stopped | It undoes itself |
@@ -62,11 +63,11 @@ pub struct End {
     pub revision: u64,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Standby {
     /// Seals that were recorded before its last round.
     pub(super) seen: BTreeSet<String>,
-    /// Last staged index of each old shard.
+    /// Last staged index of each old shard. Empty until the backup is staged.
     pub(super) passed: Vec<u64>,
 }
 

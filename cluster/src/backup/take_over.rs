@@ -94,6 +94,34 @@ fn base<'a>(catalog: &'a Catalog, new: &str, args: &source::Args) -> anyhow::Res
     Ok(newest)
 }
 
+/// Refuses an ordinary restore into a cluster whose take-over has started, since the old cluster may still sell.
+pub async fn check_none_started(
+    place: &Path,
+    old_cluster: &str,
+    map: &v1::ClusterMap,
+) -> anyhow::Result<()> {
+    let new = hex::encode(&map.cluster);
+    let has_started = async |place: &Path| {
+        let records = Switch::of(&Location::open(place)?, old_cluster)?.read().await?;
+        let has_ended = records.successors.get(&new).is_some_and(|it| it.served.is_some());
+        anyhow::Ok(records.standbys.contains_key(&new) && !has_ended)
+    };
+    // A backup may be named by its own folder, whose parent need not be readable.
+    let parent = place.canonicalize().ok().and_then(|it| it.parent().map(Path::to_owned));
+    let in_parent = match parent {
+        Some(parent) => has_started(&parent).await.unwrap_or(false),
+        None => false,
+    };
+    let unread = "look for a take-over; --abandon-take-over restores without that";
+    ensure!(
+        !in_parent && !has_started(place).await.context(unread)?,
+        "a take-over into this cluster has started, so cluster {old_cluster} may still sell the same seats. Keep \
+         `rowctl backup restore --take-over` running, and run `rowctl backup seal` at the old cluster. If the old \
+         cluster is gone for good, stop the take-over, and add --abandon-take-over here"
+    );
+    Ok(())
+}
+
 impl TakeOver<'_> {
     async fn run(&self) -> anyhow::Result<TakenOver> {
         let old_cluster = self.base.manifest.cluster.clone();
@@ -138,7 +166,10 @@ impl TakeOver<'_> {
         let nodes = restore::ready_nodes(&self.map, self.base.manifest.cluster_version()).await?;
         origin::check_unclaimed(&self.map).await?;
         let all = restore::unrestored(&vec![u64::MAX; self.map.shards.len()], &nodes, false)?;
+        self.switch.put(&self.cluster, &Standby::default()).await?;
         let (mut division, mut positions) = self.stage(&all).await?;
+        let passed = positions.iter().map(|it| it.passed).collect();
+        self.switch.put(&self.cluster, &Standby { seen: BTreeSet::new(), passed }).await?;
         self.output.note(&format!(
             "The new cluster is ready, and follows the log archive. To switch, run at the old cluster:\n    rowctl \
              backup seal {}\nUntil then, Ctrl-C changes nothing.",

@@ -84,6 +84,9 @@ enum Action {
         /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/GROWING.md.
         #[arg(long, conflicts_with = "at")]
         take_over: bool,
+        /// Restore although a take-over into this cluster has started. Only if the old cluster is gone for good.
+        #[arg(long, conflicts_with = "take_over")]
+        abandon_take_over: bool,
     },
     /// End the writes of a cluster for good, so that a new one can take over, such as one with more shards.
     ///
@@ -125,10 +128,11 @@ pub async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
             context.output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
-        Action::Restore { location, source, take_over: false } => {
-            until_signal(restore(&location, &source, context), "run the same command again").await
+        Action::Restore { location, source, take_over: false, abandon_take_over } => {
+            let restored = restore(&location, &source, abandon_take_over, context);
+            until_signal(restored, "run the same command again").await
         }
-        Action::Restore { location, source, take_over: true } => {
+        Action::Restore { location, source, take_over: true, .. } => {
             let endpoints = context.endpoints()?;
             let taken = take_over::run(&endpoints, &location, &source, context.output);
             let taken = until_signal(taken, "run the same command again").await?;
@@ -163,6 +167,7 @@ fn until_signal<T>(
 async fn restore(
     location: &Path,
     source: &source::Args,
+    abandon_take_over: bool,
     context: &Context,
 ) -> anyhow::Result<bool> {
     let endpoints = context.endpoints()?;
@@ -171,8 +176,13 @@ async fn restore(
          API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes. \
          To replace a cluster that still sells, use --take-over instead.",
     );
-    let fits =
-        async |manifest: &Manifest| restore::check_fit(&restore::map(&endpoints).await?, manifest);
+    let fits = async |manifest: &Manifest| {
+        let map = restore::map(&endpoints).await?;
+        if !abandon_take_over {
+            take_over::check_none_started(location, &manifest.cluster, &map).await?;
+        }
+        restore::check_fit(&map, manifest)
+    };
     let plain = source::prepare_if(location, source, context.output, fits).await?;
     let restored =
         restore::begin(&endpoints, plain.dir(), &source.scratch(), context.output).await?;

@@ -390,6 +390,13 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
         let (new, nodes, api) = start_new(dir, http + 1).await;
         new.standby().await.kill().await.unwrap();
         let standby = new.standby().await;
+        // P1: both clusters would sell.
+        let backup = fs::read_dir(dir.join("backups")).unwrap().map(|it| it.unwrap().path());
+        let backup = backup.filter(|it| it.join("manifest.json").exists()).max().unwrap();
+        for place in ["$LOCATION", backup.to_str().unwrap()] {
+            let refused = new.run(&format!("backup restore {place}"), 1).await.1;
+            assert!(refused.contains("a take-over into this cluster has started"), "{refused}");
+        }
         let late = sell(1).await;
         let number = buyers.receipt_number(&late[0][0]).await;
         let mut reads = vec![

@@ -6,7 +6,7 @@ use rowlock_proto::placement::{is_leaving, majority_zone, plan};
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity};
-use crate::majority::named;
+use crate::majority::{has_begun, named};
 
 const ZONES: &str = "CLUSTER.md#zones";
 
@@ -21,7 +21,9 @@ impl<'a> Checks<'a> {
         let record = &view.record;
         let zone_of = |shard: u32| Some((shard, majority_zone(record, view.wanted(shard))?));
         let exposed: Vec<(u32, &str)> = view.all().filter_map(zone_of).collect();
-        if exposed.is_empty() {
+        // A new cluster places its replicas by zone once it has begun.
+        let mut replicas = self.facts.later.readings().flat_map(|(_, it)| &it.status.replicas);
+        if exposed.is_empty() || !replicas.any(has_begun) {
             return;
         }
         let planned = plan(record, &BTreeSet::new());

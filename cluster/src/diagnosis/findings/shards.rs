@@ -195,7 +195,9 @@ impl Checks<'_> {
             )
             .step("If it is no longer running, run it again with the same backup", &restore)
         } else {
-            let why = "A shard begins once all its nodes are up and were started with --bootstrap, or with a restore.";
+            let why = "A shard begins once all its nodes are up and were started with --bootstrap, or with a restore. \
+                       If `rowctl backup restore --take-over` is running, take neither step: it begins the shards after \
+                       `rowctl backup seal` at the old cluster.";
             let what = format!("the cluster has not begun {shards}");
             Finding::new("not-begun", "CLUSTER.md#starting-a-cluster", &what, why)
                 .step(
