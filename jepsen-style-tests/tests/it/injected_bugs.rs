@@ -17,10 +17,11 @@ const SEEDS_MAX: u64 = 300;
 const FIRST_SEEDS: &[(&str, u64)] = &[
     ("empty disk under an old id", 3),
     ("late listing taken", 100),
+    ("learner's word counted", 4),
     ("members forgotten with a snapshot", 4),
-    ("overtaken attempt obeyed", 12),
-    ("read not confirmed", 137),
-    ("vote behind an append", 17),
+    ("overtaken attempt obeyed", 45),
+    ("read not confirmed", 184),
+    ("vote behind an append", 34),
     ("vote not awaited", 64),
 ];
 /// Last byte of the keys of a vote and of an applied record.
