@@ -310,16 +310,19 @@ mod tests {
 
     #[test]
     fn stage_and_obstacles_follow_from_the_nodes_reports() {
-        let (old, new) = (Some((0, 0, [0, 0])), Some((2, 1, [1, 1])));
+        let (old, new) = (Some((0, 0, [0, 0])), Some((3, 1, [1, 1])));
+        let (previous, upgraded) = (Some((2, 2, [2, 2])), Some((3, 2, [2, 2])));
         for (nodes, stage, can_go_back, obstacle) in [
             ([old, old], Stage::Upgrading, true, "node 1 runs a program that supports only"),
             ([new, old], Stage::Upgrading, true, "node 2 runs a program that supports only"),
             ([new, None], Stage::Upgrading, false, "node 2 does not answer"),
             ([None, None], Stage::Unknown, false, "node 1 does not answer"),
             ([new, new], Stage::Ready, true, ""),
-            ([new, Some((2, 2, [1, 1]))], Stage::Finalizing, false, ""),
-            ([old, Some((2, 2, [2, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
-            ([new, Some((2, 2, [2, 2]))], Stage::Finalized, false, ""),
+            ([new, Some((3, 3, [1, 1]))], Stage::Finalizing, false, ""),
+            ([old, Some((3, 3, [3, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
+            ([new, Some((3, 3, [3, 3]))], Stage::Finalized, false, ""),
+            ([upgraded, previous], Stage::Upgrading, true, "node 2 runs a program"),
+            ([upgraded, upgraded], Stage::Ready, true, ""),
         ] {
             let survey = survey(nodes);
             assert_eq!((survey.stage, survey.can_go_back), (stage, can_go_back), "{nodes:?}");

@@ -59,9 +59,9 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     let done = rowctl(&["upgrade", "finalize", "--data", path]);
     assert!(done.status.success(), "{done:?}");
     assert!(String::from_utf8_lossy(&done.stderr).contains("There is no way back"));
-    assert_eq!(formats(data), [2, 2, 2]);
+    assert_eq!(formats(data), [3, 3, 3]);
     assert_eq!(json(&["upgrade", "finalize"], data)["stage"], "finalized");
-    assert_eq!(json(&["status"], data)["shards"][0]["cluster_version"], 2);
+    assert_eq!(json(&["status"], data)["shards"][0]["cluster_version"], 3);
     assert_eq!(json(&["verify"], data)["ok"], true);
     let logs = [1, 2, 3]
         .map(|node| std::fs::read_to_string(data.join(format!("node-{node}.log"))).unwrap());

@@ -11,7 +11,7 @@ use std::time::Duration;
 use rowlock_client::{Client, key};
 use rowlock_cluster::integrity;
 use rowlock_proto::version::ClusterVersion;
-use rowlock_proto::{ErrorCode, UserId, v1};
+use rowlock_proto::{ErrorCode, ShardId, UserId, v1};
 
 use tokio::process::Command;
 use tokio::time::Instant;
@@ -31,6 +31,8 @@ const SPREAD_PERCENT: u32 = 60;
 /// Longest time for a restarted node to catch up, and for the old program to refuse the data.
 const SETTLE_MAX: Duration = Duration::from_secs(60);
 const GRACE_MS: u64 = 3_600_000;
+/// The words with which programs of cluster version 1, and later ones, refuse data that is too new.
+const TOO_NEW: [&str; 2] = ["format was", "the data is of cluster version"];
 
 /// The servers of one build.
 #[derive(Clone, Debug)]
@@ -59,9 +61,9 @@ enum Step {
     Api(usize, Build),
     /// `rowctl upgrade finalize` must refuse, since a node runs the old program.
     FinalizeTooEarly,
-    FeatureIsRefused,
+    /// The cluster version of this build must be in force, with its features and no later ones.
+    VersionOf(Build),
     Finalize,
-    FeatureWorks,
     /// The old program must refuse this node's data.
     OldProgramRefuses(u64),
 }
@@ -72,10 +74,10 @@ fn steps(nodes: &[u64]) -> Vec<Step> {
     steps.insert(nodes.len() - 1, Step::FinalizeTooEarly);
     // The manual changes API servers after the nodes. Once, a new one meets old nodes too.
     steps.insert(1, Step::Api(0, Build::New));
-    // If the refused command had entered a log, the old programs would halt at it.
-    steps.extend([Step::FeatureIsRefused, Step::Api(0, Build::Old)]);
+    // If a refused command had entered a log, the old programs would halt at it.
+    steps.extend([Step::VersionOf(Build::Old), Step::Api(0, Build::Old)]);
     steps.extend(roll(Build::Old).chain(roll(Build::New)));
-    steps.extend([Step::Api(0, Build::New), Step::Finalize, Step::FeatureWorks]);
+    steps.extend([Step::Api(0, Build::New), Step::Finalize, Step::VersionOf(Build::New)]);
     steps.extend([Step::OldProgramRefuses(nodes[0]), Step::Api(1, Build::New)]);
     steps
 }
@@ -151,28 +153,39 @@ impl Upgrade<'_> {
                 Err(said) if said.contains("changed nothing") => {}
                 other => return Err(found(format!("it was not refused: {other:?}"))),
             },
-            Step::FeatureIsRefused => match self.use_feature().await {
-                Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => {}
-                other => return Err(found(format!("it was not refused: {other:?}"))),
-            },
+            Step::VersionOf(build) => self.check_version(build).await?,
             Step::Finalize => self.finalize().await?.map_err(found)?,
-            Step::FeatureWorks => {
-                if !self.use_feature().await.map_err(found)? {
-                    return Err(found("the cancellation was accepted, and is not pending"));
-                }
-            }
             Step::OldProgramRefuses(node) => {
                 self.restart(node, Build::Old).await?;
                 let ended = self.cluster.ends(node, SETTLE_MAX).await?;
                 let log = self.cluster.last_log_lines(node);
                 self.restart(node, Build::New).await?;
-                if ended.is_none_or(|status| status.success()) || !log.contains("format was") {
+                let gives_reason = TOO_NEW.iter().any(|words| log.contains(words));
+                if ended.is_none_or(|status| status.success()) || !gives_reason {
                     return Err(found(format!("it did not refuse the data: {ended:?}, {log}")));
                 }
                 self.await_catch_up(node, Build::New).await?;
             }
         }
         self.check_replicas().await
+    }
+
+    async fn check_version(&self, build: Build) -> Result<(), Error> {
+        let deadline = Instant::now() + SETTLE_MAX;
+        let version = loop {
+            match self.client.cluster_version(ShardId(0)).await {
+                Ok(version) => break version,
+                Err(error) => stage::retry(error, deadline).await.map_err(found)?,
+            }
+        };
+        if (version == ClusterVersion::NEWEST) != (build == Build::New) {
+            return Err(found(format!("cluster version {version} is in force")));
+        }
+        match (version >= ClusterVersion::V2, self.use_feature().await) {
+            (true, Ok(true)) => Ok(()),
+            (false, Err(error)) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(()),
+            (_, other) => Err(found(format!("a cancellation under version {version}: {other:?}"))),
+        }
     }
 
     async fn restart(&mut self, node: u64, build: Build) -> Result<(), Error> {

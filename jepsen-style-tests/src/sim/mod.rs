@@ -324,7 +324,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>, ready: Ready) -> Ran {
     let start = clock.at(Duration::ZERO);
     let upgrade = match plan.versions {
         Versions::Fixed(_) => None,
-        Versions::Upgraded { finalize_from } => {
+        Versions::Upgraded { finalize_from, .. } => {
             let upgrade = Upgrade::start(world, &clients[0], start + finalize_from).await;
             upgrade.map_err(|error| world.find(format!("no events for the upgrade: {error}"))).ok()
         }

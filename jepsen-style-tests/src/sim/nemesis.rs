@@ -328,7 +328,7 @@ impl Nemesis<'_> {
                     (NodeId(1 + step.pick % machines), step.pick / machines == 1);
                 world.install(
                     id,
-                    if is_rollback { ClusterVersion::V1 } else { ClusterVersion::NEWEST },
+                    if is_rollback { world.first_program() } else { ClusterVersion::NEWEST },
                 );
                 // A node that is down or lost starts with the program when its fault ends.
                 world.running(id).filter(|_| nodes.contains(&id))?;

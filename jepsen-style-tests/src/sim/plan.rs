@@ -167,8 +167,9 @@ pub enum Clocks {
 pub enum Versions {
     /// All nodes run the newest program, and this version stays in force.
     Fixed(ClusterVersion),
-    /// All nodes begin with a program that supports only version 1. From this time on, an operator tries to finalise.
-    Upgraded { finalize_from: Duration },
+    /// All nodes begin with a program that supports at most version `from`. An operator tries to finalise from
+    /// `finalize_from` on.
+    Upgraded { from: ClusterVersion, finalize_from: Duration },
 }
 
 /// A whole simulation.
@@ -326,7 +327,8 @@ impl Plan {
         }
         self.steps.sort_by_key(|step| step.at);
         let finalize_from = if random.random() { Duration::ZERO } else { at };
-        Self { versions: Versions::Upgraded { finalize_from }, ..self }
+        let from = if random.random() { ClusterVersion::V1 } else { ClusterVersion::V2 };
+        Self { versions: Versions::Upgraded { from, finalize_from }, ..self }
     }
 
     /// Gives each shard's user cache room for a few rows at most, and lets users change their accounts. Most of these
@@ -347,7 +349,7 @@ impl Plan {
         self.shortened()
     }
 
-    /// Keeps the first faults, and only the callers of the parts. A cluster that would be upgraded stays at version 1.
+    /// Keeps the first faults, and only the callers of the parts. A cluster that would be upgraded keeps its version.
     fn shortened(mut self) -> Self {
         self.shape.shards = self.shape.shards.min(if self.shape.nodes > 3 { 1 } else { 2 });
         self.steps.retain(|step| step.at < SHORT_LENGTH && step.kind != Kind::RollingUpgrade);
@@ -355,8 +357,8 @@ impl Plan {
         for step in self.steps.iter_mut().filter(|step| step.kind.breaks_payments()) {
             step.kind = if step.kind == Kind::KillApi { Kind::Kill } else { Kind::Snapshot };
         }
-        if matches!(self.versions, Versions::Upgraded { .. }) {
-            self.versions = Versions::Fixed(ClusterVersion::V1);
+        if let Versions::Upgraded { from, .. } = self.versions {
+            self.versions = Versions::Fixed(from);
         }
         Self { length: SHORT_LENGTH, workers: 0, shoppers: 0, ..self }
     }
@@ -394,6 +396,16 @@ mod tests {
         let count = |is_one: fn(&&Plan) -> bool| plans.iter().filter(is_one).count();
         assert!(count(|plan| plan.shape.replicas == 5) >= 10);
         assert!(count(|plan| plan.clocks == Clocks::Any) >= 5);
+    }
+
+    #[test]
+    fn thirty_seeds_upgrade_from_every_released_version() {
+        let from = |seed| match Plan::of(seed).versions {
+            Versions::Upgraded { from, .. } => Some(from.number()),
+            Versions::Fixed(_) => None,
+        };
+        let versions: BTreeSet<u32> = (1..=30).filter_map(from).collect();
+        assert_eq!(versions, (1..ClusterVersion::NEWEST.number()).collect());
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! record of the newest version, and the observer reports every halt.
 //!
 //! Invariants:
-//! - A shard takes no command of the newest version before a node requires that version.
+//! - A shard takes no command of a later version before a node requires that version.
 //! - Once a shard has taken such a command, it never answers `upgrade-not-finalized` again.
 //! - When the faults are over, every shard can be raised, unless a machine was lost.
 
@@ -109,7 +109,7 @@ async fn use_new_commands(world: Arc<World>, client: Client, shard: ShardId, eve
             client.revoke_cancellation(event, CLUSTER, key).await.map(drop)
         };
         match answer {
-            Ok(()) if !world.is_version_required() => {
+            Ok(()) if !world.is_version_required(ClusterVersion::V2) => {
                 world.find(format!("shard {shard} took a command before its version"));
             }
             Ok(()) => was_taken = true,

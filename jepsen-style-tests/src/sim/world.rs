@@ -83,6 +83,7 @@ pub struct World {
     shape: Shape,
     pub sabotage: Option<Sabotage>,
     initial_version: ClusterVersion,
+    first_program: ClusterVersion,
     sites: Mutex<BTreeMap<NodeId, Site>>,
     network_faults: Mutex<NetworkFaults>,
     /// Shards of which a replica moves to the spare machine, with the machine that it leaves.
@@ -106,7 +107,7 @@ impl World {
         let start = Instant::now();
         let (program, initial_version) = match plan.versions {
             Versions::Fixed(version) => (ClusterVersion::NEWEST, version),
-            Versions::Upgraded { .. } => (ClusterVersion::V1, ClusterVersion::NEWEST),
+            Versions::Upgraded { from, .. } => (from, ClusterVersion::NEWEST),
         };
         let mut site = || Site {
             time: Arc::new(SkewedTime::new(start, off_us(&mut random))),
@@ -127,6 +128,7 @@ impl World {
             shape,
             sabotage,
             initial_version,
+            first_program: program,
             sites: Mutex::new(sites),
             network_faults: Mutex::new(network_faults),
             moves: Mutex::default(),
@@ -275,9 +277,14 @@ impl World {
         self.site(id, |site| std::mem::replace(&mut site.program, program))
     }
 
-    /// Returns true if any node has recorded that it requires the newest cluster version.
-    pub fn is_version_required(&self) -> bool {
-        lock(&self.sites).values().any(|site| site.required.get() == ClusterVersion::NEWEST)
+    /// Returns the newest cluster version that the nodes' first program supports.
+    pub fn first_program(&self) -> ClusterVersion {
+        self.first_program
+    }
+
+    /// Returns true if any node has recorded that it requires `version` or a later one.
+    pub fn is_version_required(&self, version: ClusterVersion) -> bool {
+        lock(&self.sites).values().any(|site| site.required.get() >= version)
     }
 
     /// Returns the loads and evictions of all processes so far.

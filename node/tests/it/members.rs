@@ -79,8 +79,8 @@ async fn request_for_another_node_or_cluster_is_refused() {
         replicas: 1,
         clock_bound_ms: 250,
         incarnation: 7,
-        cluster_version_max: 2,
-        cluster_version_initial: 2,
+        cluster_version_max: 3,
+        cluster_version_initial: 3,
     };
     for (from, reason) in
         [(hello([9; 16], 1), "another cluster"), (hello(CLUSTER.0, 3), "meant for node 3")]

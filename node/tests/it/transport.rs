@@ -23,8 +23,8 @@ pub(crate) fn hello() -> v1::Hello {
         replicas: 3,
         clock_bound_ms: 250,
         incarnation: 5,
-        cluster_version_max: 2,
-        cluster_version_initial: 2,
+        cluster_version_max: 3,
+        cluster_version_initial: 3,
     }
 }
 

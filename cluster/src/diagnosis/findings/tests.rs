@@ -30,13 +30,13 @@ pub(in crate::diagnosis) fn healthy() -> Facts {
             role: if node == u64::from(shard) + 1 { "leader" } else { "follower" }.to_owned(),
             applied_index: 9,
             revision: 100,
-            cluster_version: 2,
+            cluster_version: 3,
             ..Default::default()
         };
         let status = v1::StatusReply {
             node,
             version: "0.1.0".to_owned(),
-            cluster_version_max: 2,
+            cluster_version_max: 3,
             clock_checked: true,
             replicas: vec![replica(0), replica(1)],
             ..Default::default()

@@ -361,8 +361,9 @@ impl Script {
             ["at", at] => self.world.now_ms = seconds(at),
             // The replicated clock only advances when a command is applied.
             ["tick"] => self.apply(SYSTEM, None, CommandKind::Checksum { nonce: 0 }),
-            ["upgrade"] => {
-                let version = rowlock_proto::version::ClusterVersion::NEWEST.number();
+            // A script names the version, so that it keeps pinning that version's rules.
+            ["upgrade", version] => {
+                let version = version.parse().unwrap();
                 self.apply(SYSTEM, None, CommandKind::RaiseVersion { version });
             }
             ["event", rest @ ..] => self.create(rest),
