@@ -2,7 +2,7 @@
 //!
 //! Owns: the [`explore`] of a model, and the models: [`payment`] drives the product's own inventory and saga through
 //! every order of events, [`moving`] is the design of how a shard's replica moves. Must not: sample. The limits of
-//! each model are listed in its own file and in the README.
+//! each model are listed in its own file and in `docs/test/simulation.md`.
 //!
 //! Invariants:
 //! - A model is finite: possible faults are counted, and each count is a part of the state.

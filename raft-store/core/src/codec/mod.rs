@@ -1,4 +1,4 @@
-//! The bytes of commands, changes and state records. `docs/FORMATS.md` describes them for operators.
+//! The bytes of commands, changes and state records. `docs/internals/formats.md` describes them.
 //!
 //! Owns: the framing of batches (`batch`), feed rows (`feed`) and state records (`records`, [`record_key`]), and the
 //! layouts that differ from their types (`legacy`). All other types derive their bytes, and commands take theirs from
