@@ -43,6 +43,7 @@ enum Verb {
 
 #[derive(Clone, Debug, clap::Args)]
 struct Which {
+    /// The event's id.
     event: EventId,
     /// Start from the head that was saved in this file, instead of from the event's beginning.
     #[arg(long)]

@@ -55,7 +55,10 @@ enum Action {
     /// Delete old backups, and the archived log that only they need. The newest backup always stays.
     Prune(prune::Args),
     /// Make a key for encrypting backups: the secret key in FILE, and the public key in FILE.pub.
-    Keygen { file: PathBuf },
+    Keygen {
+        /// File to write the secret key to.
+        file: PathBuf,
+    },
     /// Check a backup or a whole location, without a cluster: the files, and every invariant of the state in them.
     Verify {
         /// A backup, or a location with many: a directory or s3://bucket/prefix.

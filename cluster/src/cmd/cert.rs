@@ -84,8 +84,10 @@ Examples:
   rowctl cert renew --all"
     )]
     Renew {
+        /// node, api, operator or read-only.
         #[arg(required_unless_present = "all", requires = "name")]
         role: Option<Role>,
+        /// The name that the certificate was issued for.
         name: Option<String>,
         /// Every certificate of the folder.
         #[arg(long, conflicts_with_all = ["role", "hosts"])]
@@ -109,6 +111,7 @@ Example:
     Revoke {
         /// node, api, operator or read-only.
         role: Role,
+        /// The name that the certificate was issued for.
         name: String,
     },
     /// Show the certificates of the folder. Exit code 1: one has expired.

@@ -7,6 +7,7 @@ use super::{Cli, Context};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
+    /// The shell that the script is for.
     #[arg(value_enum)]
     shell: Shell,
 }

@@ -30,7 +30,10 @@ enum Verb {
     /// Keep all changes on disk, for audits of what the cluster no longer has.
     Archive(archive::Args),
     /// Check whether anything in an archive is missing or damaged.
-    Check { dir: PathBuf },
+    Check {
+        /// Directory of the archive.
+        dir: PathBuf,
+    },
     /// Write the funnel of all sales as Parquet files by day: who queued, held, paid, gave up and came.
     ///
     /// The files don't say who people are. Continues where it stopped when it is started again.

@@ -31,7 +31,10 @@ enum Action {
         wait: bool,
     },
     /// Show each replica of one shard, and what it lacks.
-    Show { shard: u32 },
+    Show {
+        /// The shard's number, as `rowctl group list` shows it.
+        shard: u32,
+    },
     /// Move a replica to another node.
     ///
     /// The new replica gets its vote once it has everything. Sales go on meanwhile. A move that puts more replicas of
@@ -40,9 +43,12 @@ enum Action {
     /// Example: rowctl --endpoints 10.0.0.1:6800 group move 5 --from 1 --to 4
     #[command(verbatim_doc_comment)]
     Move {
+        /// The shard's number, as `rowctl group list` shows it.
         shard: u32,
+        /// The node that has the replica now.
         #[arg(long)]
         from: u64,
+        /// The node that takes over.
         #[arg(long)]
         to: u64,
         /// Return at once.
@@ -54,7 +60,9 @@ enum Action {
     /// Example: rowctl --endpoints 10.0.0.1:6800 group transfer-leader 5 --to 2
     #[command(verbatim_doc_comment)]
     TransferLeader {
+        /// The shard's number, as `rowctl group list` shows it.
         shard: u32,
+        /// The node that takes over.
         #[arg(long)]
         to: u64,
     },

@@ -21,10 +21,12 @@ pub struct Args {
 enum Action {
     /// Show entries of a shard's log: those around the one that halts it, or the last.
     Show {
+        /// The shard's number, as `rowctl group list` shows it.
         shard: u32,
         /// The first entry.
         #[arg(long)]
         from: Option<u64>,
+        /// Number of entries to show.
         #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
         count: u32,
         /// The node whose replica is asked, instead of the one that is furthest along.
@@ -39,6 +41,7 @@ enum Action {
     /// No caller was told that these commands had taken effect. Start the nodes of the shard again afterwards. A
     /// caller that repeats the same request may halt the shard again: install a fixed version as soon as there is one.
     Skip {
+        /// The shard's number, as `rowctl group list` shows it.
         shard: u32,
         /// The entry that `rowctl status` names.
         index: u64,

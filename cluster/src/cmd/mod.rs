@@ -40,10 +40,10 @@ use crate::{Usage, admin, majority};
 #[derive(Clone, Debug, clap::Parser)]
 #[command(name = "rowctl", version = crate::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
 pub struct Cli {
-    /// Format of results: text, or one line of JSON.
+    /// Format of results: `table` for people, or `json` with one line for each result.
     #[arg(long, global = true, value_enum, default_value_t)]
     pub output: Output,
-    /// Directory of a playground.
+    /// Directory of a playground [default: data/playground].
     #[arg(long, global = true)]
     pub data: Option<PathBuf>,
     /// Nodes of a cluster, instead of a playground's: host:port,host:port. Without this and --data, the environment
@@ -106,13 +106,13 @@ pub enum Command {
     Log(log::Args),
     /// Import venues, and export their plans.
     Venue(venue::Args),
-    /// Import a catalogue of concerts as events.
+    /// Import a season of events from a spreadsheet or a concert archive.
     Event(event::Args),
     /// Take over the orders that another system has sold.
     Order(order::Args),
     /// Show what happened to an event, and check that its history is complete.
     Audit(audit::Args),
-    /// Show who follows the change feeds, and keep the feeds on disk.
+    /// Archive, export and publish the change feeds, and manage their consumers.
     Feed(feed::Args),
     /// Load a cluster and measure it.
     ///

@@ -50,6 +50,7 @@ enum Action {
     /// Example: rowctl --endpoints 10.0.0.1:6800 node join-token 4
     #[command(verbatim_doc_comment)]
     JoinToken {
+        /// The node's id, as `rowctl node list` shows it.
         node: u64,
         /// Folder of the CA, as `rowctl cert` makes it, or a folder with ca.crt, node-N.crt and node-N.key of another
         /// CA [default: certs, or a playground's with --data].
@@ -67,6 +68,7 @@ enum Action {
     /// Example: rowctl --endpoints 10.0.0.2:6800 node drain 1
     #[command(verbatim_doc_comment)]
     Drain {
+        /// The node's id, as `rowctl node list` shows it.
         node: u64,
         /// Let the node have replicas again.
         #[arg(long)]
@@ -83,6 +85,7 @@ enum Action {
     /// Example: rowctl --endpoints 10.0.0.2:6800 node remove 1
     #[command(verbatim_doc_comment)]
     Remove {
+        /// The node's id, as `rowctl node list` shows it.
         node: u64,
         /// Folder of the CA [default: certs, or a playground's with --data].
         #[arg(long, value_name = "DIR")]
@@ -97,6 +100,7 @@ enum Action {
     /// Example: rowctl --endpoints 10.0.0.1:6800 node replace 3
     #[command(verbatim_doc_comment)]
     Replace {
+        /// The node's id, as `rowctl node list` shows it.
         node: u64,
         /// HOST:PORT of the new node, if it differs from that of the lost one.
         addr: Option<String>,
@@ -117,7 +121,12 @@ enum Action {
     ///
     /// Example: rowctl --endpoints 10.0.0.1:6800 node set-address 3 10.0.0.9:6800
     #[command(verbatim_doc_comment)]
-    SetAddress { node: u64, addr: String },
+    SetAddress {
+        /// The node's id, as `rowctl node list` shows it.
+        node: u64,
+        /// The new address: HOST:PORT.
+        addr: String,
+    },
 }
 
 #[derive(Debug, Serialize)]

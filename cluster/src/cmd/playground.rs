@@ -28,10 +28,10 @@ const LOOK: Duration = Duration::from_millis(500);
 pub struct Args {
     #[command(subcommand)]
     action: Option<Action>,
-    /// Nodes, which keep the inventory.
+    /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=NODES_MAX))]
     nodes: u64,
-    /// API servers.
+    /// Number of API servers.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=APIS_MAX))]
     apis: u64,
     /// Shards, fixed when the cluster is made [default: as many as there are nodes, or as the backup has].
@@ -76,7 +76,7 @@ pub struct Args {
     /// for beside --data].
     #[arg(long, value_name = "DIR", requires = "restore")]
     old_data: Option<PathBuf>,
-    /// Limit how often callers may ask.
+    /// Turn on the API servers' rate limits.
     #[arg(long)]
     rate_limit: bool,
     /// Valkey or Redis in which the API servers share their rate limits, such as redis://127.0.0.1:6379. Implies
@@ -94,6 +94,7 @@ enum Action {
     Stop,
     /// Start a node that died, on its old data.
     RestartNode {
+        /// The node's id, as `rowctl node list` shows it.
         #[arg(long)]
         node: u64,
     },

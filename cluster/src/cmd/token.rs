@@ -9,6 +9,7 @@ use crate::token::{self, Role};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
+    /// What the holder of the token may do.
     #[arg(long, value_enum)]
     pub role: Role,
     /// Subject of the token: a user id or any name.

@@ -70,10 +70,13 @@ struct ImportArgs {
     /// The venue's name; without it, the plan's own.
     #[arg(long)]
     name: Option<String>,
+    /// The venue's city.
     #[arg(long, default_value = "")]
     city: String,
+    /// The venue's country.
     #[arg(long, default_value = "")]
     country: String,
+    /// The venue's street address.
     #[arg(long, default_value = "")]
     address: String,
     /// In degrees, north is positive.

@@ -45,6 +45,7 @@ const END_WAIT_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
+    /// The load to generate.
     #[arg(value_enum)]
     kind: Kind,
     /// Clients that ask at the same time [default: 64, with --rate 10000].

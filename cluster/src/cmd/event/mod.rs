@@ -53,7 +53,7 @@ enum Verb {
     ///
     /// Can be repeated: an existing event is published if requested, and not changed otherwise.
     ///
-    /// Events of your own go through the API: POST /api/v1/events, or POST /api/v1/events/import for up
+    /// Programs can use the API instead: POST /api/v1/events, or POST /api/v1/events/import for up
     /// to 500 at once.
     Import(Box<ImportArgs>),
 }
@@ -79,7 +79,7 @@ struct ImportArgs {
     /// Table: import only the lines that name this hall, and leave out the others, such as away games.
     #[arg(long, value_name = "NAME")]
     hall: Option<String>,
-    /// Sell every concert in this venue. Lines of a table that name another hall are refused: see --hall.
+    /// Sell every event in this venue. Lines of a table that name another hall are refused: see --hall.
     #[arg(long, group = "seats")]
     venue: Option<VenueId>,
     /// Seats for each venue of the catalogue, as "NAME=SEATS;NAME=ID;*=SEATS": a number draws a hall of that size, an
@@ -90,21 +90,22 @@ struct ImportArgs {
     /// that have prices in the table need none.
     #[arg(long, value_name = "RULE")]
     prices: Option<PriceRule>,
+    /// Currency of the prices, as an ISO 4217 code.
     #[arg(long, default_value = "USD")]
     currency: Currency,
     /// Start of sales: 90d-before, 12h-before, 2027-01-15, 2027-01-15T10:00:00Z or now.
     #[arg(long, value_name = "RULE", default_value = "90d-before")]
     sale_start: SaleRule,
-    /// Years to move every date by. Concerts of the past can be imported, but not sold.
+    /// Years to move every date by. Past events can be imported, but not sold.
     #[arg(long, default_value_t = 0, allow_hyphen_values = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
     shift_years: i32,
-    /// Import only concerts on or after this day, in local time and after the shift.
+    /// Import only events on or after this day, in local time and after the shift.
     #[arg(long)]
     from: Option<Date>,
-    /// Import only concerts on or before this day, likewise.
+    /// Import only events on or before this day, likewise.
     #[arg(long)]
     to: Option<Date>,
-    /// Import at most this number of concerts, in the file's order.
+    /// Import at most this number of events, in the file's order.
     #[arg(long)]
     limit: Option<usize>,
     /// Time zone of places whose zone is not known, such as Europe/Vienna.

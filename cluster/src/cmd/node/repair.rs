@@ -26,6 +26,7 @@ const LEADERS_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
+    /// The node's id, as `rowctl node list` shows it.
     node: u64,
     /// Rebuild a running node even if the check finds no damage.
     #[arg(long)]
