@@ -244,7 +244,7 @@ impl Metrics {
         registry.register("queries", "Queries answered", new.queries.clone());
         registry.register(
             "query_retries",
-            "Queries that were not answered: their callers are to come back, or to go elsewhere",
+            "Queries whose callers were told to retry, later or at another node",
             new.query_retries.clone(),
         );
         registry.register(
@@ -254,12 +254,12 @@ impl Metrics {
         );
         registry.register(
             "entry_seconds",
-            "From proposing an entry to its answers: replication, fsync and apply",
+            "Time from proposing an entry to its answers: replication, fsync and apply",
             new.entry_seconds.clone(),
         );
         registry.register(
             "queue_wait_seconds",
-            "From the arrival of an entry's first command to its proposal: what waiting for locks is elsewhere",
+            "Time from the arrival of an entry's first command to its proposal",
             new.queue_wait_seconds.clone(),
         );
         registry.register(
@@ -279,14 +279,14 @@ impl Metrics {
         );
         registry.register(
             "shard_queue_wait_seconds",
-            "Sum of the times that the first command of each of these entries waited in the queue",
+            "Sum of the times that the first command of each proposed entry waited in the queue",
             new.shard_queue_wait.clone(),
         );
         registry.register("queue_length", "Commands waiting", new.queue_length.clone());
         registry.register("applied_index", "Last applied log index", new.applied_index.clone());
         registry.register(
             "persisted_index",
-            "Log index that the state on disk stands for",
+            "Last log index that the state on disk includes",
             new.persisted_index.clone(),
         );
         registry.register("leader", "1 where this node leads the shard", new.leader.clone());
@@ -365,7 +365,7 @@ impl Metrics {
         );
         registry.register(
             "clock_offset_seconds",
-            "What a majority says is to be added to this node's clock",
+            "Correction to this node's clock, according to a majority",
             new.clock_offset.clone(),
         );
         registry.register(
@@ -381,7 +381,7 @@ impl Metrics {
         registry.register("log_syncs", "Syncs of the log since the start", new.log_syncs.clone());
         registry.register(
             "log_sync_waiters",
-            "Appends and votes that those syncs made durable",
+            "Appends and votes that syncs of the log made durable",
             new.log_sync_waiters.clone(),
         );
         registry.register(
@@ -396,7 +396,7 @@ impl Metrics {
         );
         registry.register(
             "log_entries",
-            "Entries of the Raft log that are not cut yet",
+            "Entries of the Raft log that are not purged yet",
             new.log_entries.clone(),
         );
         registry.register("term", "Raft's term: each election begins another", new.term.clone());
@@ -427,7 +427,7 @@ impl Metrics {
         );
         registry.register(
             "log_archive_broken",
-            "1 while no backup connects to the end of a log archive",
+            "1 while a log archive has a gap after the newest backup, or no backup",
             new.log_archive_broken.clone(),
         );
         registry.register(
@@ -448,7 +448,7 @@ impl Metrics {
         );
         registry.register(
             "disk_free_bytes",
-            "Bytes that the node may still write there",
+            "Bytes that the node may still write to its data directory",
             new.disk_free_bytes.clone(),
         );
         registry.register(

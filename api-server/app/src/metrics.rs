@@ -174,7 +174,7 @@ impl Default for Metrics {
         registry.register("payments", "Payments by outcome", payments.clone());
         registry.register(
             "payment_duration_seconds",
-            "Time taken to answer who pays, with what the payment provider took",
+            "How long customers wait for the answer to a payment, including the provider's time",
             payment_seconds.clone(),
         );
         registry.register(
@@ -191,7 +191,7 @@ impl Default for Metrics {
         let what =
             "1 until the payments since the restored moment are compared with the provider's";
         registry.register("rowlock_restore_pending", what, restore_pending.clone());
-        let what = "Panics of tasks that work beside requests; each began again";
+        let what = "Panics of background tasks, which begin again after each";
         registry.register("rowlock_task_panics", what, task_panics.clone());
         let overloaded = Gauge::default();
         let what =
@@ -358,7 +358,7 @@ impl StoreMetrics {
         let (metrics, registry) = (Self::default(), &mut all.registry);
         let what = "0 while the rate limit store is down, and this server counts on its own";
         registry.register("rowlock_rate_limit_store_up", what, metrics.store_up.clone());
-        let what = "Calls to the rate limit store, with heartbeats";
+        let what = "Calls to the rate limit store, including one heartbeat a second";
         registry.register("rowlock_rate_limit_store_calls", what, metrics.store_calls.clone());
         let what = "Times that a request waited for the rate limit store";
         registry.register("rowlock_rate_limit_store_waits", what, metrics.store_waits.clone());
@@ -415,11 +415,12 @@ impl SearchMetrics {
         let (lag, silence): (Gauge<f64, AtomicU64>, Gauge<f64, AtomicU64>) = Default::default();
         let visible = Histogram::new(exponential_buckets(0.01, 2.0, 12));
         let documents = Gauge::default();
-        let what = "Age of the oldest change of an event that searches don't show yet";
+        let what =
+            "Age of the oldest change of an event that searches don't show yet; 0 if there is none";
         registry.register("rowlock_search_lag_seconds", what, lag.clone());
-        let what = "Time since the last sign of life from the most silent shard";
+        let what = "Longest time since any shard was last heard from";
         registry.register("rowlock_search_silence_seconds", what, silence.clone());
-        let what = "From a change of an event to the moment when searches showed it";
+        let what = "Time from a change of an event to the moment when searches showed it";
         registry.register("rowlock_search_visible_seconds", what, visible.clone());
         registry.register(
             "rowlock_search_documents",
