@@ -1,0 +1,98 @@
+//! The metrics of all programs. They are read from the code that registers them, since a registry does not show a
+//! metric with labels before its first sample.
+
+use std::collections::BTreeSet;
+
+use super::page;
+
+struct Metric {
+    name: String,
+    kind: String,
+    labels: Vec<String>,
+    help: String,
+}
+
+impl Metric {
+    fn new(name: &str, kind: &str, labels: Vec<String>, help: &str) -> Self {
+        let kind = kind.to_lowercase();
+        let name = if kind == "counter" { format!("{name}_total") } else { name.to_owned() };
+        Self { name, kind, labels, help: help.trim_end_matches('.').to_owned() }
+    }
+}
+
+/// Returns the name and type of each field that `source` declares.
+fn fields(source: &str) -> impl Iterator<Item = (&str, &str)> {
+    source.lines().filter_map(|line| line.trim().trim_start_matches("pub(crate) ").split_once(": "))
+}
+
+/// Returns the metrics that a file registers. Each is registered from a field, whose type gives its kind and labels.
+fn registered(path: &str, prefix: &str) -> Vec<Metric> {
+    let source = page::read(path);
+    let metric = |(at, _)| {
+        let (before, call) = source.split_at(at);
+        let (call, _) = call.split_once(".clone()").unwrap();
+        let name = call.split('"').nth(1).unwrap();
+        // The help text is an argument, or a variable that is set just before the call.
+        let help = call.split('"').nth(3).or_else(|| before.rsplit('"').nth(1)).unwrap();
+        let field = call.rsplit(['.', ' ']).next().unwrap();
+        let declared = fields(&source).find(|(name, _)| *name == field);
+        let (_, declared) = declared.unwrap_or_else(|| panic!("{path} has no field {field}"));
+        let kind = ["Counter", "Gauge", "Histogram"].into_iter().find(|it| declared.contains(it));
+        let mut labels = Vec::new();
+        if let Some((set, _)) = declared.strip_prefix("Family<").and_then(|it| it.split_once(',')) {
+            // The node's tasks declare their label themselves.
+            let sources = source.clone() + &page::read("node/src/panics.rs");
+            let (_, body) = sources.split_once(&format!("struct {set} {{")).expect(set);
+            labels.extend(
+                fields(body.split('}').next().unwrap()).map(|(name, _)| format!("`{name}`")),
+            );
+        }
+        Metric::new(&format!("{prefix}{name}"), kind.expect(name), labels, help)
+    };
+    source.match_indices("registry.register(").map(metric).collect()
+}
+
+fn of_process() -> Vec<Metric> {
+    let metric = |text: &str| {
+        let mut lines = text.lines();
+        let (name, help) = lines.next().unwrap().split_once(' ').unwrap();
+        let (_, kind) = lines.next().unwrap().rsplit_once(' ').unwrap();
+        Metric::new(name, kind, Vec::new(), help)
+    };
+    rowlock_process::metrics::text().split("# HELP ").skip(1).map(metric).collect()
+}
+
+fn by_program() -> [(&'static str, Vec<Metric>); 4] {
+    let mut node = registered("node/src/metrics.rs", "rowlock_");
+    node.extend(registered("node/src/health/mod.rs", "rowlock_"));
+    [
+        ("rowlock-node", node),
+        ("rowlock-api", registered("api-server/app/src/metrics.rs", "")),
+        ("rowctl", registered("cluster/src/publish/metrics.rs", "rowlock_")),
+        ("process", of_process()),
+    ]
+}
+
+/// Returns the series of all programs, by their names in Prometheus.
+pub(crate) fn all_exported() -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for Metric { name, kind, .. } in by_program().into_iter().flat_map(|(_, metrics)| metrics) {
+        let endings: &[&str] =
+            if kind == "histogram" { &["_bucket", "_sum", "_count"] } else { &[""] };
+        names.extend(endings.iter().map(|ending| format!("{name}{ending}")));
+    }
+    names
+}
+
+#[test]
+fn metrics_page_matches_registered_metrics() {
+    let parts = by_program().map(|(program, mut metrics)| {
+        metrics.sort_by(|a, b| a.name.cmp(&b.name));
+        let row = |it: Metric| [format!("`{}`", it.name), it.kind, it.labels.join(", "), it.help];
+        (
+            program,
+            page::table(["metric", "type", "labels", "meaning"], metrics.into_iter().map(row)),
+        )
+    });
+    page::check("metrics.md", &parts);
+}
