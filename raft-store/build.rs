@@ -22,7 +22,7 @@ pub(crate) fn main() {
         println!("cargo::rustc-link-arg=-Wl,-rpath,{folder}");
     } else {
         println!(
-            "cargo::error=librocksdb.so in {folder} is not {LIBRARY}: unset ROCKSDB_LIB_DIR and run .ci/prebuilt-rocksdb"
+            "cargo::error=librocksdb.so in {folder} is not {LIBRARY}: unset ROCKSDB_LIB_DIR and run make build"
         );
     }
 }

@@ -3,15 +3,17 @@
 
 const js = require("@eslint/js");
 const globals = require("globals");
+const typescript = require("typescript-eslint");
 
 const WEB = "api-server/shop/web/**";
-const SERVICE_WORKERS = "api-server/shop/web/**/{sw,service-worker}.js";
-const WORKERS = "api-server/shop/web/**/{worker,*-worker}.js";
+const SERVICE_WORKERS = "api-server/shop/web/**/{sw,service-worker}.{js,ts}";
+const WORKERS = "api-server/shop/web/**/{worker,*-worker}.{js,ts}";
 
 module.exports = [
   // ESLint would not check a script without an extension otherwise.
   { files: ["**/!(*.*)"] },
   js.configs.recommended,
+  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["**/*.{ts,mts,cts,tsx}"] })),
   { ignores: [WEB], languageOptions: { globals: globals.node } },
   { files: [WEB], ignores: [WORKERS, SERVICE_WORKERS], languageOptions: { globals: globals.browser } },
   { files: [WORKERS], languageOptions: { globals: globals.worker } },
