@@ -1,0 +1,51 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: ${{ matrix.command }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # check.yml explains the container's rights and options.
+          - command: LONG=1 make check
+            rights: --privileged --volume /dev:/dev
+          - command: make jepsen JEPSEN="--minutes 20 --data $PWD/target/jepsen"
+            rights: --privileged --volume /dev:/dev
+            artifact: histories
+            files: |
+              target/jepsen/**/*.jsonl
+              target/jepsen/**/*.log
+              !target/jepsen/**/[0-9]*.log
+          - command: make advisories
+          - command: make package
+            artifact: packages
+            files: target/package
+    container:
+      # The packages run on systems at least as new as this one.
+      image: rust:1-bookworm
+      options: --init --shm-size 2g ${{ matrix.rights }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The rolling upgrade builds the previous release from git, and packages take their version from tags.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/set-up
+      - run: ${{ matrix.command }}
+      - if: ${{ !cancelled() && matrix.artifact }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.artifact }}
+          path: ${{ matrix.files }}
+          retention-days: 14
