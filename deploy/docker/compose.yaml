@@ -5,7 +5,7 @@
 # The shop is at http://127.0.0.1:8080/ and http://127.0.0.1:8081/.
 #
 # Nodes answer only to those who have a certificate. All certificates, and the CA's key, are in the volume `certs` here;
-# on several machines give each its own files only (docs/INSTALL.md). To look at the cluster:
+# on several machines give each its own files only (docs/operate/install.md). To look at the cluster:
 #   docker compose -f deploy/docker/compose.yaml exec node1 rowctl --endpoints node1:6800 status
 name: rowlock
 

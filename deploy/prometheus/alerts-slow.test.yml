@@ -25,7 +25,9 @@ tests:
         alertname: MixedVersions
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "Nodes and API servers have run different programs for six hours" }
+            exp_annotations:
+              summary: "Nodes and API servers have run different programs for six hours"
+              runbook: docs/operate/upgrades.md#upgrading
       - eval_time: 7h
         alertname: UpgradeHalfFinalized
       - eval_time: 6d
@@ -34,4 +36,6 @@ tests:
         alertname: UpgradeNotFinalized
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "An upgrade has not been finalised for a week: see rowctl upgrade status" }
+            exp_annotations:
+              summary: "An upgrade has not been finalised for a week: see rowctl upgrade status"
+              runbook: docs/operate/upgrades.md#finalising

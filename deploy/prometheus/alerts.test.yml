@@ -23,7 +23,9 @@ tests:
         alertname: ReplicaMissing
         exp_alerts:
           - exp_labels: { severity: warning, shard: "0", instance: b }
-            exp_annotations: { summary: "Replicas of shard 0 that do not answer its leader: 1" }
+            exp_annotations:
+              summary: "Replicas of shard 0 that do not answer its leader: 1"
+              runbook: docs/operate/monitoring.md#cluster
       - eval_time: 10m
         alertname: ShardWithoutLeader
       - eval_time: 20m
@@ -45,12 +47,16 @@ tests:
         alertname: ReplicaDamaged
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "The node at a has damaged data: run rowctl node repair with its id" }
+            exp_annotations:
+              summary: "The node at a has damaged data: run rowctl node repair with its id"
+              runbook: docs/operate/disasters.md#a-damaged-replica
       - eval_time: 3m
         alertname: ReplicasDiffer
         exp_alerts:
           - exp_labels: { severity: critical, shard: "1" }
-            exp_annotations: { summary: "The replicas of shard 1 differ, and no majority agrees; keep their data" }
+            exp_annotations:
+              summary: "The replicas of shard 1 differ, and no majority agrees; keep their data"
+              runbook: docs/operate/disasters.md#if-the-repair-is-refused
 
   - name: nobody leads
     interval: 1m
@@ -64,7 +70,9 @@ tests:
         alertname: ShardWithoutLeader
         exp_alerts:
           - exp_labels: { severity: critical, shard: "0" }
-            exp_annotations: { summary: "Nobody leads shard 0: its events can't be booked" }
+            exp_annotations:
+              summary: "Nobody leads shard 0: its events can't be booked"
+              runbook: docs/operate/monitoring.md#cluster
 
   - name: leaders that come and go, and snapshots that never arrive
     interval: 1m
@@ -80,12 +88,16 @@ tests:
         alertname: ManyElections
         exp_alerts:
           - exp_labels: { severity: warning, shard: "2" }
-            exp_annotations: { summary: "Shard 2 has elected 15 leaders in a quarter of an hour" }
+            exp_annotations:
+              summary: "Shard 2 has elected 15 leaders in a quarter of an hour"
+              runbook: docs/operate/monitoring.md#cluster
       - eval_time: 30m
         alertname: SnapshotsFail
         exp_alerts:
           - exp_labels: { severity: warning, what: failed, instance: a }
-            exp_annotations: { summary: "Snapshots of a do not arrive: a replica can't catch up" }
+            exp_annotations:
+              summary: "Snapshots of a do not arrive: a replica can't catch up"
+              runbook: docs/operate/monitoring.md#cluster
 
   # One node was down when the last backup was made. The tests' clock begins at 0, so backups were before.
   - name: the newest backup counts
@@ -102,7 +114,9 @@ tests:
         alertname: BackupTooOld
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "The last backup is older than two days, or there is none" }
+            exp_annotations:
+              summary: "The last backup is older than two days, or there is none"
+              runbook: docs/operate/monitoring.md#cluster
 
   # The archiver of x died at minute 10. That of y runs, after a gap.
   - name: log archives that stop or have a gap
@@ -121,12 +135,16 @@ tests:
         alertname: LogArchiveBehind
         exp_alerts:
           - exp_labels: { severity: warning, location: x }
-            exp_annotations: { summary: "The log archive in x is more than five minutes behind" }
+            exp_annotations:
+              summary: "The log archive in x is more than five minutes behind"
+              runbook: docs/operate/backups.md#the-log-archive
       - eval_time: 25m
         alertname: LogArchiveBroken
         exp_alerts:
           - exp_labels: { severity: warning, location: "y" }
-            exp_annotations: { summary: "Recent times can't be restored from y until a new backup is made" }
+            exp_annotations:
+              summary: "Recent times can't be restored from y until a new backup is made"
+              runbook: docs/operate/backups.md#the-log-archive
 
   - name: finalising that was interrupted
     interval: 1m
@@ -140,7 +158,9 @@ tests:
         alertname: UpgradeHalfFinalized
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "Only some shards have the new cluster version: run rowctl upgrade finalize again" }
+            exp_annotations:
+              summary: "Only some shards have the new cluster version: run rowctl upgrade finalize again"
+              runbook: docs/operate/upgrades.md#finalising
 
   - name: disks that fill up or hang
     interval: 1m
@@ -158,11 +178,14 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations:
               summary: "The disk of a is almost full: sales stop when a majority is"
+              runbook: docs/operate/disasters.md#a-full-disk
       - eval_time: 10m
         alertname: DiskSlow
         exp_alerts:
           - exp_labels: { severity: warning, instance: b }
-            exp_annotations: { summary: "The disk of b takes long to sync, or hangs" }
+            exp_annotations:
+              summary: "The disk of b takes long to sync, or hangs"
+              runbook: docs/operate/disasters.md#a-slow-node
 
   - name: nodes raise alarms, and a brief slowdown is told from a lasting one
     interval: 1m
@@ -182,19 +205,25 @@ tests:
         alertname: DiskLow
         exp_alerts:
           - exp_labels: { severity: critical, instance: a, kind: disk-low }
-            exp_annotations: { summary: "a is out of disk space, and works from its reserve" }
+            exp_annotations:
+              summary: "a is out of disk space, and works from its reserve"
+              runbook: docs/operate/disasters.md#a-full-disk
       - eval_time: 10m
         alertname: DiskLow
       - eval_time: 10m
         alertname: NodeSlow
         exp_alerts:
           - exp_labels: { severity: warning, instance: c, kind: starved }
-            exp_annotations: { summary: "c is much slower than its peers: starved" }
+            exp_annotations:
+              summary: "c is much slower than its peers: starved"
+              runbook: docs/operate/disasters.md#a-slow-node
       - eval_time: 15m
         alertname: NodeStarved
         exp_alerts:
           - exp_labels: { severity: warning, instance: c }
-            exp_annotations: { summary: "The process of c often does not run" }
+            exp_annotations:
+              summary: "The process of c often does not run"
+              runbook: docs/operate/disasters.md#a-slow-node
 
   - name: a sealed cluster is left running
     interval: 1m
@@ -208,7 +237,9 @@ tests:
         alertname: ClusterSealed
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, kind: sealed }
-            exp_annotations: { summary: "a is sealed, so its cluster sells nothing" }
+            exp_annotations:
+              summary: "a is sealed, so its cluster sells nothing"
+              runbook: docs/operate/sizing.md#if-something-goes-wrong
 
   - name: a message broker refuses events
     interval: 1m
@@ -224,7 +255,9 @@ tests:
         alertname: EventsRefused
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "The message broker of a refuses events for good" }
+            exp_annotations:
+              summary: "The message broker of a refuses events for good"
+              runbook: docs/build/webhooks-and-brokers.md#troubleshooting
       - eval_time: 15m
         alertname: EventsMissed
 
@@ -246,7 +279,9 @@ tests:
         alertname: EmailsNotAccepted
         exp_alerts:
           - exp_labels: { severity: critical, instance: b, outcome: failed }
-            exp_annotations: { summary: "The mail server does not accept the emails of b" }
+            exp_annotations:
+              summary: "The mail server does not accept the emails of b"
+              runbook: docs/operate/api-servers.md#when-the-mail-server-fails
       - eval_time: 40m
         alertname: EmailsNotAccepted
       - eval_time: 30m
@@ -255,7 +290,9 @@ tests:
         alertname: EmailsDropped
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, outcome: rejected }
-            exp_annotations: { summary: "a has given up many emails because of their recipients" }
+            exp_annotations:
+              summary: "a has given up many emails because of their recipients"
+              runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
   - name: the rate limit store fails for a moment, and then for ten minutes
     interval: 1m
@@ -271,7 +308,9 @@ tests:
         alertname: RateLimitStoreDown
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "2 API servers can't use the rate limit store, and count on their own" }
+            exp_annotations:
+              summary: "2 API servers can't use the rate limit store, and count on their own"
+              runbook: docs/operate/api-servers.md#when-the-store-fails
       - eval_time: 25m
         alertname: RateLimitStoreDown
 
@@ -289,4 +328,6 @@ tests:
         alertname: SignInsRefused
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "Most sign-ins are refused: somebody may be trying passwords" }
+            exp_annotations:
+              summary: "Most sign-ins are refused: somebody may be trying passwords"
+              runbook: docs/operate/monitoring.md#change-feeds-and-api-servers

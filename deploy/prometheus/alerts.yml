@@ -1,4 +1,4 @@
-# What pages somebody, and what can wait until morning. docs/ALERTS.md says for each what to do.
+# What pages somebody, and what can wait until morning. Each `runbook` names the section that says what to do.
 groups:
   - name: ticketing_alerts
     rules:
@@ -12,6 +12,7 @@ groups:
           severity: critical
         annotations:
           summary: "More than 10 % of bookings fail"
+          runbook: docs/operate/monitoring.md#sales-and-payments
 
       # There are no locks: what commands wait for is their shard's queue. A caller gives up after two seconds.
       - alert: LockContentionHigh
@@ -22,6 +23,7 @@ groups:
           severity: warning
         annotations:
           summary: "Commands wait for more than a second before they are proposed"
+          runbook: docs/operate/monitoring.md#something-is-slow
 
       - alert: PaymentGatewayDown
         expr: |
@@ -31,6 +33,7 @@ groups:
           severity: critical
         annotations:
           summary: "The payment provider {{ $labels.provider }} does not answer"
+          runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
       # Further behind than where any replica of the shard was 30 seconds ago.
       - alert: DatabaseReplicationLag
@@ -42,6 +45,7 @@ groups:
           severity: warning
         annotations:
           summary: "A replica of shard {{ $labels.shard }} on {{ $labels.instance }} is more than 30 seconds behind"
+          runbook: docs/operate/monitoring.md#cluster
 
   - name: rowlock
     rules:
@@ -52,6 +56,7 @@ groups:
           severity: critical
         annotations:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.instance }} has halted; keep its data"
+          runbook: docs/operate/cluster.md#a-halted-shard
 
       - alert: ReplicaDamaged
         expr: |
@@ -60,6 +65,7 @@ groups:
           severity: critical
         annotations:
           summary: "The node at {{ $labels.instance }} has damaged data: run rowctl node repair with its id"
+          runbook: docs/operate/disasters.md#a-damaged-replica
 
       - alert: ReplicasDiffer
         expr: |
@@ -68,6 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "The replicas of shard {{ $labels.shard }} differ, and no majority agrees; keep their data"
+          runbook: docs/operate/disasters.md#if-the-repair-is-refused
 
       - alert: ShardWithoutLeader
         expr: |
@@ -77,6 +84,7 @@ groups:
           severity: critical
         annotations:
           summary: "Nobody leads shard {{ $labels.shard }}: its events can't be booked"
+          runbook: docs/operate/monitoring.md#cluster
 
       - alert: ClockNotChecked
         expr: |
@@ -86,6 +94,7 @@ groups:
           severity: critical
         annotations:
           summary: "No majority confirms the clock of {{ $labels.instance }}, which can't lead"
+          runbook: docs/operate/cluster.md#wrong-clocks
 
       - alert: ClockJumped
         expr: |
@@ -94,6 +103,7 @@ groups:
           severity: critical
         annotations:
           summary: "The clocks of the nodes jumped ahead by {{ $value }} seconds; {{ $labels.instance }} sells nothing by them"
+          runbook: docs/operate/cluster.md#wrong-clocks
 
       # Only after a wrong time was taken for right.
       - alert: ShardClockAhead
@@ -104,6 +114,7 @@ groups:
           severity: critical
         annotations:
           summary: "Shard {{ $labels.shard }} goes by a time that is {{ $value }} seconds ahead: holds last until then"
+          runbook: docs/operate/cluster.md#wrong-clocks
 
       # The bound is 250 ms unless nodes are told another: past it holds may end early.
       - alert: ClockNearItsBound
@@ -114,6 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by more than 200 ms"
+          runbook: docs/operate/cluster.md#wrong-clocks
 
       # Full disks stop sales, and nodes fill up together.
       - alert: DiskAlmostFull
@@ -124,6 +136,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} is almost full: sales stop when a majority is"
+          runbook: docs/operate/disasters.md#a-full-disk
 
       - alert: DiskLow
         expr: |
@@ -132,6 +145,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is out of disk space, and works from its reserve"
+          runbook: docs/operate/disasters.md#a-full-disk
 
       - alert: ClusterSealed
         expr: |
@@ -141,6 +155,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is sealed, so its cluster sells nothing"
+          runbook: docs/operate/sizing.md#if-something-goes-wrong
 
       - alert: NodeSlow
         expr: |
@@ -150,6 +165,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is much slower than its peers: {{ $labels.kind }}"
+          runbook: docs/operate/disasters.md#a-slow-node
 
       - alert: NodeStarved
         expr: |
@@ -159,6 +175,7 @@ groups:
           severity: warning
         annotations:
           summary: "The process of {{ $labels.instance }} often does not run"
+          runbook: docs/operate/disasters.md#a-slow-node
 
       - alert: DiskSlow
         expr: |
@@ -169,6 +186,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} takes long to sync, or hangs"
+          runbook: docs/operate/disasters.md#a-slow-node
 
       - alert: OpenFilesNearLimit
         expr: |
@@ -178,6 +196,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has almost as many files open as it may: without one for its log it stops"
+          runbook: docs/operate/monitoring.md#machines-clocks-and-certificates
 
       # Logs are cut at some 30,000 entries.
       - alert: LogNotCut
@@ -188,6 +207,7 @@ groups:
           severity: warning
         annotations:
           summary: "The log of shard {{ $labels.shard }} on {{ $labels.instance }} grows: a replica does not keep up"
+          runbook: docs/operate/monitoring.md#cluster
 
       # Told by the leader. The shard sells on, but the next node that goes may stop it.
       - alert: ReplicaMissing
@@ -198,6 +218,7 @@ groups:
           severity: warning
         annotations:
           summary: "Replicas of shard {{ $labels.shard }} that do not answer its leader: {{ $value }}"
+          runbook: docs/operate/monitoring.md#cluster
 
       # A restart costs one election, and each election a second without sales.
       - alert: ManyElections
@@ -207,6 +228,7 @@ groups:
           severity: warning
         annotations:
           summary: "Shard {{ $labels.shard }} has elected {{ $value }} leaders in a quarter of an hour"
+          runbook: docs/operate/monitoring.md#cluster
 
       - alert: SnapshotsFail
         expr: |
@@ -215,6 +237,7 @@ groups:
           severity: warning
         annotations:
           summary: "Snapshots of {{ $labels.instance }} do not arrive: a replica can't catch up"
+          runbook: docs/operate/monitoring.md#cluster
 
       # Each node keeps the time of the last one that it was told of; 0 says that there was none.
       - alert: BackupTooOld
@@ -225,6 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: "The last backup is older than two days, or there is none"
+          runbook: docs/operate/monitoring.md#cluster
 
       # Nodes keep the archiver's last report, so these fire when it is dead too.
       - alert: LogArchiveBehind
@@ -235,6 +259,7 @@ groups:
           severity: warning
         annotations:
           summary: "The log archive in {{ $labels.location }} is more than five minutes behind"
+          runbook: docs/operate/backups.md#the-log-archive
 
       - alert: LogArchiveBroken
         expr: |
@@ -244,6 +269,7 @@ groups:
           severity: warning
         annotations:
           summary: "Recent times can't be restored from {{ $labels.location }} until a new backup is made"
+          runbook: docs/operate/backups.md#the-log-archive
 
       # Nodes of ea85dc10 have no rowlock_build_info.
       - alert: MixedVersions
@@ -255,6 +281,7 @@ groups:
           severity: warning
         annotations:
           summary: "Nodes and API servers have run different programs for six hours"
+          runbook: docs/operate/upgrades.md#upgrading
 
       - alert: UpgradeNotFinalized
         expr: |
@@ -264,6 +291,7 @@ groups:
           severity: warning
         annotations:
           summary: "An upgrade has not been finalised for a week: see rowctl upgrade status"
+          runbook: docs/operate/upgrades.md#finalising
 
       - alert: UpgradeHalfFinalized
         expr: |
@@ -273,6 +301,7 @@ groups:
           severity: warning
         annotations:
           summary: "Only some shards have the new cluster version: run rowctl upgrade finalize again"
+          runbook: docs/operate/upgrades.md#finalising
 
       # After its end nobody lets the process in.
       - alert: CertificateEndsSoon
@@ -283,6 +312,7 @@ groups:
           severity: warning
         annotations:
           summary: "The certificate ({{ $labels.certificate }}) of {{ $labels.instance }} ends within 30 days"
+          runbook: docs/operate/security.md#renewing-and-revoking
 
       - alert: CertificateEnds
         expr: |
@@ -292,6 +322,7 @@ groups:
           severity: critical
         annotations:
           summary: "The certificate ({{ $labels.certificate }}) of {{ $labels.instance }} ends within 3 days"
+          runbook: docs/operate/security.md#renewing-and-revoking
 
       - alert: NodeOverloaded
         expr: |
@@ -302,6 +333,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} turns calls away since its queues are full"
+          runbook: docs/operate/monitoring.md#something-is-slow
 
       # An organiser's program that is down keeps `webhook-retries` behind, for a day at most. `user-lists.reading`
       # does not follow: it keeps the feed while `user-lists` reads the state anew.
@@ -313,6 +345,7 @@ groups:
           severity: warning
         annotations:
           summary: "The consumer {{ $labels.consumer }} is more than five minutes behind"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       # 1 GiB a shard unless nodes are told another.
       - alert: FeedPinned
@@ -323,6 +356,7 @@ groups:
           severity: warning
         annotations:
           summary: "Shard {{ $labels.shard }} keeps much of its feed for a consumer that is behind"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       - alert: FeedPinBroken
         expr: |
@@ -331,6 +365,7 @@ groups:
           severity: warning
         annotations:
           summary: "A consumer of shard {{ $labels.shard }} was left behind, and reads the state anew"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       - alert: EventsRefused
         expr: |
@@ -339,6 +374,7 @@ groups:
           severity: warning
         annotations:
           summary: "The message broker of {{ $labels.instance }} refuses events for good"
+          runbook: docs/build/webhooks-and-brokers.md#troubleshooting
 
       - alert: EventsMissed
         expr: |
@@ -347,6 +383,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} came too late for some changes, and did not publish them"
+          runbook: docs/build/webhooks-and-brokers.md#troubleshooting
 
       # Each server counts all that it knows of.
       - alert: RefundsOwed
@@ -357,6 +394,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} bookings have waited half an hour for money that goes back"
+          runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
       - alert: RestoreNotReconciled
         expr: |
@@ -366,6 +404,7 @@ groups:
           severity: warning
         annotations:
           summary: "Payments since the restored moment are not compared with the provider's yet"
+          runbook: docs/operate/backups.md#refunds-and-charges
 
       # The first one makes the series, which increase() does not count.
       - alert: RefundFailed
@@ -376,6 +415,7 @@ groups:
           severity: critical
         annotations:
           summary: "The payment provider could not carry out refunds that it had accepted"
+          runbook: docs/operate/monitoring.md#sales-and-payments
 
       # A server retries at least twice a minute, so failures continue for as long as an email waits.
       - alert: EmailsNotAccepted
@@ -386,6 +426,7 @@ groups:
           severity: critical
         annotations:
           summary: "The mail server does not accept the emails of {{ $labels.instance }}"
+          runbook: docs/operate/api-servers.md#when-the-mail-server-fails
 
       - alert: EmailsDropped
         expr: |
@@ -394,6 +435,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has given up many emails because of their recipients"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       # One alert stands for all servers, since they lose the store together.
       - alert: RateLimitStoreDown
@@ -404,6 +446,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} API servers can't use the rate limit store, and count on their own"
+          runbook: docs/operate/api-servers.md#when-the-store-fails
 
       # People who have forgotten their password are fewer than those who get in.
       - alert: SignInsRefused
@@ -416,6 +459,7 @@ groups:
           severity: warning
         annotations:
           summary: "Most sign-ins are refused: somebody may be trying passwords"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       - alert: SearchBehind
         expr: |
@@ -425,6 +469,7 @@ groups:
           severity: warning
         annotations:
           summary: "Searches at {{ $labels.instance }} show what was"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       - alert: TaskPanicked
         expr: |
@@ -433,6 +478,7 @@ groups:
           severity: warning
         annotations:
           summary: "The task {{ $labels.task }} of {{ $labels.instance }} panicked, and began again"
+          runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       - alert: ProcessDown
         expr: |
@@ -442,3 +488,4 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} at {{ $labels.instance }} does not answer"
+          runbook: docs/operate/monitoring.md#cluster

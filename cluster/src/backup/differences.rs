@@ -1,4 +1,4 @@
-//! Lists everything in a restored cluster that may differ from what customers hold. `docs/BACKUPS.md` has the same list.
+//! Lists everything in a restored cluster that may differ from what customers hold. `docs/operate/backups.md` has the same list.
 
 use serde::Serialize;
 
@@ -79,12 +79,15 @@ mod tests {
 
     #[test]
     fn manual_lists_every_difference() {
-        let manual = include_str!("../../../docs/BACKUPS.md");
+        let manual = include_str!("../../../docs/operate/backups.md");
         for Difference { what, state, action } in after_restore(false) {
             let row = format!("| {what} | {state} | {action} |").replace("|  |", "| |");
-            assert!(manual.contains(&row), "docs/BACKUPS.md lacks the row\n{row}");
+            assert!(manual.contains(&row), "docs/operate/backups.md lacks the row\n{row}");
         }
+        let upgrades = include_str!("../../../docs/operate/upgrades.md");
         let warning = after_restore(true).into_iter().find(|it| !after_restore(false).contains(it));
-        assert!(warning.is_some_and(|it| manual.contains(it.state) && manual.contains(it.action)));
+        assert!(
+            warning.is_some_and(|it| upgrades.contains(it.state) && upgrades.contains(it.action))
+        );
     }
 }

@@ -84,7 +84,7 @@ enum Action {
         #[command(flatten)]
         source: source::Args,
         /// Replace a cluster that still sells, with a short pause and no loss: follow its log archive, and begin as
-        /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/GROWING.md.
+        /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/operate/sizing.md#more-shards.
         #[arg(long, conflicts_with = "at")]
         take_over: bool,
         /// Restore although a take-over into this cluster has started. Only if the old cluster is gone for good.
@@ -95,7 +95,7 @@ enum Action {
     ///
     /// First run `rowctl backup restore --take-over` at the new cluster, until it says that it is ready. Keep the old
     /// API servers running: they send the last emails and webhooks. Then this stops sales, seals every node, and copies
-    /// the last entries to the log archive. If it fails, the cluster sells again. See docs/GROWING.md.
+    /// the last entries to the log archive. If it fails, the cluster sells again. See docs/operate/sizing.md#more-shards.
     ///
     /// Examples: rowctl backup seal --endpoints 10.0.0.1:6800 s3://backups/shop
     ///           rowctl backup seal --endpoints 10.0.0.1:6800 --undo s3://backups/shop

@@ -1,4 +1,4 @@
-# API servers that grow and shrink with the crowd, for nodes that run outside Kubernetes (docs/INSTALL.md).
+# API servers that grow and shrink with the crowd, for nodes that run outside Kubernetes (docs/operate/install.md).
 #
 # Make the keys and certificates once, and give them to the servers:
 #   kubectl create secret generic rowlock-api --from-file=token.key --from-file=ticket.key --from-file=webhook.key \

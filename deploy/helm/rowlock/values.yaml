@@ -1,4 +1,4 @@
-# docs/KUBERNETES.md has the steps of an installation. The chart creates no secrets: it refers to them by name.
+# docs/operate/kubernetes.md has the steps of an installation. The chart creates no secrets: it refers to them by name.
 
 # Prefix of all names. By default the release's name, with "-rowlock" unless it contains that.
 fullnameOverride: ""
@@ -106,7 +106,7 @@ api:
     # Secret with the password, and its key there.
     secretName: ""
     secretKey: password
-  # Further settings, named as in docs/CONFIGURATION.md: {stripe-key-file: /keys/stripe.key}. The server refuses to start
+  # Further settings, named as in docs/reference/settings.md: {stripe-key-file: /keys/stripe.key}. The server refuses to start
   # with a name that it does not know. An empty value removes a default, such as that of webhook-key.
   settings: {}
   # Seconds for which a server that stops still accepts connections, while load balancers learn of it.

@@ -85,7 +85,7 @@ pub(crate) fn check_peers(
                 if flaws.is_empty() { String::new() } else { format!(" ({})", flaws.join("; ")) };
             return Err(format!(
                 "without node {node}, shard {} has {healthy} healthy replicas of {all}, which is no majority{why}. \
-                 Nothing was changed. Keep the data of node {node}, and see \"A damaged replica\" in docs/DISASTERS.md",
+                 Nothing was changed. Keep the data of node {node}, and see \"A damaged replica\" in docs/operate/disasters.md",
                 shard.id
             ));
         }

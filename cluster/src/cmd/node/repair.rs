@@ -108,7 +108,7 @@ async fn repair(args: &Args, context: &Context) -> anyhow::Result<Outcome> {
         anyhow::ensure!(
             !alarms.any(|alarm| alarm.kind == integrity::DIFFER),
             "replicas differ, but no majority says that node {node} is the wrong one. Nothing was changed: see \
-             \"A damaged replica\" in docs/DISASTERS.md"
+             \"A damaged replica\" in docs/operate/disasters.md"
         );
         return Ok(Outcome::NotDamaged);
     }

@@ -50,7 +50,7 @@ struct Finding {
     what: String,
     why: String,
     steps: Vec<Step>,
-    /// Page and section, such as `docs/DISASTERS.md#a-full-disk`.
+    /// Page and section, such as `docs/operate/disasters.md#a-full-disk`.
     manual: String,
 }
 

@@ -8,8 +8,8 @@ use super::{Checks, Finding, Severity, span};
 use crate::diagnosis::facts::{Round, Silence};
 use crate::majority::named;
 
-const UNREACHABLE: &str = "DIAGNOSIS.md#a-node-does-not-answer";
-const CLOCKS: &str = "CLUSTER.md#wrong-clocks";
+const UNREACHABLE: &str = "operate/monitoring.md#a-node-does-not-answer";
+const CLOCKS: &str = "operate/cluster.md#wrong-clocks";
 /// The thresholds of the alerts `ClockNearItsBound` and `ShardClockAhead`.
 const OFFSET_US_MAX: u64 = 200_000;
 const SHARD_CLOCK_AHEAD_S_MAX: f64 = 300.0;
@@ -46,7 +46,7 @@ impl Checks<'_> {
                 .step(start, &self.start(1))
                 .step("If a node stops again, its log says why", &self.log(1))
                 .step(
-                    "If most disks are gone for good, follow \"A lost majority\" in DISASTERS.md. It saves what a stopped node has",
+                    "If most disks are gone for good, follow \"A lost majority\" in docs/operate/disasters.md. It saves what a stopped node has",
                     "rowctl backup create --from-survivor --node-data NODE-DIR rescue",
                 ),
         );
@@ -72,7 +72,8 @@ impl Checks<'_> {
             let Some((node, reason)) = wiped.or(odd) else { return };
             let what = format!("{} is refused by other nodes", self.node(node));
             let why = format!("The handshake fails: {reason}.");
-            let finding = Finding::new("node-refused", "CLUSTER.md#troubleshooting", &what, &why);
+            let finding =
+                Finding::new("node-refused", "operate/cluster.md#troubleshooting", &what, &why);
             let finding = match wiped {
                 Some(_) => finding.step(
                     "Put its data directory back, or mount its volume. If the data is gone for good, rebuild it",
@@ -172,7 +173,7 @@ impl Checks<'_> {
         let details = details.collect::<Vec<_>>().join(" ");
         let new = |section: &str, what: &str, effect: &str| {
             let (what, why) = (format!("{what} {who}"), format!("{details} {effect}"));
-            Finding::new(kind, &format!("DISASTERS.md#{section}"), &what, &why)
+            Finding::new(kind, &format!("operate/disasters.md#{section}"), &what, &why)
         };
         let drain = self.rowctl(&format!("node drain {first}"));
         match kind {
@@ -210,7 +211,7 @@ impl Checks<'_> {
             .step("If it stays starved, add a node and move the replicas away", &drain),
             "sealed" => {
                 let why = format!("{details} The cluster sells nothing, so that a successor can take over.");
-                Finding::new(kind, "GROWING.md#if-something-goes-wrong", &format!("a seal is set on {who}"), &why)
+                Finding::new(kind, "operate/sizing.md#if-something-goes-wrong", &format!("a seal is set on {who}"), &why)
                     .step("If the successor serves, switch the API servers to it, and stop these nodes", "systemctl disable --now rowlock-node")
                     .step("If sealing broke off, finish it", &self.rowctl("backup seal LOCATION"))
                     .step("Or let this cluster sell again", &self.rowctl("backup seal --undo LOCATION"))
@@ -231,7 +232,7 @@ impl Checks<'_> {
             }
             _ => {
                 let why = format!("{details} This rowctl is older than the node, and does not know the alarm.");
-                Finding::new(kind, "DIAGNOSIS.md#doctor", &format!("an alarm is raised on {who}"), &why)
+                Finding::new(kind, "operate/monitoring.md#doctor", &format!("an alarm is raised on {who}"), &why)
                     .step("Read the node's log", &self.log(first))
             }
         }

@@ -8,7 +8,7 @@ use rowlock_proto::v1;
 use super::{Checks, Finding, Severity};
 use crate::majority::{has_begun, named};
 
-const ZONES: &str = "CLUSTER.md#zones";
+const ZONES: &str = "operate/cluster.md#zones";
 
 impl<'a> Checks<'a> {
     /// Returns the nodes that should have replicas.
@@ -102,7 +102,7 @@ impl<'a> Checks<'a> {
             "One node leads a shard and does most of its work, so at most {shards} of the {nodes} nodes can lead. A \
              rebalance can't change that: a restore into a new cluster with more shards can."
         );
-        let finding = Finding::new("too-few-shards", "GROWING.md", &what, &why)
+        let finding = Finding::new("too-few-shards", "operate/sizing.md#more-shards", &what, &why)
             .severity(Severity::Advice)
             .step(
                 "See how busy the leaders are. If they limit sales, follow the manual",

@@ -12,8 +12,8 @@ use crate::diagnosis::load::Load;
 use crate::majority::{self, named};
 use crate::members::Standing;
 
-const SLOW: &str = "DIAGNOSIS.md#something-is-slow";
-const MOVES: &str = "CLUSTER.md#adding-and-removing-nodes";
+const SLOW: &str = "operate/monitoring.md#something-is-slow";
+const MOVES: &str = "operate/cluster.md#adding-and-removing-nodes";
 /// A move that is not done this long after the last change of the cluster counts as stuck.
 const MOVE_TIME_MAX: Duration = Duration::from_secs(30 * 60);
 /// The threshold of the alert `LockContentionHigh`.
@@ -47,7 +47,7 @@ impl Checks<'_> {
         );
         let what = majority::summary(&lost);
         let mut finding =
-            Finding::new("majority-lost", "DISASTERS.md#a-lost-majority", &what, &why);
+            Finding::new("majority-lost", "operate/disasters.md#a-lost-majority", &what, &why);
         for &node in &gone {
             let action =
                 format!("If node {node} still has its data, start it with that. Nothing is lost");
@@ -134,15 +134,16 @@ impl Checks<'_> {
             let what = format!("shard {id} is halted at log entry {entry}");
             let why = "Most of its replicas can't apply the entry, which is a bug. The shard sells nothing, and its data \
                        is safe.";
-            let finding = Finding::new("shard-halted", "CLUSTER.md#a-halted-shard", &what, why)
-                .step(
-                    "Save the entry for the bug report. It may contain personal data",
-                    &(self.rowctl(&format!("log show {id} --details")) + " > entry.txt"),
-                )
-                .step(
-                    "Install a fixed version, or else skip the entry",
-                    &self.rowctl(&format!("log skip {id} {entry}")),
-                );
+            let finding =
+                Finding::new("shard-halted", "operate/cluster.md#a-halted-shard", &what, why)
+                    .step(
+                        "Save the entry for the bug report. It may contain personal data",
+                        &(self.rowctl(&format!("log show {id} --details")) + " > entry.txt"),
+                    )
+                    .step(
+                        "Install a fixed version, or else skip the entry",
+                        &self.rowctl(&format!("log skip {id} {entry}")),
+                    );
             self.findings.push(finding.nodes(nodes).shards([id]));
             self.explained_shards.insert(id);
         }
@@ -160,13 +161,14 @@ impl Checks<'_> {
                 self.node(node)
             );
             let why = "It failed where other replicas did not, which points to this machine's memory or disk.";
-            let finding =
-                Finding::new("replica-halted", "DISASTERS.md#a-damaged-replica", &what, why)
-                    .step("Its log has the failure", &self.log(node))
-                    .step(
-                        "Rebuild it from its peers",
-                        &self.rowctl(&format!("node repair {node}")),
-                    );
+            let finding = Finding::new(
+                "replica-halted",
+                "operate/disasters.md#a-damaged-replica",
+                &what,
+                why,
+            )
+            .step("Its log has the failure", &self.log(node))
+            .step("Rebuild it from its peers", &self.rowctl(&format!("node repair {node}")));
             self.findings.push(finding.nodes([node]).shards(shards));
             self.explained_nodes.insert(node);
         }
@@ -189,7 +191,7 @@ impl Checks<'_> {
             );
             Finding::new(
                 "restore-unfinished",
-                "BACKUPS.md#restoring",
+                "operate/backups.md#restoring",
                 "a restore is not finished",
                 &why,
             )
@@ -199,7 +201,7 @@ impl Checks<'_> {
                        If `rowctl backup restore --take-over` is running, take neither step: it begins the shards after \
                        `rowctl backup seal` at the old cluster.";
             let what = format!("the cluster has not begun {shards}");
-            Finding::new("not-begun", "CLUSTER.md#starting-a-cluster", &what, why)
+            Finding::new("not-begun", "operate/cluster.md#starting-a-cluster", &what, why)
                 .step(
                     "For an empty cluster, start all nodes with --bootstrap, and watch",
                     &self.rowctl("status"),
@@ -233,7 +235,7 @@ impl Checks<'_> {
         let what = format!("there is no leader of {}", named("shard", &shards));
         let why = "A majority of the nodes answers rowctl, but elects no leader, so nothing is sold there. The nodes \
                    probably can't reach one another: a firewall, a changed address, or a certificate.";
-        let finding = Finding::new("no-leader", "CLUSTER.md#troubleshooting", &what, why)
+        let finding = Finding::new("no-leader", "operate/cluster.md#troubleshooting", &what, why)
             .step(
                 "Look for `connection down` and `caller refused` in their logs",
                 &self.log(nodes.first().copied().unwrap_or_default()),
@@ -269,8 +271,8 @@ impl Checks<'_> {
         let nodes: BTreeSet<u64> = suspects.map(|replica| replica.node).collect();
         let what = format!("a replica of {} does not answer its leader", named("shard", &ids));
         let why = "All nodes answer rowctl, so the connection between two of them is down. One more failure may stop sales.";
-        let finding = Finding::new("replica-cut-off", "CLUSTER.md#troubleshooting", &what, why)
-            .step(
+        let finding =
+            Finding::new("replica-cut-off", "operate/cluster.md#troubleshooting", &what, why).step(
                 &format!(
                     "On {}, `connection down` names the other node and the reason",
                     self.node(leader)

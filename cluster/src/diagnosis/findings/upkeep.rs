@@ -49,7 +49,7 @@ impl<'a> Checks<'a> {
             let why = "New connections fail after the expiry, also those of a node that restarts.";
             let finding = Finding::new(
                 "certificate-expiring",
-                "CLUSTER.md#tls-and-access-control",
+                "operate/security.md#tls-and-access-control",
                 &what,
                 why,
             );
@@ -101,7 +101,7 @@ impl<'a> Checks<'a> {
                 *known = (series.value, node);
             }
         }
-        let manual = "BACKUPS.md#the-log-archive";
+        let manual = "operate/backups.md#the-log-archive";
         for (location, (covered, node)) in newest {
             let mut broken = self.series("rowlock_log_archive_broken");
             let is_broken = broken
@@ -145,18 +145,23 @@ impl<'a> Checks<'a> {
                 let what = format!("{} has {open} of {limit} files open", self.node(node));
                 let why =
                     "At the limit it takes no connections, and stops if its store needs a file.";
-                let finding = Finding::new("open-files", "CLUSTER.md#troubleshooting", &what, why)
-                    .step("Raise LimitNOFILE, and restart the node", "systemctl edit rowlock-node");
+                let finding =
+                    Finding::new("open-files", "operate/cluster.md#troubleshooting", &what, why)
+                        .step(
+                            "Raise LimitNOFILE, and restart the node",
+                            "systemctl edit rowlock-node",
+                        );
                 self.findings.push(finding.nodes([node]));
             }
             if value("rowlock_task_panics_total") > 0.0 {
                 let what = format!("a background task of {} has panicked", self.node(node));
                 let why = "This is a bug. The task has started again.";
                 let finding =
-                    Finding::new("task-panicked", "DIAGNOSIS.md#debug-bundle", &what, why).step(
-                        "Report it, with a bundle and the log line that says `panicked at`",
-                        &self.rowctl("debug bundle"),
-                    );
+                    Finding::new("task-panicked", "operate/monitoring.md#debug-bundle", &what, why)
+                        .step(
+                            "Report it, with a bundle and the log line that says `panicked at`",
+                            &self.rowctl("debug bundle"),
+                        );
                 self.findings.push(finding.severity(Severity::Advice).nodes([node]));
             }
         }
@@ -179,7 +184,7 @@ impl<'a> Checks<'a> {
             );
             Finding::new(
                 "mixed-versions",
-                "UPGRADES.md#upgrading",
+                "operate/upgrades.md#upgrading",
                 "the nodes run different builds",
                 &why,
             )
@@ -192,10 +197,11 @@ impl<'a> Checks<'a> {
             && self.explained_shards.is_empty()
         {
             let (what, why) = ("an upgrade is not finalised", survey.advice());
-            Finding::new("upgrade-not-finalized", "UPGRADES.md#finalising", what, &why).step(
-                "Once the API servers are upgraded too, and you no longer want to roll back",
-                &self.rowctl("upgrade finalize"),
-            )
+            Finding::new("upgrade-not-finalized", "operate/upgrades.md#finalising", what, &why)
+                .step(
+                    "Once the API servers are upgraded too, and you no longer want to roll back",
+                    &self.rowctl("upgrade finalize"),
+                )
         } else {
             return;
         };
@@ -213,9 +219,13 @@ impl<'a> Checks<'a> {
             format!("the change feed is more than 5 minutes ahead of {}", named("consumer", names));
         let why =
             "Its emails, webhooks or exports are late, and the nodes keep the feed on disk for it.";
-        let finding =
-            Finding::new("consumer-behind", "FEEDS.md#retention-and-consumers", &what, why)
-                .step("Find its process, and read that log", &self.rowctl("feed consumers"));
+        let finding = Finding::new(
+            "consumer-behind",
+            "concepts/change-feed.md#retention-and-consumers",
+            &what,
+            why,
+        )
+        .step("Find its process, and read that log", &self.rowctl("feed consumers"));
         self.findings.push(finding.severity(Severity::Advice));
     }
 
@@ -232,7 +242,7 @@ impl<'a> Checks<'a> {
         };
         let why = "Replicas don't protect against a wrong command, or the loss of all machines.";
         let name = self.facts.now.strftime("backup-%F");
-        let finding = Finding::new("no-recent-backup", "BACKUPS.md", &what, why).step(
+        let finding = Finding::new("no-recent-backup", "operate/backups.md", &what, why).step(
             "Make one, and schedule the next",
             &self.rowctl(&format!("backup create {name}")),
         );

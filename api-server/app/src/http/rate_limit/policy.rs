@@ -340,7 +340,7 @@ mod tests {
 
     #[test]
     fn manual_lists_every_quota_with_its_default() {
-        let manual = std::fs::read_to_string("../../docs/RATE_LIMITS.md").unwrap();
+        let manual = std::fs::read_to_string("../../docs/operate/api-servers.md").unwrap();
         for policy in Policy::SETTINGS {
             let row = format!("| `{}` | `{}` |", policy.name(), policy.default_quota());
             assert!(manual.contains(&row), "{row}");
