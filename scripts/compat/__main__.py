@@ -16,7 +16,6 @@ from compat.programs import Programs
 from compat.report import Report
 
 PACKAGE = Path(__file__).resolve().parent
-REPOSITORY = PACKAGE.parent.parent
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -30,10 +29,11 @@ def parse_arguments() -> argparse.Namespace:
     check.add_argument(
         "--programs",
         type=Path,
-        default=REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug",
+        default=records.REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug",
         metavar="DIR",
         help="the folder with rowctl, rowlock-node and rowlock-api (default: %(default)s)",
     )
+    check.add_argument("--only", action="append", choices=recorded_release.PARTS, help="run this part; repeatable")
     check.add_argument("--full-values", action="store_true", help="print all differences, with complete values")
     record = commands.add_parser(
         "record",
@@ -52,7 +52,7 @@ def unit_tests_pass() -> bool:
     return result.wasSuccessful() and result.testsRun > 0
 
 
-def check(programs: Programs, chosen: list[str], full_values: bool, scratch: Path) -> None:
+def check(programs: Programs, chosen: list[str], only: list[str] | None, full_values: bool, scratch: Path) -> None:
     began = time.monotonic()
     releases = records.verified_releases()
     if unknown := [name for name in chosen if name not in releases]:
@@ -64,13 +64,20 @@ def check(programs: Programs, chosen: list[str], full_values: bool, scratch: Pat
     failed = []
     for report in reports:
         run = first_release.check if report.release == first_release.NAME else recorded_release.check
-        run(programs, records.RELEASES / report.release, scratch / report.release, report)
-        if not report.finish():
+        run(
+            programs,
+            records.RELEASES / report.release,
+            scratch / report.release,
+            only or recorded_release.PARTS,
+            report,
+        )
+        if not report.finish(is_complete=not only):
             failed.append(report.release)
     if failed:
-        raise Failure(f"this build is not compatible with {', '.join(failed)}; see docs/COMPATIBILITY.md")
+        raise Failure(f"this build is not compatible with {', '.join(failed)}; see docs/reference/compatibility.md")
     names, compared = ", ".join(it.release for it in reports), sum(it.compared for it in reports)
-    print(f"compat: compatible with {names} ({compared} comparisons, {time.monotonic() - began:.0f} s)")
+    scope = f"only {', '.join(only)}; " if only else ""
+    print(f"compat: compatible with {names} ({scope}{compared} comparisons, {time.monotonic() - began:.0f} s)")
 
 
 def main() -> int:
@@ -80,13 +87,14 @@ def main() -> int:
         signal.signal(number, signal.default_int_handler)
     programs = Programs(arguments.programs.resolve())
     try:
-        programs.require()
+        if arguments.command == "record" or arguments.only != ["sources"]:
+            programs.require()
         with tempfile.TemporaryDirectory(prefix="rowlock-compat-") as folder:
             scratch = Path(folder).resolve()
             if arguments.command == "record":
                 recording.record(programs, arguments.release, arguments.seed, scratch)
             else:
-                check(programs, arguments.releases, arguments.full_values, scratch)
+                check(programs, arguments.releases, arguments.only, arguments.full_values, scratch)
     except (Failure, OSError) as error:
         print(f"compat: FAILED: {error}")
         return 1

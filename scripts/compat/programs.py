@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,11 +13,14 @@ from compat.timing import TIMEOUT
 
 NAMES = ("rowctl", "rowlock-node", "rowlock-api")
 RUN_TIMEOUT = 3 * TIMEOUT
+STOP_TIMEOUT = 10
 
 
 def environment() -> dict[str, str]:
-    """Returns the environment without the caller's settings for Rowlock, which could name another cluster."""
-    return {key: value for key, value in os.environ.items() if not key.startswith(("ROWLOCK_", "RUST_LOG"))}
+    """Returns the environment without the caller's proxies and settings for Rowlock, which could name other hosts."""
+    return {
+        key: value for key, value in os.environ.items() if not re.match(r"ROWLOCK_|RUST_LOG|\w+_PROXY$", key.upper())
+    }
 
 
 @dataclass(frozen=True)
@@ -45,11 +49,18 @@ class Programs:
         return done.stdout
 
     @contextlib.contextmanager
-    def serving(self, name: str, *arguments: object, log: Path) -> Iterator[subprocess.Popen[bytes]]:
+    def serving(
+        self, name: str, *arguments: object, log: Path, variables: dict[str, str]
+    ) -> Iterator[subprocess.Popen[bytes]]:
         """Runs a server until the block ends."""
         command = [str(word) for word in (self.folder / name, *arguments)]
-        with log.open("wb") as file, subprocess.Popen(command, stdout=file, stderr=file, env=environment()) as server:
+        env = environment() | variables
+        with log.open("wb") as file, subprocess.Popen(command, stdout=file, stderr=file, env=env) as server:
             try:
                 yield server
             finally:
+                # A server that stops in order gives up its leases, so the others need not wait for them to expire.
+                server.terminate()
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    server.wait(STOP_TIMEOUT)
                 server.kill()

@@ -40,10 +40,10 @@ class Report:
         text = finding.describe(self.full_values) if isinstance(finding, Difference) else finding
         print(f"{self.release}: {where}: {text}", flush=True)
 
-    def finish(self) -> bool:
+    def finish(self, is_complete: bool = True) -> bool:
         """Prints the summary, and returns true if the build is compatible with the release."""
         for entry in self.exceptions:
-            if entry not in self.used:
+            if is_complete and entry not in self.used:
                 self.add(FILE.name, f"this entry matches nothing: {entry.difference.describe()}")
         verdict = f"FAILED, findings: {self.failures}" if self.failures else "ok"
         counts = f"{self.compared} compared, {self.expired} skipped as expired, {len(self.used)} exceptions used"

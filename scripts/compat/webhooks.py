@@ -41,10 +41,16 @@ def receiver(ports: Ports) -> Iterator[list[Message]]:
         def log_message(self, format: str, *args: object) -> None:
             pass
 
-    with http.server.ThreadingHTTPServer(("127.0.0.1", ports.webhook), Handler) as server:
+    with listening(ports, Handler):
+        yield messages
+
+
+@contextlib.contextmanager
+def listening(ports: Ports, handler: type[http.server.BaseHTTPRequestHandler]) -> Iterator[None]:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", ports.webhook), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            yield messages
+            yield
         finally:
             server.shutdown()
 

@@ -7,5 +7,8 @@ A check is a list of steps. A step is a function that yields its findings, and i
     session.py            a client that knows the record
     reads.py              steps that compare stored state and interfaces with the record
     writes.py             steps that continue to work with the stored state
+    format_2.py           the same for what format 2 stores
+    routes/               a new write for every changing route
+    repairs.py            behaviour that one release broke and a later one gave back
     first_release.py      the steps for 8b5baa8, which has no such record
 """

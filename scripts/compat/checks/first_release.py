@@ -18,21 +18,23 @@ import datetime
 import json
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from compat import openapi, records
-from compat.api import at, exchange
-from compat.checks.reads import answers_are_the_same
+from compat.api import at
+from compat.api_server import api_server, other_server
+from compat.checks.reads import all_organisations, answers_are_the_same
+from compat.checks.routes import changing_routes_accept_old_requests
 from compat.checks.session import Session
-from compat.checks.steps import replicas_agree, run_steps, upgrade_is_finalised
+from compat.checks.steps import Step, replicas_agree, run_steps, upgrade_is_finalised
 from compat.compare import ABSENT, Finding, differences, expect
 from compat.errors import Failure
 from compat.playground import Playground
 from compat.ports import reserve
 from compat.programs import Programs
 from compat.report import Report
-from compat.timing import DAY, MARGIN, rfc3339, wait_for
+from compat.timing import DAY, MARGIN, rfc3339
 from compat.values import Json
 
 NAME = "8b5baa8"
@@ -49,32 +51,7 @@ def running_without_webhooks(playground: Playground) -> Iterator[None]:
 
     The data has a webhook for a fixed loopback port. A playground's own API server would call whatever listens there.
     """
-    folder, ports = playground.folder, playground.ports
-    flags = {
-        "listen": f"127.0.0.1:{ports.http}",
-        "cluster-endpoints": ",".join(f"127.0.0.1:{ports.first_grpc + node}" for node in range(3)),
-        "tls-ca": folder / "certs/ca.crt",
-        "tls-cert": folder / "certs/api-playground.crt",
-        "tls-key": folder / "certs/api-playground.key",
-        "token-key": folder / "secrets/token.key",
-        "ticket-key": folder / "secrets/ticket.key",
-        "payment": "sandbox",
-        "sandbox-ledger": folder / "sandbox-ledger.jsonl",
-        "data": folder / "api",
-        "rate-limit": "false",
-    }
-    arguments, log = [f"--{name}={value}" for name, value in flags.items()], folder / "api.log"
-    with playground.running("--apis", 0), playground.programs.serving("rowlock-api", *arguments, log=log) as server:
-
-        def is_ready() -> bool:
-            if server.poll() is not None:
-                raise Failure(f"rowlock-api exited with {server.returncode}: {log.read_text()[-600:]}")
-            try:
-                return exchange(ports.http, "GET", "/readyz")[0] == 200
-            except ConnectionError:
-                return False
-
-        wait_for("the API server to be ready", is_ready)
+    with playground.running("--apis", 0), api_server(playground, "api", {}):
         yield
 
 
@@ -152,7 +129,30 @@ def new_sales_work(session: Session) -> Iterator[Finding]:
     yield from sell_and_admit(session, event)
 
 
-STEPS = [
+def remove_webhooks(session: Session) -> None:
+    for organisation in all_organisations(session):
+        base = f"/organisations/{organisation['id']}/webhooks"
+        for webhook in session.get(base, "admin")["webhooks"]:
+            session.delete(f"{base}/{webhook['id']}", "admin")
+        if session.get(base, "admin")["webhooks"]:
+            raise Failure(f"{base} is not empty")
+
+
+def routes_accept_old_requests(session: Session) -> Iterator[Finding]:
+    """Uses a second API server, which gets the webhook key only once the stored webhooks are gone."""
+    remove_webhooks(session)
+    folder = session.playground.folder
+    flags = {
+        "webhook-key": folder / "secrets/webhook.key",
+        "webhook-anywhere": True,
+        "mail-dir": folder / "mail",
+        "pictures": folder / "pictures",
+    }
+    with other_server(session, flags, name="full-api"):
+        yield from changing_routes_accept_old_requests(session)
+
+
+STEPS: list[Step] = [
     replicas_agree,
     totals_are_the_same,
     answers_are_the_same,
@@ -163,11 +163,12 @@ STEPS = [
     totals_are_the_same,
     answers_are_the_same,
     new_sales_work,
-    replicas_agree,
 ]
 
 
-def check(programs: Programs, source: Path, scratch: Path, report: Report) -> None:
+def check(programs: Programs, source: Path, scratch: Path, parts: Collection[str], report: Report) -> None:
+    if "data" not in parts and "routes" not in parts:
+        return
     data = records.unpack(source / "data.tar.xz", scratch / "data")
     record = records.read_json(source / "expected.json.xz") | {
         "openapi": records.read_json(source / "openapi.json.xz"),
@@ -176,4 +177,6 @@ def check(programs: Programs, source: Path, scratch: Path, report: Report) -> No
     with reserve() as ports:
         playground = Playground(programs, ports, data)
         playground.adopt_ports()
-        run_steps("data", running_without_webhooks(playground), STEPS, Session(playground, record, report), report)
+        steps = STEPS if "data" in parts else [replicas_agree, upgrade_is_finalised]
+        steps = [*steps, *([routes_accept_old_requests] if "routes" in parts else []), replicas_agree]
+        run_steps("data", running_without_webhooks(playground), steps, Session(playground, record, report))

@@ -19,12 +19,16 @@ def answers_are_the_same_on_more_shards(session: Session) -> Iterator[Finding]:
     """The list of all organisations has pages for each shard, so its items may be on other pages."""
     answers = session.record["answers"]
     yield from session.compare([it for it in answers if it["path"] != "/organisations"], lag_seconds_max=MINUTE)
+    found = {it["id"]: it for it in all_organisations(session)}
+    (recorded,) = [it["body"]["organisations"] for it in answers if it["path"] == "/organisations"]
+    yield from differences({it["id"]: it for it in recorded}, found, "all organisations")
+
+
+def all_organisations(session: Session) -> list[JsonObject]:
     pages = [session.get("/organisations", "admin")]
     while cursor := pages[-1].get("nextCursor"):
         pages.append(session.get(f"/organisations?cursor={cursor}", "admin"))
-    found = {it["id"]: it for page in pages for it in page["organisations"]}
-    (recorded,) = [it["body"]["organisations"] for it in answers if it["path"] == "/organisations"]
-    yield from differences({it["id"]: it for it in recorded}, found, "all organisations")
+    return [it for page in pages for it in page["organisations"]]
 
 
 def last_writes_are_there(session: Session) -> Iterator[Finding]:

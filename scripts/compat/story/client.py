@@ -35,7 +35,7 @@ WORDS = ["Amber", "Birch", "Cobalt", "Delta", "Ember", "Fjord", "Granite", "Harb
 class Story(Api):
     """A client that also collects the requests whose answers are to be recorded."""
 
-    def __init__(self, playground: Playground, seed: int) -> None:
+    def __init__(self, playground: Playground, seed: int | str) -> None:
         super().__init__(playground, {})
         self.random, self.began = random.Random(seed), time.time()
         self.year = time.gmtime().tm_year + YEARS_AHEAD

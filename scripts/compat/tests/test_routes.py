@@ -11,7 +11,7 @@ from pathlib import Path
 from compat import openapi, records
 from compat.checks.reads import no_route_is_gone
 from compat.checks.session import Session
-from compat.checks.steps import run_step
+from compat.checks.steps import run_steps
 from compat.playground import Playground
 from compat.ports import Ports, reserve
 from compat.programs import Programs
@@ -37,7 +37,7 @@ def check(served: Json) -> tuple[bool, str]:
     with reserve() as ports, http.server.HTTPServer(("127.0.0.1", ports.http), Handler) as server:
         threading.Thread(target=server.handle_request, daemon=True).start()
         with contextlib.redirect_stdout(printed):
-            run_step("data", no_route_is_gone, session(ports, report), report)
+            run_steps("data", contextlib.nullcontext(), [no_route_is_gone], session(ports, report))
             return report.finish(), printed.getvalue()
 
 
