@@ -1,5 +1,5 @@
-//! The order of a draw, computed from what the waiting room publishes, as docs/WAITING_ROOM.md describes. It shares no
-//! code with the cluster, so that comparing both results is a check.
+//! The order of a draw, computed from what the waiting room publishes, as docs/sell/on-sales.md describes. It shares
+//! no code with the cluster, so that comparing both results is a check.
 
 use sha2::{Digest as _, Sha256};
 

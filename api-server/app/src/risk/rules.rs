@@ -1,4 +1,4 @@
-//! All rules that give an order risk points. docs/FRAUD.md explains them to organisers.
+//! All rules that give an order risk points. docs/sell/on-sales.md explains them to organisers.
 //!
 //! Cases in which legitimate buyers could be refused, and the safeguard for each:
 //! - They change their seats, and let a few holds expire: fewer than five unpaid holds give no points.
@@ -9,7 +9,7 @@
 //!   refuse the order.
 //! - Their email domain is on the list of throwaway services: that alone never refuses an order either.
 //! - The parents pay for their grown children: up to three accounts may share a card.
-//! - One rule gives a false positive: with the limits that docs/FRAUD.md advises, no single rule refuses an order,
+//! - One rule gives a false positive: with the limits that the manual advises, no single rule refuses an order,
 //!   except twenty or more unpaid holds in an hour.
 
 use rowlock_client::risk::Reason;

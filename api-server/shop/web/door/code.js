@@ -1,4 +1,4 @@
-// Reads a ticket's code and checks its signature offline. docs/TICKETS.md describes the format.
+// Reads a ticket's code and checks its signature offline. docs/build/scanners.md describes the format.
 
 const ALPHABET = "0123456789abcdefghjkmnpqrstvwxyz";
 const PAYLOAD_BYTES = 45;

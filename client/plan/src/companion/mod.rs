@@ -3,7 +3,7 @@
 //!
 //! A companion identifies seats by section, row and number, and gives positions in the units of its plan. Parsing is
 //! strict, because a misspelt key could otherwise put a wheelchair place on general sale. Unknown keys are refused, and
-//! so are references to anything that is not in the plan. `docs/PLAN_COMPANION.md` describes the format.
+//! so are references to anything that is not in the plan. `docs/sell/halls.md` describes the format.
 //!
 //! Invariant: parsing a map's exported plan together with the output of `of_map` gives the same map.
 
