@@ -5,7 +5,7 @@
 //! a node that does not support it is refused, and any other begins to require it too before it accepts a frame. So
 //! data of a version travels only between nodes that require it.
 //!
-//! A leader raises a shard's version in three steps ([`raise`]): it checks that all nodes are up and support the
+//! A leader raises a shard's version in three steps (`raise`): it checks that all nodes are up and support the
 //! version, requires it, and proposes the entry. The code handles these failures:
 //! - A node is rolled back, or an earlier program joins, after the check: its handshake is refused, so the entry never
 //!   reaches it.

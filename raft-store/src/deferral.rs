@@ -7,7 +7,7 @@
 //!
 //! Only the time of an apply changes. Reads are judged by the applied index, so none becomes stale. The code handles
 //! these cases:
-//! - The disk hangs, so no acknowledgement comes: apply goes on after [`WAIT_MAX`].
+//! - The disk hangs, so no acknowledgement comes: apply goes on after `WAIT_MAX`.
 //! - The connection ends: its [`Unacknowledged`] is dropped, as after an acknowledgement.
 //! - A reader waits for the entry, or begins to meanwhile: apply goes on at once.
 //! - The follower lags, so some append is always in flight: only the entry right before the newest one waits, and no

@@ -2,7 +2,7 @@
 //!
 //! RocksDB can't recover from a failed write to its log, so no write may meet a full disk. The reserve has two parts:
 //! space that is preallocated beyond the end of the write-ahead log and of the manifest, and a ballast file from which
-//! that space is replenished. A thread checks both every [`INTERVAL`], and reports a [`Level`]. Must not: refuse writes.
+//! that space is replenished. A thread checks both every `INTERVAL`, and reports a [`Level`]. Must not: refuse writes.
 //!
 //! The code handles these failures:
 //! - Another program fills the disk between two checks: the log's next writes go to its preallocated space.

@@ -11,7 +11,7 @@
 //! only to find what is missing, and to insert it. In between:
 //! - A command loads the same row, and may change it: the row in memory wins.
 //! - The changed row is also flushed and evicted: the core refuses what was read before, and it is read again.
-//! - That happens again and again: after [`ROUNDS_MAX`] rounds, eviction pauses until the reader is done.
+//! - That happens again and again: after `ROUNDS_MAX` rounds, eviction pauses until the reader is done.
 //! - A flush has captured a row and not yet written it: eviction needs the lock of `DiskState`, and waits. After a
 //!   failed flush nothing is evicted.
 //! - A snapshot is being installed, so the old rows may be deleted: the reader gets [`Error::Installing`].

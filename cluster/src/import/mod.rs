@@ -4,7 +4,7 @@
 //! ([`currency`], [`sale`], [`venue_rule`], [`hall`]), the resulting drafts ([`draft`], [`concerts`]), and loading
 //! drafts into a cluster ([`load`]). Files are read by [`text`], and seasons and plans of seats by `rowlock_client::plan`.
 //!
-//! Must not: print. Progress goes to a [`load::Progress`].
+//! Must not: print. Progress goes to a progress bar.
 //!
 //! Invariants:
 //! - Ids are made from content, so an import that is repeated, or that was cut off and is run again,

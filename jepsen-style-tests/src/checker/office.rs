@@ -2,8 +2,8 @@
 //! so until somebody changes it.
 //!
 //! Owns: the record's format, and the effect that each request promises. Must not: know what else the cluster does.
-//! [`hall`] adds up the change feed; [`end`] compares the result with the last reads, and these with one another;
-//! [`lifecycles`] checks states that only go forward.
+//! `hall` adds up the change feed; `end` compares the result with the last reads, and these with one another;
+//! `lifecycles` checks states that only go forward.
 //!
 //! Copies of a request may arrive late. The cluster recognises most requests by their keys: these have one effect, and
 //! are checked at its place in the log, whatever came after. The others take effect each time they arrive, and are

@@ -1,6 +1,6 @@
 //! Fuzzing of decoders for data from a disk, the network or a file.
 //!
-//! Owns: the decoders as [`targets`], the mutation of valid inputs, and the processes that try them. Must not: know a
+//! Owns: the decoders as `targets`, the mutation of valid inputs, and the processes that try them. Must not: know a
 //! format.
 //!
 //! Invariants:

@@ -1,4 +1,4 @@
-//! The models again, searched by stateright: a second opinion on what [`super::explore`] says.
+//! The models again, searched by stateright: a second opinion on what [`super::explore()`] says.
 //!
 //! Owns: the adapter from a [`Model`] to stateright. Must not: search, or know what is modelled.
 //!

@@ -1,6 +1,6 @@
 //! Small models of what must never go wrong, explored exhaustively.
 //!
-//! Owns: the [`explore`] of a model, and the models: [`payment`] drives the product's own inventory and saga through
+//! Owns: the [`explore()`] of a model, and the models: [`payment`] drives the product's own inventory and saga through
 //! every order of events, [`moving`] is the design of how a shard's replica moves. Must not: sample. The limits of
 //! each model are listed in its own file and in `docs/test/simulation.md`.
 //!

@@ -11,7 +11,7 @@
 //!
 //! Invariants:
 //! - Everything was durable before the checker was told of it, so any missing part is a loss.
-//! - Every cut and every flip has one [`Outcome`].
+//! - Every cut and every flip has one `Outcome`.
 
 mod cuts;
 mod durability;

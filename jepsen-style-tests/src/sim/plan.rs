@@ -332,7 +332,7 @@ impl Plan {
     }
 
     /// Gives each shard's user cache room for a few rows at most, and lets users change their accounts. Most of these
-    /// plans are [`Self::shortened`], so that a thousand are quick even without optimisation.
+    /// plans are `Self::shortened`, so that a thousand are quick even without optimisation.
     #[must_use]
     pub fn with_tiny_user_cache(mut self, seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed ^ 0x7573_6572_7300);

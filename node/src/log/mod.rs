@@ -1,4 +1,4 @@
-//! The node's log: its filter, and the recent lines that a debug bundle gets ([`recent`]).
+//! The node's log: its filter, and the recent lines that a debug bundle gets (`recent`).
 
 mod recent;
 

@@ -1,7 +1,7 @@
 //! TLS between the processes of a cluster. Both sides present a certificate with their identity.
 //!
 //! Owns: how a certificate names a cluster and a role ([`certificate`]), the three files of a process and their reload
-//! ([`Tls`]), the file by which a node gets them ([`token`]), the verification of the other side ([`verifier`]), and the
+//! ([`Tls`]), the file by which a node gets them ([`token`]), the verification of the other side (`verifier`), and the
 //! connections that gRPC runs on ([`Connection`], [`channel`]). Must not: know what a role may call (that is the
 //! node's), or make certificates (that is rowctl's).
 //!

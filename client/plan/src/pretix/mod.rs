@@ -8,7 +8,7 @@
 //! The parser also checks what the format's schema can't: that GUIDs and labels are unique, that categories exist, and
 //! that the plan is not empty. Zones that share a name become one section, if their labels don't collide. Areas without
 //! a capacity are only drawings, and are dropped with a note. An area labelled as a stage, court or screen sets the
-//! focus; otherwise [`seats_focus`] infers the focus. Anything else that the format can't express comes from a
+//! focus; otherwise `seats_focus` infers the focus. Anything else that the format can't express comes from a
 //! [`Companion`].
 
 mod areas;

@@ -1,8 +1,8 @@
 //! A sheet of a workbook as the text of a table, so that it is read like any other. Cells are what the spreadsheet shows.
 //!
 //! A small workbook can stand for gigabytes, and each way has a limit in bytes:
-//! - Its parts are compressed. [`archive`] measures them before a parser sees them.
-//! - Many cells can share one string, and a cell can be repeated or far from the last. [`Sheets`] measures the text.
+//! - Its parts are compressed. `archive` measures them before a parser sees them.
+//! - Many cells can share one string, and a cell can be repeated or far from the last. `Sheets` measures the text.
 
 mod archive;
 mod merged;

@@ -4,12 +4,12 @@
 //! for its content, or share code with what made the changes.
 //!
 //! - A seat belongs to one booking; an area, a user and a promotion never exceed their limits (P1).
-//! - [`deadlines`]: by the clock of the log, no hold ends before its time, and none can be used after it (P5).
+//! - `deadlines`: by the clock of the log, no hold ends before its time, and none can be used after it (P5).
 //! - Only the last attempt to pay for a booking counts, and only an intent on record can sell it (P6).
 //! - A ticket is admitted only once, across leaders, restarts and snapshots (P7).
-//! - [`waitlist`]: of the users whose wish fits the free places, the longest waiting one is served, before anybody
+//! - `waitlist`: of the users whose wish fits the free places, the longest waiting one is served, before anybody
 //!   buys.
-//! - [`room`]: admissions and their rate (P8).
+//! - `room`: admissions and their rate (P8).
 
 mod deadlines;
 mod replica_feeds;

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The servers that call an endpoint report the results. Missed changes are not stored here, but read from the feeds
-//! again: there is one [`Late`] for each shard. The code handles these failures:
+//! again: there is one `Late` for each shard. The code handles these failures:
 //! - One server reports that an endpoint caught up, while another still skips it as lagging: skipped changes are
 //!   reported as missed too, and the endpoint has caught up only once it has received all of them.
 //! - Two owners change an endpoint at once: each change must name the next edition, so no update is lost.
