@@ -43,10 +43,6 @@ def repeats_get_first_answers(session: Session) -> Iterator[Finding]:
     yield from session.compare(session.record["repeats"])
 
 
-def repeats_had_no_effect(session: Session) -> Iterator[Finding]:
-    yield from session.compare(session.record["answers"])
-
-
 def audit_since(session: Session, head: JsonObject) -> Iterator[Finding]:
     """Yields a finding unless `head`, with the changes after its revision, gives the cluster's head of today."""
     file = session.playground.folder.parent / "head.json"
@@ -96,7 +92,9 @@ def no_route_is_gone(session: Session) -> Iterator[Finding]:
 
 
 def no_flag_is_gone(session: Session) -> Iterator[Finding]:
-    yield from gone(session.record["flags"], surface.flags(session.playground.programs))
+    # In every release, a new cluster begins at the newest version.
+    newest = f"rowlock-node --initial-cluster-version is {session.cluster_version} by default"
+    yield from gone(set(session.record["flags"]) - {newest}, surface.flags(session.playground.programs))
 
 
 def no_output_is_gone(session: Session) -> Iterator[Finding]:

@@ -18,6 +18,7 @@ from compat.checks.routes.writer import Writer
 from compat.checks.session import Session
 from compat.compare import Finding
 from compat.story.organisations import create_organisation
+from compat.story.venues import CITIES, seat_list, venue
 from compat.timing import rfc3339, wait_for
 from compat.webhooks import receiver
 
@@ -90,8 +91,9 @@ def email_budgets_can_be_lifted(api: Writer) -> None:
 
 
 def limit_of_guests_places_can_be_lifted(api: Writer) -> None:
-    event = api.event("Rave")
-    order = {"eventId": event, "bestAvailable": {"quantity": 10, "together": "any"}}
+    venue(api, "arena", "owner", CITIES[0], ["Stalls"], seatList=seat_list(11, 10), organisationId=api["organisation"])
+    event = api.event("Rave", "arena")
+    order = {"eventId": event, "bestAvailable": {"quantity": 10}}
     with other_server(api, {"rate-limit": "true", "guest-places-max": "none"}):
         for number in range(11):
             buyer = {"name": "A Guest", "email": api.address(f"dancer-{number}")}

@@ -17,18 +17,27 @@ const FILE: &str = "tests/goldens/v1-logs.txt";
 
 /// Scripts whose logs are recorded. Together they cover every area of the core.
 const SCRIPTS: &[&str] = &[
+    "buyers_limits.txt",
     "cancel_refunds.txt",
     "capture.txt",
     "channels.txt",
+    "check_out.txt",
+    "check_out_passes.txt",
+    "desk_end.txt",
     "doors.txt",
     "exchange_paid.txt",
+    "expired_days.txt",
     "expiry.txt",
     "grace_period.txt",
+    "grace_period_repeats.txt",
+    "grace_period_states.txt",
+    "grace_period_waiting.txt",
     "late_success.txt",
     "organisations.txt",
     "promotion_refund.txt",
     "queue.txt",
     "refund.txt",
+    "reschedule.txt",
     "waitlist.txt",
 ];
 
