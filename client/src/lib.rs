@@ -1,20 +1,18 @@
 //! The client of a Rowlock cluster: holds seats, carries payments through, reads events and follows their changes.
 //!
-//! **Who should use it.** Programs inside the network of the cluster. A node trusts its callers: each call names the
-//! user whose rights count. So nodes only talk to callers with a certificate ([`tls`]), and without TLS to anybody who
-//! can reach them. Shops, apps and doors belong on the HTTP API of `rowlock-api`, which checks who is asking.
+//! **Who should use it.** Programs inside the network of the cluster. A node trusts its callers: it checks that a
+//! booking belongs to the user whom a call names, but not who may change or cancel an event. So nodes only talk to
+//! callers with a certificate ([`tls`]), and without TLS to anybody who can reach them. Shops, apps and doors belong on
+//! the HTTP API of `rowlock-api`, which checks who is asking.
 //!
 //! # Begin
 //!
-//! The crate is not on crates.io. Depend on it by git, and on tokio:
+//! `docs/build/rust-client.md` in the repository is the guide, from the dependency to the change feed.
 //!
-//! ```toml
-//! [dependencies]
-//! rowlock-client = { git = "URL OF THIS REPOSITORY" }
-//! tokio = { version = "1", features = ["macros", "rt"] }
-//! ```
+//! ```no_run
+//! use rowlock_client::{Client, Config, key, seat_map, subject};
 //!
-//! ```ignore
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! // One node is enough: it names the others.
 //! let endpoints = vec!["127.0.0.1:7001".to_owned()];
 //! // The environment names the certificates: ROWLOCK_TLS_CA, ROWLOCK_TLS_CERT, ROWLOCK_TLS_KEY.
@@ -22,8 +20,10 @@
 //! let event = client.event("evt-…".parse()?).await?.value;
 //! let map = client.seat_map_of(&event).await?;
 //! let seat = seat_map::index_of(&map, "Stalls Centre", "A", "12").ok_or("no such seat")?;
-//! let user = subject::user_id("alice");
+//! let user = subject::user_id("my-shop:alice");
 //! let held = client.hold(event.id, &[seat], user, key::request_key()).await?.value;
+//! # Ok(())
+//! # }
 //! ```
 //!
 //! `examples/book.rs` is a whole program that books and pays. Seats are indexes into the event's [`seat_map`],
@@ -47,15 +47,19 @@
 //!
 //! After a crash read the booking: while its state is `Paying`, `attempt` and `intent` say where to go on. Finish what
 //! you begin. API servers only know their own provider: they close an attempt that has no intent after 30 seconds, and
-//! can only report one whose intent they don't find.
+//! can only report one whose intent they don't find. Give your intents a prefix with a colon, such as `ext:`. A server
+//! with PayPal takes any id of letters, digits and hyphens for its own, and fails the attempt if PayPal does not know it.
 //!
 //! # Errors
 //!
 //! | [`Error`] | what happened | what to do |
 //! |---|---|---|
 //! | `Refused` | the cluster decided against it; nothing changed | look at `code`, and at `seats` or `limit` if set |
-//! | `Unavailable` | nothing was done, and nothing will be | call again later |
-//! | `Unknown` | a command was sent, and may have been done | repeat it with the same key until the answer changes |
+//! | `Unavailable` | this call did nothing, and never will | call again later |
+//! | `Unknown` | a command was sent, and may have been done | repeat it with the same key until it is done or refused |
+//!
+//! `Unavailable` after `Unknown` settles nothing: the earlier call may still take effect. So may a call whose future was
+//! dropped.
 //!
 //! Each call already retries for [`Config::call_timeout`]. A new request needs a new [`key::request_key`]; a repeated
 //! one needs its old key, and gets the same answer again if it was refused.
@@ -142,3 +146,7 @@ pub use principal::{CLUSTER, Principal};
 pub use rowlock_plan as plan;
 pub use types::{Answered, Position};
 pub use watch::{Watch, WatchError};
+
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/build/rust-client.md")]
+mod guide {}

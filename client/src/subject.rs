@@ -7,6 +7,8 @@ const DOMAIN: &str = "rowlock subject:";
 
 /// Returns the user for `subject`: the subject itself if it is a user id, otherwise an id made from its digest, so
 /// that an outside issuer's users and names on a command line are users too.
+///
+/// Put a prefix before a name that a customer chooses: otherwise they can give the id of any user as their name.
 pub fn user_id(subject: &str) -> UserId {
     if let Ok(id) = subject.parse() {
         return id;

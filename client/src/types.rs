@@ -346,7 +346,8 @@ pub enum Confirmed {
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = PaymentBegun)]
 pub struct PaymentBegun {
-    /// `Paying`, or `Confirmed` if the booking was already paid for: then it must not be charged again.
+    /// `Paying`, or `Confirmed` if the booking was already paid for: then it must not be charged again. `Held` if the
+    /// key is that of an attempt that has failed.
     pub booking: Booking,
     pub attempt: u32,
 }

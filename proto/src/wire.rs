@@ -11,6 +11,24 @@
 //! | `Option<T>` | a message, an `optional` field, or `bytes` or an enum that is `None` if it is empty or 0 |
 //! | `Vec<T>`, `Box<T>` | a `repeated` field; whatever `T` is |
 //! | a tuple | a message that only joins its parts, such as a key and a value |
+//!
+//! ```
+//! use rowlock_proto::wire::{FromWire, IntoWire};
+//! use rowlock_proto::{EventId, v1};
+//!
+//! #[derive(FromWire, IntoWire)]
+//! #[wire(message = HoldSeats)]
+//! struct Hold {
+//!     event: EventId,
+//!     #[wire(name = seats)]
+//!     wanted: Vec<u32>,
+//! }
+//!
+//! let message: v1::HoldSeats = Hold { event: EventId(7), wanted: vec![11, 12] }.into_wire();
+//! assert_eq!(message.seats, [11, 12]);
+//! // An empty id is not valid.
+//! assert!(Hold::from_wire(v1::HoldSeats::default()).is_err());
+//! ```
 
 use std::collections::BTreeMap;
 use std::fmt;

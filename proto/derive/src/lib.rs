@@ -6,14 +6,7 @@
 //! Fields and variants are matched by name. The generated code names every field and variant of both sides, so one
 //! that is added to only one side does not compile. The implementations are hidden from documentation.
 //!
-//! ```ignore
-//! #[derive(FromWire, IntoWire)]
-//! #[wire(message = WaitlistCommand, shared(event))]
-//! enum WaitlistCommand {
-//!     Join { event: EventId, #[wire(flatten)] wish: Wish },
-//!     Leave { event: EventId, #[wire(flatten)] entry: u32 },
-//! }
-//! ```
+//! `rowlock_proto::wire`, which has the messages, has an example.
 //!
 //! # Attributes
 //!
