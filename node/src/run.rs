@@ -245,6 +245,7 @@ impl Core {
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         let opener = Opener {
+            can_have_peers: true,
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),

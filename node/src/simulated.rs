@@ -254,6 +254,7 @@ impl Node {
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         let health = Arc::new(Health::new(config.disk.slow_sync(), metrics.health.clone()));
         let opener = Opener {
+            can_have_peers: !others.is_empty(),
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),

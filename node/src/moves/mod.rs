@@ -14,6 +14,7 @@
 //! Invariants:
 //! - A leader catches up one new replica at a time, so that moves barely slow down sales.
 //! - Each change names the members that it is based on, and fails if they have changed since.
+//! - A leader changes no members before it has committed an entry of its own.
 //! - A replica is deleted only once a committed entry has removed it, and its id is never reused.
 //! - A replica is also kept while a leader with an outdated record could still promote it: it would be
 //!   a voter without data.
@@ -29,7 +30,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::Precondition;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::store;
-use rowlock_raft_store::types::{Incarnation, LogId, ReplicaLocation};
+use rowlock_raft_store::types::{Incarnation, LogId, ReplicaLocation, TypeConfig};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -193,6 +194,8 @@ struct StepInput {
     view: View,
     /// The entry that names the members.
     at: Option<LogId>,
+    /// The last committed entry.
+    committed: LogId,
 }
 
 impl Mover {
@@ -292,7 +295,7 @@ pub(crate) async fn advance(
     hosts: &impl ReplicaHosts,
 ) -> Option<Step> {
     let shard = group.shard();
-    let StepInput { view, at } = step_input(group, hosts)?;
+    let StepInput { view, at, committed } = step_input(group, hosts)?;
     let (mut open, mut incarnations) = (BTreeMap::new(), BTreeMap::new());
     let step = loop {
         let step = next_step(&view, wanted, &open);
@@ -332,8 +335,7 @@ pub(crate) async fn advance(
         }
     };
     tracing::info!(%shard, ?step, "changes the members of a shard");
-    let seen = Precondition::LastMembershipLogId { last_membership_log_id: at };
-    let changed = group.raft().change_membership_if(change, false, [seen]);
+    let changed = group.raft().change_membership_if(change, false, preconditions(at, committed));
     match tokio::time::timeout(CHANGE_WAIT_MAX, changed).await {
         Ok(Ok(_)) => return Some(step),
         Ok(Err(error)) => tracing::info!(%shard, %error, "the members have not changed"),
@@ -341,6 +343,16 @@ pub(crate) async fn advance(
     }
     // The step failed, so other shards have their turn.
     None
+}
+
+/// Returns the conditions of a change: the members are still those of the entry `at`, and the `committed` entry is the
+/// current leader's. Before a leader's first commit, openraft would accept a change that can lose a committed membership
+/// (decision 0001).
+fn preconditions(at: Option<LogId>, committed: LogId) -> [Precondition<TypeConfig>; 2] {
+    [
+        Precondition::LastMembershipLogId { last_membership_log_id: at },
+        Precondition::CommittedLeaderId { committed_leader_id: committed.leader_id },
+    ]
 }
 
 async fn transfer_leadership(group: &Group, to: ReplicaId) {
@@ -376,7 +388,7 @@ fn step_input(group: &Group, hosts: &impl ReplicaHosts) -> Option<StepInput> {
         discarded: discarded.map(|(&id, _)| ReplicaId(id)).collect(),
         zones: nodes.filter_map(|node| Some((node, hosts.zone(node)?))).collect(),
     };
-    Some(StepInput { view, at: *members.log_id() })
+    Some(StepInput { view, at: *members.log_id(), committed: metrics.local_committed? })
 }
 
 #[cfg(test)]
@@ -399,6 +411,7 @@ mod tests {
         let tuning = store::Tuning::default();
         let config = store::Config { dir: dir.to_owned(), identity, tuning };
         Opener {
+            can_have_peers: true,
             here: HERE,
             store: Arc::new(store::Store::open(config).unwrap()),
             transports: Arc::default(),
@@ -438,5 +451,34 @@ mod tests {
         assert!(groups.get(SHARD).is_some(), "others may not know yet that it is not wanted");
         replicas.delete_unwanted(&current, 3).await;
         assert!(groups.get(SHARD).is_none());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn replica_on_a_runtime_with_several_threads_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let refused = opener(dir.path()).join(SHARD).await.map(drop).unwrap_err();
+        assert!(refused.to_string().contains("unsafe on several threads"), "{refused}");
+    }
+
+    #[tokio::test]
+    async fn p10_change_of_members_before_the_leaders_first_commit_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let opener = opener(dir.path());
+        let group = opener.join(SHARD).await.unwrap();
+        let (raft, incarnation) = (group.raft(), opener.store.incarnation());
+        let here = ReplicaLocation { node: HERE.0, incarnation, addr: String::new() };
+        raft.initialize(BTreeMap::from([(group.replica().0, here)])).await.unwrap();
+        let wait = raft.wait(Some(Duration::from_secs(60)));
+        let metrics = wait.applied_index_at_least(Some(1), "the first commit").await.unwrap();
+        // The entry with the first members precedes the election.
+        let at = *metrics.membership_config.log_id();
+        let change = async |committed: Option<LogId>| {
+            let leave_joint = ChangeMembers::AddVoterIds(BTreeSet::new());
+            let conditions = preconditions(at, committed.unwrap());
+            raft.change_membership_if(leave_joint, false, conditions).await.map(drop)
+        };
+        let refused = change(at).await.unwrap_err().to_string();
+        assert!(refused.contains("committed leader id mismatch"), "{refused}");
+        change(metrics.local_committed).await.unwrap();
     }
 }
