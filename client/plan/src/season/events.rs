@@ -10,7 +10,7 @@ use rowlock_proto::ids::{EventId, OrganisationId, VenueId};
 use sha2::{Digest as _, Sha256};
 
 use super::Options;
-use super::hall::{Hall, Pricing};
+use super::hall::{Hall, Pricing, columns_with_amounts};
 use super::lines::{Reading, Refusal};
 use super::unused::Unused;
 use crate::cell::{is_formula_error, shown};
@@ -99,11 +99,15 @@ pub fn import(
     }
     let clubs = travelling_clubs(&reading, options);
     let unused = Unused::find(&reading);
+    let with_amounts = columns_with_amounts(&reading, &options.currency);
+    let venue = options.venue.as_deref().filter(|_| options.hall.is_none());
+    let alias = venue.and_then(|venue| common_hall(&reading).filter(|it| names_another(it, venue)));
+    let mut skipped = BTreeSet::new();
     let mut halls = BTreeMap::new();
     let categories_max = Cell::new(0);
     let mut first_lines = BTreeMap::new();
     let mut event = |line: &Line| {
-        check_at_home(&reading, line, options, &clubs)?;
+        check_at_home(&reading, line, alias.as_deref().or(venue), &clubs)?;
         let (name, day, time) = reading.parse(line)?;
         let hall = reading.hall(line).into_owned();
         let in_hall = |reason: String| match reading.columns.hall {
@@ -117,7 +121,7 @@ pub fn import(
         }
         let pricing: &Result<Pricing, String> = halls.entry(key.clone()).or_insert_with(|| {
             let found = only_hall.take().unwrap_or_else(|| hall_of(&hall));
-            found.map(|it| Pricing::new(it, &reading, options))
+            found.map(|it| Pricing::new(it, &reading, &with_amounts, options))
         });
         let pricing = pricing.as_ref().map_err(|reason| in_hall(reason.clone()))?;
         categories_max.set(pricing.hall.category_count().max(categories_max.get()));
@@ -125,7 +129,7 @@ pub fn import(
         let time_column = reading.columns.time.unwrap_or(reading.columns.date);
         let begins = dates::to_instant(day, time, &zone)
             .map_err(|reason| reading.refuse(line, time_column, reason))?;
-        let prices = pricing.prices(&reading, line, options)?;
+        let prices = pricing.prices(&reading, line, options, &mut skipped)?;
         let event = Event { line: line.number, name, hall, day, time, zone, begins, prices };
         unused.check(&reading, line, &event, &options.currency)?;
         let first =
@@ -152,18 +156,45 @@ pub fn import(
         let what = format!("no seat map has a category '{}'; correct the prices", shown(name));
         return Err(PlanErrors::one("", what));
     }
-    let unknown = &reading.columns.unknown;
-    let notes = (!unknown.is_empty()).then(|| {
-        let headers = list(unknown.iter().map(|&column| reading.header(column)));
-        format!("columns without a meaning were left out: {headers}")
-    });
     Ok(Import {
         events,
         left_out,
         headers: reading.table.headers().iter().map(str::to_owned).collect(),
         columns: reading.meanings(),
-        notes: notes.into_iter().collect(),
+        notes: notes(&reading, &skipped, alias.as_deref().zip(venue)),
     })
+}
+
+/// Describes what was left out or assumed. `alias` has the table's name for the venue, and the venue's own.
+fn notes(
+    reading: &Reading<'_>,
+    skipped: &BTreeSet<usize>,
+    alias: Option<(&str, &str)>,
+) -> Vec<String> {
+    let (mut notes, header) = (Vec::new(), |&column: &usize| reading.header(column));
+    if !reading.columns.unknown.is_empty() {
+        let headers = list(reading.columns.unknown.iter().map(header));
+        notes.push(format!("columns without a meaning were left out: {headers}"));
+    }
+    if !skipped.is_empty() {
+        let headers = list(skipped.iter().map(header));
+        notes.push(format!("prices of categories that the hall lacks were left out: {headers}"));
+    }
+    if reading.starts_at_doors {
+        notes.push("the table has no other time, so events start when doors open".to_owned());
+    }
+    if let Some((hall, venue)) = alias {
+        notes.push(format!("all lines name '{}', which was taken for '{venue}'", shown(hall)));
+    }
+    notes
+}
+
+/// Returns the hall that every line names, if there is one.
+fn common_hall(reading: &Reading<'_>) -> Option<String> {
+    let mut halls = reading.lines().flatten().map(|line| reading.hall(&line).into_owned());
+    let first = halls.next().filter(|hall| !hall.is_empty())?;
+    let name = plain(&first);
+    halls.all(|hall| plain(&hall) == name).then_some(first)
 }
 
 fn check_price_count(lines: usize, categories: usize) -> Result<(), PlanErrors> {
@@ -184,7 +215,7 @@ fn names_another(cell: &str, hall: &str) -> bool {
 fn check_at_home(
     reading: &Reading<'_>,
     line: &Line,
-    options: &Options,
+    venue: Option<&str>,
     clubs: &BTreeSet<String>,
 ) -> Result<(), Refusal> {
     let hall = reading.hall(line);
@@ -192,7 +223,7 @@ fn check_at_home(
         let reason = format!("'{}' is not a hall but a formula's error; repair it", shown(&hall));
         return Err(reading.refuse(line, column, reason));
     }
-    if let (Some(column), Some(venue), None) = (reading.columns.hall, &options.venue, &options.hall)
+    if let (Some(column), Some(venue)) = (reading.columns.hall, venue)
         && names_another(&hall, venue)
     {
         let reason = format!(

@@ -1,5 +1,6 @@
 //! The hall of an event, and the prices that a line gives to its categories.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
@@ -8,7 +9,7 @@ use rowlock_proto::seat_map::SeatMap;
 use super::Options;
 use super::columns::PRICE;
 use super::lines::{Reading, Refusal};
-use crate::cell::{clean, is_digits, shown};
+use crate::cell::{clean, is_digits, is_formula_error, shown};
 use crate::money;
 use crate::table::{Line, is_among, list, plain};
 
@@ -16,6 +17,10 @@ use crate::table::{Line, is_among, list, plain};
 const ANY_CATEGORY: &str = "|ticket|base|default|perticket|perseat|in";
 /// Words beside a category's name that may mean its price, but not surely enough to read it.
 const COST: &str = "cost|costs|admission|rate|kosten|eintritt|tarif|tarifa";
+/// Words that stand for a price of 0.
+const FREE: &str = "free|frei|kostenlos|gratis|gratuit|gratuito";
+/// Most letters beside a number that are taken for its unit, as in `ca. 45 CHF`.
+const UNIT_LETTERS_MAX: usize = 5;
 
 /// The properties of a venue that a season's events depend on. It is cheap to clone.
 #[derive(Clone, Debug)]
@@ -83,18 +88,43 @@ impl Hall {
     }
 }
 
+/// Returns the unused columns in which some cell may be meant as a price, even one that can't be parsed.
+pub(super) fn columns_with_amounts(reading: &Reading<'_>, currency: &str) -> BTreeSet<usize> {
+    let may_be_amount = |cell: &str| match cell.find(char::is_numeric) {
+        _ if is_formula_error(cell) => true,
+        None => is_among(FREE, &plain(cell)),
+        Some(0) => true,
+        Some(_) => {
+            let mut words = cell.split(|it: char| it.is_numeric() || it == ' ');
+            cell.matches(char::is_alphabetic).count() <= UNIT_LETTERS_MAX
+                || words.any(|word| !word.is_empty() && money::is_sign_of(word, currency))
+        }
+    };
+    let mut found = BTreeSet::new();
+    for line in reading.lines().flatten().take_while(|_| !reading.columns.unknown.is_empty()) {
+        let unknown = reading.columns.unknown.iter().copied();
+        found.extend(unknown.filter(|&column| may_be_amount(&line.cell(column))));
+    }
+    found
+}
+
 /// The price columns of a table, matched with the categories of one hall.
 #[derive(Debug)]
 pub(super) struct Pricing {
     pub(super) hall: Hall,
     /// The result of [`Hall::target`] for each price column.
     targets: Vec<Result<Option<usize>, String>>,
-    /// Columns without a meaning whose header names a category. Its price would be lost unnoticed.
+    /// Unused columns with amounts whose header names a category. Its price would be lost unnoticed.
     suspects: Vec<(usize, usize)>,
 }
 
 impl Pricing {
-    pub(super) fn new(hall: Hall, reading: &Reading<'_>, options: &Options) -> Self {
+    pub(super) fn new(
+        hall: Hall,
+        reading: &Reading<'_>,
+        with_amounts: &BTreeSet<usize>,
+        options: &Options,
+    ) -> Self {
         let prices = reading.columns.prices.iter();
         let targets: Vec<_> = prices.map(|it| hall.target(&it.name, &options.currency)).collect();
         let names: Vec<_> = hall.categories.iter().map(|it| plain(&it.name)).collect();
@@ -115,17 +145,19 @@ impl Pricing {
             let category = names.iter().position(is_named)?;
             (!targets.contains(&Ok(Some(category)))).then_some((column, category))
         };
-        let suspects = reading.columns.unknown.iter().filter_map(suspect).collect();
+        let suspects = with_amounts.iter().filter_map(suspect).collect();
         Self { hall, targets, suspects }
     }
 
     /// Returns a price for each category: from its own column, else from the default column, else by the rule. A
-    /// category without places gets the lowest price, so that it doesn't change the event's price range.
+    /// category without places gets the lowest price, so that it doesn't change the event's price range. Columns
+    /// whose prices are left out are added to `skipped`.
     pub(super) fn prices(
         &self,
         reading: &Reading<'_>,
         line: &Line,
         options: &Options,
+        skipped: &mut BTreeSet<usize>,
     ) -> Result<Vec<u64>, Refusal> {
         let categories = &self.hall.categories;
         let filled = self.suspects.iter().find(|(column, _)| !line.cell(*column).is_empty());
@@ -138,18 +170,26 @@ impl Pricing {
             return Err(reading.refuse(line, column, reason));
         }
         let (mut own, mut default) = (vec![None; categories.len()], None);
+        let mut unmatched = Vec::new();
         for (price, target) in reading.columns.prices.iter().zip(&self.targets) {
             let (cell, next) = (line.cell(price.column), price.column + 1);
             if cell.is_empty() {
                 continue;
             }
             let refuse = |reason: String| reading.refuse(line, price.column, reason);
+            let target = match target {
+                Ok(target) => *target,
+                Err(reason) => {
+                    unmatched.push((price.column, reason));
+                    continue;
+                }
+            };
             let minor = money::parse(&cell, &options.currency).map_err(refuse)?;
             if reading.header(next).is_empty() && is_digits(&cell) && is_digits(&line.cell(next)) {
                 let cents = "is followed by a number without a header; if those are its decimals";
                 return Err(refuse(format!("'{}' {cents}, put the price in quotes", shown(&cell))));
             }
-            let slot = match target.clone().map_err(refuse)? {
+            let slot = match target {
                 Some(category) => &mut own[category],
                 None => &mut default,
             };
@@ -159,6 +199,13 @@ impl Pricing {
                 ));
             }
         }
+        // An unknown category may be a misspelling of one that has no price of its own.
+        if let Some(&(column, reason)) = unmatched.first()
+            && categories.iter().zip(&own).any(|(it, price)| it.has_places && price.is_none())
+        {
+            return Err(reading.refuse(line, column, reason.clone()));
+        }
+        skipped.extend(unmatched.iter().map(|&(column, _)| column));
         for (index, (category, price)) in (0..).zip(categories.iter().zip(&mut own)) {
             *price = match (price.or(default), &options.prices) {
                 _ if !category.has_places => None,

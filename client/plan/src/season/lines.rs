@@ -12,7 +12,7 @@ use crate::PlanErrors;
 use crate::cell::{MERGED, MERGED_REASON, is_digits, is_formula_error, shown};
 use crate::dates::{self, Habits};
 use crate::mapping::missing;
-use crate::table::{Line, Table};
+use crate::table::{Line, Table, plain};
 
 /// A line that can't become an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub(super) struct Reading<'a> {
     pub(super) columns: Columns,
     /// Number of lines below the headers.
     pub(super) count: usize,
+    /// True if the time at which doors open is taken for the start.
+    pub(super) starts_at_doors: bool,
     habits: Habits,
 }
 
@@ -57,7 +59,7 @@ impl<'a> Reading<'a> {
         options: &Options,
         check_count: impl FnOnce(usize, &Columns) -> Result<(), PlanErrors>,
     ) -> Result<Self, PlanErrors> {
-        let (table, columns) = Table::find(text, |it| Columns::find(it, &options.columns))?;
+        let (table, mut columns) = Table::find(text, |it| Columns::find(it, &options.columns))?;
         let count = table.checked_lines().take(options.lines_max.saturating_add(1)).count();
         if count > options.lines_max {
             let what = format!(
@@ -78,10 +80,16 @@ impl<'a> Reading<'a> {
                 None => habits.observe_time(time),
             }
         }
-        if columns.time.is_none() && lacks_times == Some(true) {
-            return Err(missing(table.headers(), "time"));
+        let starts_at_doors = columns.time.is_none() && lacks_times == Some(true);
+        if starts_at_doors {
+            let doors =
+                doors_as_only_time(&table, &columns).filter(|_| !options.columns.has("time"));
+            let doors = doors.ok_or_else(|| missing(table.headers(), "time"))?;
+            table.checked_lines().flatten().for_each(|line| habits.observe_time(&line.cell(doors)));
+            columns.time = Some(doors);
+            columns.unknown.retain(|&column| column != doors);
         }
-        Ok(Self { table, columns, count, habits })
+        Ok(Self { table, columns, count, starts_at_doors, habits })
     }
 
     pub(super) fn lines(&self) -> impl Iterator<Item = Result<Line, Refusal>> {
@@ -182,4 +190,16 @@ impl<'a> Reading<'a> {
         };
         Err(self.refuse(line, column, reason))
     }
+}
+
+/// Returns the column `doors`, unless another unused column has a time, which may be the start.
+fn doors_as_only_time(table: &Table<'_>, columns: &Columns) -> Option<usize> {
+    let unknown = || columns.unknown.iter().copied();
+    let doors = unknown().find(|&column| plain(&table.headers()[column]) == "doors")?;
+    let is_time = |cell: &str| {
+        (!is_digits(cell) && dates::parse_time(cell).is_ok())
+            || !dates::split_time(cell).1.is_empty()
+    };
+    let has_other = |line: Line| unknown().any(|it| it != doors && is_time(&line.cell(it)));
+    (!table.checked_lines().flatten().any(has_other)).then_some(doors)
 }

@@ -40,7 +40,8 @@ pub struct Options {
     pub date_order: Order,
     /// Prices for the categories to which a line gives none.
     pub prices: Option<PriceRule>,
-    /// Name of the venue, if all events are for the same one. Lines that name another hall are refused.
+    /// Name of the venue, if all events are for the same one. Lines that name another hall are refused, unless
+    /// all lines name the same.
     pub venue: Option<String>,
     /// The table's name for the hall to import. Lines that name another are left out, and `venue` is not compared.
     pub hall: Option<String>,

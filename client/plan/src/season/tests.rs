@@ -1,4 +1,4 @@
-//! `cluster/tests/it/tables.rs` has whole tables, and imports each with `rowctl` and over HTTP.
+//! `cluster/tests/system/tables.rs` has whole tables, and imports each with `rowctl` and over HTTP.
 
 use jiff::civil::{date, time};
 use jiff::tz::TimeZone;
@@ -62,6 +62,11 @@ fn price_that_could_be_lost_refuses_its_line() {
         ("Price Front+,Price", "45,20", "column D (Price Front+): the hall has no category"),
         ("Price (USD)", "20", "column D (Price (USD)): the hall has no category"),
         ("Front,Price", "45,20", "column D (Front): the column may have prices of 'Front'"),
+        ("Front,Price", "$45,20", "column D (Front): the column may have prices"),
+        ("Front,Price", "Free,20", "column D (Front): the column may have prices"),
+        ("Front,Price", "#REF!,20", "column D (Front): the column may have prices"),
+        ("Front,Price", "members pay 45 €,20", "column D (Front): the column may have prices"),
+        ("Price Front,Price Rear,Price Raer,Price", "45,,30,20", "column F (Price Raer): the hall"),
         ("PriceFront,Price", "45,20", "column D (PriceFront): the column may have prices"),
         ("Front EUR,Price", "45,20", "column D (Front EUR): the column may have prices"),
         ("Eintritt Front,Price", "45,20", "column D (Eintritt Front): the column may have prices"),
@@ -150,4 +155,42 @@ fn event_id_depends_on_the_owner_but_not_on_prices() {
     };
     assert_eq!(id("20", None), id("25", None));
     assert_ne!(id("20", None), id("20", Some(OrganisationId(1))));
+}
+
+fn at_town_hall(text: &str) -> Result<Import, PlanErrors> {
+    let mut options = Options::new("EUR");
+    options.venue = Some("Town Hall".to_owned());
+    import_with(text, &options)
+}
+
+#[test]
+fn table_with_one_possible_reading_is_imported_with_a_note() {
+    for (headers, cells, front, note) in [
+        ("Time,Price Front,Price Rear,Price Pit", "19:30,45,20,9", 4_500, "lacks were left out"),
+        ("Time,Price,Front", "19:30,20,rows 1-3 closed", 2_000, "without a meaning"),
+        ("Doors,Price", "7:30 pm,20", 2_000, "events start when doors open"),
+        ("Time,Price,Location", "19:30,20,Main stage", 2_000, "taken for 'Town Hall'"),
+    ] {
+        let text = format!("Date,Name,{headers}\n2027-05-01,A,{cells}\n2027-05-02,B,{cells}\n");
+        let Import { events, notes, .. } = at_town_hall(&text).expect(headers);
+        let read: Vec<_> = events.into_iter().map(|it| it.map(|it| (it.time, it.prices))).collect();
+        assert_eq!(read, vec![Ok((time(19, 30, 0, 0), vec![front, 2_000, 2_000])); 2]);
+        assert!(notes.len() == 1 && notes[0].contains(note), "{notes:?}");
+    }
+}
+
+#[test]
+fn table_with_a_second_possible_reading_is_refused() {
+    let table = |headers: &str, first: &str, second: &str| {
+        let lines = format!("2027-05-01,A,20,19:30,{first}\n2027-05-02,B,20,19:30,{second}\n");
+        at_town_hall(&format!("Date,Name,Price,{headers}\n{lines}"))
+    };
+    table("Doors,On stage", "", "20:30").expect_err("another time");
+    for (headers, first, second) in [
+        ("Time,Front", "as below", "45"),
+        ("Time,Location", "Main stage", "Studio"),
+        ("Time,Location", "Main stage", ""),
+    ] {
+        table(headers, first, second).expect(headers).events.remove(0).expect_err(second);
+    }
 }
