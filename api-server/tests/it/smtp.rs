@@ -181,6 +181,26 @@ async fn emails_share_a_connection_and_have_their_headers() {
 }
 
 #[tokio::test]
+async fn reply_250_without_a_text_accepts_the_email() {
+    for step in ["MAIL", "RCPT", END] {
+        let (post, smtp) = Post::start().await;
+        post.set(Some((step, "250")));
+        smtp.send(message("ann@example.org")).await.expect(step);
+        assert_eq!(post.0.lock().unwrap().troubled.len(), 1, "{step}");
+    }
+}
+
+#[tokio::test]
+async fn reply_out_of_turn_fails_the_attempt() {
+    for trouble in [("DATA", "250 ok"), (END, "354 go on")] {
+        let (post, smtp) = Post::start().await;
+        post.set(Some(trouble));
+        let failure = smtp.send(message("ann@example.org")).await.unwrap_err();
+        assert!(failure.to_string().contains("out of turn"), "{failure}");
+    }
+}
+
+#[tokio::test]
 async fn silence_at_any_step_times_out_and_its_connection_is_not_used_again() {
     let check = async |step| {
         let (post, smtp) = Post::start().await;

@@ -20,6 +20,7 @@ use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Tls, TlsParameters};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
+use lettre::transport::smtp::response::{Response, Severity};
 use percent_encoding::percent_decode_str;
 use reqwest::Url;
 use tokio::sync::Semaphore;
@@ -185,15 +186,13 @@ impl Smtp {
         stage: &mut Stage,
     ) -> Result<AsyncSmtpConnection, Failure> {
         let mut connection = self.begin(&to).await?;
-        let dialogue = async {
-            *stage = Stage::Recipient;
-            connection.command(Rcpt::new(to, Vec::new())).await?;
-            *stage = Stage::Content;
-            connection.command(Data).await?;
-            connection.message(message).await
-        };
-        let reply = dialogue.await;
-        reply.map(|_| connection).map_err(|error| failure(*stage, &error))
+        *stage = Stage::Recipient;
+        let reply = connection.command(Rcpt::new(to, Vec::new())).await;
+        check_reply(*stage, reply, Severity::PositiveCompletion)?;
+        *stage = Stage::Content;
+        check_reply(*stage, connection.command(Data).await, Severity::PositiveIntermediate)?;
+        check_reply(*stage, connection.message(message).await, Severity::PositiveCompletion)?;
+        Ok(connection)
     }
 
     /// Keeps a connection for the next email, and closes it if none comes.
@@ -215,6 +214,19 @@ impl Smtp {
 
 fn lock(idle: &Idle) -> MutexGuard<'_, Vec<(AsyncSmtpConnection, Instant)>> {
     idle.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Fails unless the reply is of the expected class. After a reply out of turn, the server could read an email's text as
+/// commands. lettre checks this only in its own `send`.
+fn check_reply(
+    stage: Stage,
+    reply: Result<Response, smtp::Error>,
+    expected: Severity,
+) -> Result<(), Failure> {
+    if reply.map_err(|error| failure(stage, &error))?.code().severity != expected {
+        return Err(stage.fault().because("a reply out of turn"));
+    }
+    Ok(())
 }
 
 fn failure(stage: Stage, error: &smtp::Error) -> Failure {
@@ -269,5 +281,16 @@ mod tests {
         assert!(Smtp::new("smtp://127.0.0.1", None, "Shop <shop@example.org>").is_ok());
         assert!(matches!(Smtp::new("smtp://h", None, "nobody").unwrap_err(), Error::From(_)));
         assert!(matches!(Smtp::new("http://h", None, "a@b.example").unwrap_err(), Error::Address));
+    }
+
+    /// lettre's own parser refuses these, and releases accepted them.
+    #[test]
+    fn url_with_unknown_parameters_or_a_fragment_is_accepted() {
+        for (rest, port) in
+            [("?timeout=5", 25), ("?pool=2&tls=required", 587), ("?tls=required#main", 587)]
+        {
+            let smtp = Smtp::new(&format!("smtp://mail.example{rest}"), None, "shop@example.org");
+            assert_eq!(smtp.unwrap().port, port, "{rest}");
+        }
     }
 }
