@@ -84,6 +84,8 @@ pub struct Plan {
     pub bucket: Option<Location>,
     /// Directory in which API servers count visits.
     pub visits: Option<PathBuf>,
+    /// Also writes each `let out` as a negative `let in`.
+    pub subtract_exits: bool,
 }
 
 /// Numbers of exported changes and written files.
@@ -105,7 +107,8 @@ pub async fn export(
     let begin = |shard| {
         let journal = Journal::open(&plan.dir, shard)?;
         stale.add(journal.days()?.into_iter().map(|day| (day, shard)));
-        Ok(Exporter { reader: Reader::new(client), journal, stale: stale.clone(), changes: 0 })
+        let reader = Reader::new(client, plan.subtract_exits);
+        Ok(Exporter { reader, journal, stale: stale.clone(), changes: 0 })
     };
     let (ended, mut end) = watch::channel(false);
     let writing = async {

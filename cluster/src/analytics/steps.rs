@@ -63,6 +63,7 @@ pub(super) struct Reader {
     owed: BTreeMap<(BookingId, u32), u64>,
     /// The newest change that was read.
     newest: Option<Change>,
+    subtract_exits: bool,
 }
 
 /// Places in areas, by area.
@@ -115,9 +116,9 @@ fn priced(areas: &Counts, now: &[AreaLine]) -> Vec<AreaLine> {
 }
 
 impl Reader {
-    pub(super) fn new(client: &Client) -> Self {
+    pub(super) fn new(client: &Client, subtract_exits: bool) -> Self {
         let (events, halls, owed) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { client: client.clone(), events, halls, owed, newest: None }
+        Self { client: client.clone(), events, halls, owed, newest: None, subtract_exits }
     }
 
     pub(super) async fn read(&mut self, changes: &[&Change]) -> anyhow::Result<Vec<Step>> {
@@ -223,7 +224,11 @@ impl Reader {
             }
             ChangeKind::TicketUnredeemed { booking, .. } if command == CHECK_OUT => {
                 let row = self.booking("let out", *booking, bookings).await?;
-                vec![Row { count: 1, places: 1, ..row }]
+                let mut rows = vec![Row { count: 1, places: 1, ..row.clone() }];
+                if self.subtract_exits {
+                    rows.push(Row { step: "let in".to_owned(), count: -1, places: -1, ..row });
+                }
+                rows
             }
             ChangeKind::TicketUnredeemed { booking, .. } => {
                 let row = self.booking("let in", *booking, bookings).await?;

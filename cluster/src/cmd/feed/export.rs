@@ -30,10 +30,14 @@ pub(super) struct Args {
     /// Add searches and views of events, from the directory in which API servers count them (--visits-dir).
     #[arg(long, value_name = "DIR")]
     visits: Option<PathBuf>,
+    /// Beside each `let out`, write a row `let in` with a count of -1, so that a visitor who returns counts once in the
+    /// sum of `let in`. Rows that were exported before stay as they are.
+    #[arg(long)]
+    subtract_exits: bool,
 }
 
 pub(super) async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
-    let Args { dir, name, once, every, copy_to, visits } = args;
+    let Args { dir, name, once, every, copy_to, visits, subtract_exits } = args;
     let bucket = copy_to.as_deref().map(Location::bucket).transpose()?;
     let (mut interrupt, mut terminate) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -41,7 +45,8 @@ pub(super) async fn run(args: Args, context: &Context) -> anyhow::Result<bool> {
     if !once {
         context.output.note(&format!("exporting to {}; Ctrl-C ends it", dir.display()));
     }
-    let plan = Plan { dir, name, once, every: Duration::from_secs(every), bucket, visits };
+    let plan =
+        Plan { dir, name, once, every: Duration::from_secs(every), bucket, visits, subtract_exits };
     let (stop, _) = watch::channel(false);
     let mut work = std::pin::pin!(analytics::export(&client, &plan, &stop));
     let exported = tokio::select! {
