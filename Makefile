@@ -1,6 +1,8 @@
 # Thin: each target is a few commands that also work without make.
 
-.PHONY: up build test bench jepsen package fix
+.PHONY: up build test lint test-system check tools advisories bench jepsen package fix
+# The targets share one build folder, and each uses all cores.
+.NOTPARALLEL:
 
 # What a shop runs.
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
@@ -12,31 +14,63 @@ ifneq ($(and $(RUSTFLAGS),$(filter x86_64,$(shell uname -m))),)
 FLAGS = RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS"
 endif
 TARGET = $${CARGO_TARGET_DIR:-target}
+# The benchmark's driver is a workspace of its own.
+COMPARISON = --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
+# Many tests wait for processes and timers, so it takes two for each core to keep the cores busy.
+TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
+# The features that tests ask for. With them, all targets share what one of them has compiled.
+TEST_FEATURES = --features rowlock-raft-store/fault-injection,rowlock-raft-store/testing
+# The variables of `cargo clippy -- -Dwarnings`. With them, `cargo doc` does not check each crate again.
+AS_CLIPPY = RUSTC_WORKSPACE_WRAPPER="$$(rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__
 
 up: build
 	"$(TARGET)/debug/rowctl" playground --data data/playground --sample
 
-# With the features that tests ask for, so that `make test` compiles none of this again.
 build:
-	./.ci/install-build-tools
-	./.ci/prebuilt-rocksdb
-	cargo build --locked $(PROGRAMS) -p rowlock-features -p rowlock-raft-store \
-		--features rowlock-raft-store/fault-injection,rowlock-raft-store/testing
+	.ci/tools/install build
+	cargo build --locked $(PROGRAMS) -p rowlock-features -p rowlock-raft-store $(TEST_FEATURES)
 
+# Needs nothing that `make up` does not need.
 test:
-	bash .ci/run
+	.ci/tools/install build
+	RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --no-fail-fast
+
+lint:
+	.ci/tools/install build lint
+	cargo fmt --all --check
+	cargo clippy --workspace --locked --lib --bins --examples --tests -- -Dwarnings
+	cargo clippy --workspace --locked --test system -- -Dwarnings
+	cargo clippy $(COMPARISON) --all-targets --locked -- -Dwarnings
+	$(AS_CLIPPY) RUSTDOCFLAGS=-Dwarnings cargo doc --workspace --no-deps --locked $(TEST_FEATURES)
+	.ci/checks/files
+
+# Tests that need other programs or root, or take minutes.
+test-system:
+	.ci/tools/install build system
+	cargo build --workspace --locked --bins --example book
+	cargo test $(COMPARISON) --locked
+	NEXTEST_TEST_THREADS=$(TEST_THREADS) .ci/checks/system
+
+check: tools test lint test-system
+
+tools:
+	.ci/tools/install build lint system
+
+# Needs access to the internet.
+advisories:
+	.ci/tools/install lint
+	.ci/deny --advisories
 
 # `make bench BENCH="--only local --seconds 2 --rounds 1"` for a quick look; `scripts/bench --help` has all options.
 BENCH ?=
 
 # Both releases of Rowlock get the same flags and the same RocksDB: the prebuilt one where it can be installed.
 bench:
-	./.ci/install-build-tools
-	./.ci/prebuilt-rocksdb
+	.ci/tools/install build bench
 	$(FLAGS) cargo build --release --locked $(PROGRAMS) --bins
 	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server --examples
-	$(FLAGS) cargo build --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
-	$(FLAGS) cargo test --release --locked --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)" --quiet
+	$(FLAGS) cargo build --release --locked $(COMPARISON)
+	$(FLAGS) cargo test --release --locked $(COMPARISON) --quiet
 	$(FLAGS) bash scripts/previous-release
 	bash scripts/bench $(BENCH)
 
@@ -45,8 +79,7 @@ SEEDS ?= 1000
 JEPSEN ?= --minutes 20
 
 jepsen:
-	./.ci/install-build-tools
-	bash scripts/jepsen-tools
+	.ci/tools/install build jepsen
 	$(RELEASE) $(PROGRAMS) -p rowlock-jepsen --bins
 	$(FLAGS) bash scripts/previous-release
 	"$(TARGET)/release/rowlock-jepsen" power --cuts 500 --flips 1000
@@ -54,14 +87,16 @@ jepsen:
 	"$(TARGET)/release/rowlock-jepsen" sim --seeds $(SEEDS)
 	"$(TARGET)/release/rowlock-jepsen" run $(JEPSEN)
 
-# Writes a .tar.gz and a .deb to target/package: docs/INSTALL.md.
+# Writes a .tar.gz and a .deb to target/package: docs/operate/install.md.
 package:
-	./.ci/install-build-tools
+	.ci/tools/install build package
 	$(RELEASE) $(PROGRAMS)
 	bash scripts/package
 
 # Repairs what the checks complain of, where a tool can.
 fix:
+	.ci/tools/install build lint
 	cargo fmt --all
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
+	cargo clippy --workspace --test system --fix --allow-dirty --allow-staged
 	./.ci/lint-scripts --fix

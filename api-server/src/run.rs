@@ -113,6 +113,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let apple_wallet = build_apple_wallet(&config)?;
     let traces = build_traces(&config)?;
     let sender = build_webhook_sender(&config)?;
+    let email_limits = config.email_limits();
     let visits = config.visits_dir.map(Visits::open).transpose().context("open --visits-dir")?;
     let visits = visits.map(Arc::new);
     // The server speaks no TLS, so such an address means that a proxy is in front of it.
@@ -133,7 +134,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         proof_of_work_from: config.proof_of_work_from,
         mailer,
         email_queue_dir: email_queue_dir.map(|dir| dir.join(EMAIL_QUEUE_DIR)),
-        organiser_emails_max: config.organiser_emails_per_day,
+        email_limits,
         sms_sender,
         public_url,
         other_hosts: config.other_hosts,

@@ -9,6 +9,7 @@ pub use rowlock_types::EventLife;
 pub use rowlock_types::lifecycle::{CANCELLATION_GRACE_MS_MAX, DayMove, PendingCancellation};
 pub use rowlock_types::money::RefundLine;
 
+use crate::attributes::{AttributePatch, Holder};
 use crate::calls::done;
 use crate::client::Client;
 use crate::error::Error;
@@ -17,6 +18,14 @@ use crate::wire::{FromWire, IntoWire, Malformed, UNEXPECTED, case, decode};
 
 /// Number of the refund for a payment that came when its seats were gone: its booking has no other refund.
 pub const LATE_REFUND: u32 = 0;
+
+/// Stored key of the mark that [`Client::link_sale_ends`] sets.
+const LINKED_ENDS: &str = "sale-ends.linked";
+
+/// Returns the holder of the whole cluster's attributes.
+fn cluster_holder() -> Holder {
+    Holder::name("cluster", "")
+}
 
 impl Booking {
     /// Returns true if its payment came when its seats were gone, and was not refunded yet: once it was, that is its
@@ -114,6 +123,20 @@ impl Client {
     ) -> Result<Answered<()>, Error> {
         let end = v1::SetDeskSaleEnd { event: event.into_wire(), ends_ms };
         self.write(event.slot(), principal, key, Kind::SetDeskSaleEnd(end), done).await
+    }
+
+    /// Marks the cluster as upgraded from version 1, whose programs know only one end of sale. API servers then move
+    /// the desk's end with the online one while they are equal; [`Self::set_sale_end`] never does. `rowctl upgrade
+    /// finalize` calls this. Needs cluster version 2.
+    pub async fn link_sale_ends(&self) -> Result<Answered<()>, Error> {
+        let patch = AttributePatch::default().set(LINKED_ENDS, "true");
+        self.set_attributes(cluster_holder(), patch, crate::CLUSTER, crate::key::request_key())
+            .await
+    }
+
+    /// Returns true if the cluster has the mark of [`Self::link_sale_ends`].
+    pub async fn has_linked_sale_ends(&self) -> Result<bool, Error> {
+        Ok(self.attributes(cluster_holder()).await?.has(LINKED_ENDS))
     }
 
     /// Moves the event's date, and gives each day of its capacities a new period. [`Self::update_event`] moves the days

@@ -65,13 +65,15 @@ impl fmt::Display for Server {
     }
 }
 
-/// Begins an HTTP client. It trusts the authorities that this machine trusts, and unlike the default of `reqwest` it
-/// can be built on a machine that has none.
+/// Begins an HTTP client for a playground's servers. They are on this machine, so it uses no proxy. It trusts the
+/// authorities that this machine trusts, and unlike the default of `reqwest` it can be built on a machine that has
+/// none.
 pub fn http() -> reqwest::ClientBuilder {
     rowlock_location::install_provider();
     let roots = rustls_native_certs::load_native_certs().certs.into_iter();
     let roots = roots.filter(|root| RootCertStore::empty().add(root.clone()).is_ok());
     reqwest::Client::builder()
+        .no_proxy()
         .tls_certs_only(roots.filter_map(|root| reqwest::Certificate::from_der(&root).ok()))
 }
 

@@ -4,6 +4,8 @@
 //! before anything changes: each leader checks again (`node/src/version.rs`). An interrupted run leaves some shards
 //! raised. Both kinds serve, and the next run skips the raised ones.
 
+pub mod desk_ends;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

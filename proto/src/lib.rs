@@ -22,6 +22,7 @@ pub mod currency;
 pub mod error_code;
 pub mod ids;
 pub mod log;
+pub mod loopback;
 #[cfg(feature = "grpc")]
 pub mod placement;
 #[cfg(feature = "grpc")]

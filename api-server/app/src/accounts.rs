@@ -229,11 +229,27 @@ pub async fn reauthenticate(
     if !has_password(&entry.user) {
         return if is_fresh { Ok(()) } else { Err(sign_in_again_problem()) };
     }
-    let Some(password) = password else {
-        let what = "send your password too: what this makes lasts longer than your session";
-        return Err(Problem::new(ErrorCode::NotAllowed, what).with("field", "password".into()));
-    };
-    check_password(app, &entry, password).await
+    check_password(app, &entry, password.ok_or_else(missing_password_problem)?).await
+}
+
+/// Like [`reauthenticate`], but a recent sign-in replaces the password only for an account that has none.
+pub(crate) async fn require_password(
+    app: &App,
+    caller: &Caller,
+    password: Option<String>,
+) -> Result<(), Problem> {
+    if password.is_none()
+        && caller.session.is_some()
+        && has_password(&app.inventory.user(caller.user).await?.value.user)
+    {
+        return Err(missing_password_problem());
+    }
+    reauthenticate(app, caller, password).await
+}
+
+fn missing_password_problem() -> Problem {
+    let what = "send your password too: what this makes lasts longer than your session";
+    Problem::new(ErrorCode::NotAllowed, what).with("field", "password".into())
 }
 
 fn wrong_credentials_problem() -> Problem {

@@ -14,6 +14,7 @@ use rowlock_proto::ErrorCode;
 
 use crate::access::{self, Permission};
 use crate::app::App;
+use crate::attributes::AttributePatch;
 use crate::auth::emails::{self, Change};
 use crate::auth::secrets::{ApiKeyToken, OrganisationKeyToken, hash};
 use crate::auth::sessions;
@@ -27,6 +28,8 @@ use crate::{accounts, organisations};
 
 /// Most keys of a user or an organisation; the core has the same limit.
 const KEYS_MAX: usize = 16;
+/// Attribute of an organisation whose owners create keys without their password.
+const WITHOUT_PASSWORD: &str = "api-keys.without-password";
 
 /// Returns the stored scope of a door link.
 pub fn door_link_scope(event: EventId) -> String {
@@ -217,7 +220,7 @@ pub async fn create(
 }
 
 /// Creates an API key for an organisation, and alerts its owners. The caller must be one of them, or an administrator.
-/// The key outlives the session, so a stolen session must not be enough to create one.
+/// The key outlives the session, so a stolen session must not be enough to create one, unless an owner has chosen that.
 pub async fn create_for_organisation(
     app: &App,
     caller: &Caller,
@@ -232,7 +235,9 @@ pub async fn create_for_organisation(
     let is_repeat = keys.iter().any(|(known, _)| *known == id);
     if !is_repeat {
         check_door_link(app, caller, &grant, Some(organisation)).await?;
-        accounts::reauthenticate(app, caller, password).await?;
+        if password.is_some() || requires_password(app, organisation).await? {
+            accounts::reauthenticate(app, caller, password).await?;
+        }
     }
     if let Some(old) = expired_link_to_replace(keys, id, found.at) {
         let order = OrganisationOrder::SetApiKey(old, None);
@@ -250,6 +255,28 @@ pub async fn create_for_organisation(
     }
     stored?;
     Ok((grant, OrganisationKeyToken { organisation, key: id, secret }.text()))
+}
+
+/// Returns true if a new key of the organisation needs a password or a recent sign-in.
+pub async fn requires_password(app: &App, organisation: OrganisationId) -> Result<bool, Problem> {
+    Ok(!app.fresh_attributes(organisation).await?.has(WITHOUT_PASSWORD))
+}
+
+/// Lifts or restores that rule. Lifting it needs the password, or else a stolen session could get around the rule.
+pub async fn set_requires_password(
+    app: &App,
+    caller: &Caller,
+    organisation: &str,
+    is_required: bool,
+    password: Option<String>,
+) -> Result<(), Problem> {
+    let (found, principal) = organisations::find_as_owner(app, caller, organisation).await?;
+    if !is_required {
+        accounts::require_password(app, caller, password).await?;
+    }
+    let patch =
+        AttributePatch::default().set_or_remove(WITHOUT_PASSWORD, (!is_required).then_some(true));
+    Ok(app.set_attributes(found.value.id, patch, principal).await?)
 }
 
 /// Returns the API keys of a user.

@@ -29,7 +29,7 @@ use crate::caches::owners::OwnerCache;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
-use crate::email_budget::{self, EmailBudget};
+use crate::email_budget::{EmailBudget, EmailLimits};
 use crate::email_queue::EmailQueue;
 use crate::expiry_tracker::ExpiryTracker;
 use crate::guest_holds::GuestHolds;
@@ -84,8 +84,8 @@ pub struct Options {
     pub mailer: Arc<dyn Mailer>,
     /// Directory for the emails that wait for a retry; with `None` they are only in memory.
     pub email_queue_dir: Option<PathBuf>,
-    /// Number of emails a day that one organisation may have sent to its ticket holders.
-    pub organiser_emails_max: u32,
+    /// Daily limits of the emails that organisers have sent to ticket holders.
+    pub email_limits: EmailLimits,
     /// The SMS sender; `None` if this server sends no SMS.
     pub sms_sender: Option<Arc<dyn SmsSender>>,
     pub public_url: String,
@@ -128,7 +128,7 @@ impl Default for Options {
             proof_of_work_from: None,
             mailer: Arc::new(NullMailer),
             email_queue_dir: None,
-            organiser_emails_max: email_budget::SELLER_EMAILS_MAX,
+            email_limits: EmailLimits::DEFAULT,
             sms_sender: None,
             public_url,
             other_hosts: Vec::new(),
@@ -252,7 +252,7 @@ impl App {
         let email_queue = EmailQueue::new(mailer, metrics.email.clone(), options.email_queue_dir);
         Self(Arc::new(Parts {
             email_queue: Arc::new(email_queue),
-            email_budget: EmailBudget::new(inventory.clone(), options.organiser_emails_max),
+            email_budget: EmailBudget::new(inventory.clone(), options.email_limits),
             replicas: inventory.from_replicas(Duration::ZERO),
             inventory,
             provider,

@@ -16,14 +16,28 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-/// Limits of different texts.
-const EVENT_MESSAGES_MAX: u32 = 5;
-const SELLER_MESSAGES_MAX: u32 = 20;
-/// Limits of one booking. They are separate, so that an address can be corrected after many emails to the wrong one.
-const RESENT_MAX: u32 = 5;
-const NEW_ADDRESSES_MAX: u32 = 10;
-/// Default limit of a seller's emails.
-pub const SELLER_EMAILS_MAX: u32 = 50_000;
+/// The daily limits. `u32::MAX` stands for none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EmailLimits {
+    /// Limits of different texts.
+    pub event_messages: u32,
+    pub seller_messages: u32,
+    /// Limits of one booking. They are separate, so that an address can be corrected after many emails to the wrong one.
+    pub booking_emails: u32,
+    pub booking_addresses: u32,
+    /// Limit of a seller's emails of all these kinds.
+    pub seller_emails: u32,
+}
+
+impl EmailLimits {
+    pub const DEFAULT: Self = Self {
+        event_messages: 5,
+        seller_messages: 20,
+        booking_emails: 5,
+        booking_addresses: 10,
+        seller_emails: 50_000,
+    };
+}
 
 /// The ways in which staff have a booking's tickets sent.
 #[derive(Clone, Copy, Debug)]
@@ -61,14 +75,14 @@ fn hash(bytes: &[u8]) -> u64 {
 #[derive(Debug)]
 pub struct EmailBudget {
     inventory: Client,
-    emails_max: u32,
+    limits: EmailLimits,
     /// Today's counters, by day, seller and id, while the cluster can't keep them.
     local: Mutex<HashMap<(u64, OrganisationId, u64), Counter>>,
 }
 
 impl EmailBudget {
-    pub(crate) fn new(inventory: Client, emails_max: u32) -> Self {
-        Self { inventory, emails_max, local: Mutex::default() }
+    pub(crate) fn new(inventory: Client, limits: EmailLimits) -> Self {
+        Self { inventory, limits, local: Mutex::default() }
     }
 
     /// Charges for a part of a message. `text` identifies the message, and `part` these `emails` recipients of it, so
@@ -83,8 +97,8 @@ impl EmailBudget {
         let of_event = ("event-messages", "messages for an event");
         let of_seller = ("organisation-messages", "different messages for an organisation");
         let costs = [
-            Cost::new(of_event, (&event.id.to_bytes(), text), 1, EVENT_MESSAGES_MAX),
-            Cost::new(of_seller, (&[], text), 1, SELLER_MESSAGES_MAX),
+            Cost::new(of_event, (&event.id.to_bytes(), text), 1, self.limits.event_messages),
+            Cost::new(of_seller, (&[], text), 1, self.limits.seller_messages),
             self.emails(&[text, part].concat(), u32::try_from(emails).unwrap_or(u32::MAX)),
         ];
         self.spend(event, &costs).await
@@ -98,10 +112,13 @@ impl EmailBudget {
         kind: BookingEmail,
     ) -> Result<(), Problem> {
         let (policy, limit) = match kind {
-            BookingEmail::Resent => (("booking-emails", "emails for a booking"), RESENT_MAX),
-            BookingEmail::NewAddress => {
-                (("booking-addresses", "new addresses for a booking"), NEW_ADDRESSES_MAX)
+            BookingEmail::Resent => {
+                (("booking-emails", "emails for a booking"), self.limits.booking_emails)
             }
+            BookingEmail::NewAddress => (
+                ("booking-addresses", "new addresses for a booking"),
+                self.limits.booking_addresses,
+            ),
         };
         let item = rand::random::<[u8; 8]>();
         let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, limit);
@@ -110,7 +127,7 @@ impl EmailBudget {
 
     fn emails(&self, item: &[u8], count: u32) -> Cost {
         let policy = ("organisation-emails", "emails for an organisation");
-        Cost::new(policy, (&[], item), count, self.emails_max)
+        Cost::new(policy, (&[], item), count, self.limits.seller_emails)
     }
 
     async fn spend(&self, event: &Event, costs: &[Cost]) -> Result<(), Problem> {

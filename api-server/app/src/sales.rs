@@ -58,6 +58,8 @@ pub struct Sums {
     pub gross: u64,
     /// Amount paid for the places that are still sold. Only rows by category or ticket type have it.
     pub still_sold: u64,
+    /// Price of those places before discounts, fees and added taxes, unless their booking paid nothing.
+    pub list_price: u64,
     pub refunded: u64,
     /// Chargebacks that were not reversed.
     pub charged_back: u64,
@@ -74,6 +76,7 @@ impl Sums {
         self.tickets += other.tickets;
         self.gross += other.gross;
         self.still_sold += other.still_sold;
+        self.list_price += other.list_price;
         self.refunded += other.refunded;
         self.charged_back += other.charged_back;
         self.return_fees += other.return_fees;
@@ -158,7 +161,8 @@ impl<'a> ReportBuilder<'a> {
                 values.entry(name.clone()).or_default().0 += place.price;
             }
             if is_valid {
-                self.row_mut(name).tickets += 1;
+                let list_price = if its.gross == 0 { 0 } else { place.price };
+                self.row_mut(name).add(Sums { tickets: 1, list_price, ..Sums::default() });
             }
         }
         for share in &ledger.shares {
@@ -284,6 +288,7 @@ fn booking_sums(booking: &Booking) -> Sums {
         tickets: u64::try_from(tickets).unwrap_or(u64::MAX),
         gross: charged + at_desk,
         still_sold: 0,
+        list_price: 0,
         refunded: booking.extras.refunds.iter().map(|refund| refund.amount).sum(),
         charged_back: unreversed_chargebacks(booking).map(|taken| taken.order.amount).sum(),
         return_fees: money.map_or(0, |money| money.return_fees),
@@ -339,6 +344,7 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
     names.extend(["refunded", "charged_back", "net", "return_fees"]);
     let has_imports = reports.iter().any(|report| report.total.imported != 0);
     names.extend(has_imports.then_some("imported"));
+    names.extend(by_place.then_some("list_price"));
     let mut out = csv.header(&names);
     for report in reports {
         for (name, sums) in &report.rows {
@@ -358,6 +364,7 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
             let net = csv.amount(signed(sums.net(), &report.currency));
             cells.extend([net, money(sums.return_fees)]);
             cells.extend(has_imports.then(|| money(sums.imported)));
+            cells.extend(by_place.then(|| money(sums.list_price)));
             out.push_str(&csv.line(&cells));
         }
     }

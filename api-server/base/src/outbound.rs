@@ -3,7 +3,8 @@
 //!
 //! TLS is rustls with ring (no C++ to build) and the machine's own root certificates. Where users choose the address,
 //! only public ones are called ([`Outbound::public_only`]). Redirects are not followed, and no request is repeated.
-//! `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY` are read when a client is made.
+//! `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY` are read when a client is made. They never apply to
+//! loopback.
 
 mod public;
 #[cfg(test)]
@@ -21,6 +22,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::ConfigBuilderExt as _;
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Client, ClientBuilder, Url, redirect, retry};
+use rowlock_proto::loopback::is_loopback;
 use rustls::{ClientConfig, RootCertStore};
 
 use self::public::Guard;
@@ -49,6 +51,8 @@ pub enum Error {
 #[derive(Clone, Debug)]
 pub struct Outbound {
     client: Client,
+    /// The client for hosts on this machine, if `client` may use a proxy.
+    loopback: Option<Client>,
     /// Set if only public addresses may be called.
     guard: Option<(Guard, Tunnels)>,
 }
@@ -56,7 +60,9 @@ pub struct Outbound {
 impl Outbound {
     /// Creates a client. Fails if `tls` is set and this machine has no root certificates.
     pub fn new(tls: bool) -> io::Result<Self> {
-        Self::from_parts(client(tls_config(tls)?), None)
+        let tls = tls_config(tls)?;
+        let loopback = client(tls.clone()).no_proxy().build().map_err(io::Error::other)?;
+        Ok(Self { loopback: Some(loopback), ..Self::from_parts(client(tls), None)? })
     }
 
     /// Returns a client that never connects to a private network address, even if a host name resolves to one, and
@@ -72,7 +78,7 @@ impl Outbound {
     }
 
     fn from_parts(client: ClientBuilder, guard: Option<(Guard, Tunnels)>) -> io::Result<Self> {
-        Ok(Self { client: client.build().map_err(io::Error::other)?, guard })
+        Ok(Self { client: client.build().map_err(io::Error::other)?, loopback: None, guard })
     }
 
     /// Returns true if this client may call `host`, as far as is known without a DNS lookup.
@@ -115,7 +121,9 @@ impl Outbound {
         let (head, body) = request.into_parts();
         let Ok(body) = body.collect().await;
         let url = Url::parse(&head.uri.to_string()).map_err(|error| failure(true, &error))?;
-        let request = self.client.request(head.method, url).headers(head.headers);
+        let loopback = self.loopback.as_ref().filter(|_| url.host_str().is_some_and(is_loopback));
+        let client = loopback.unwrap_or(&self.client);
+        let request = client.request(head.method, url).headers(head.headers);
         let answer = request.body(body.to_bytes()).send().await.map_err(|error| {
             // The URL is left out, since it may contain secrets.
             failure(error.is_connect() || error.is_builder(), &error.without_url())

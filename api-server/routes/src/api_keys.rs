@@ -158,6 +158,9 @@ impl ApiKeyView {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ApiKeysView {
     pub(crate) api_keys: Vec<ApiKeyView>,
+    /// Only for an organisation: whether a new key needs a password or a recent sign-in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) require_password: Option<bool>,
 }
 
 /// Create an API key.
@@ -206,7 +209,7 @@ pub(crate) async fn list(State(app): State<App>, caller: Caller) -> Result<Respo
 async fn list_response(app: &App, user: UserId) -> Result<Response, Problem> {
     let api_keys =
         ApiKeyView::list(app, Owner::User(user), api_keys::list(app, user).await?).await?;
-    Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys }))
+    Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys, require_password: None }))
 }
 
 /// Revoke an API key.

@@ -106,7 +106,7 @@ impl BestAvailable {
 ///
 /// A body can hold 100,000 names. Duplicates would bloat the log and stall the shard, which
 /// searches the list for every seat.
-pub(crate) fn indexes_of_names<'a>(
+pub fn indexes_of_names<'a>(
     field: &str,
     requested: &[String],
     available: impl Iterator<Item = &'a str> + Clone,
@@ -121,19 +121,4 @@ pub(crate) fn indexes_of_names<'a>(
     };
     let mut seen = BTreeSet::new();
     requested.iter().filter(|name| seen.insert(*name)).map(number).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn duplicate_names_yield_one_index_each() {
-        let available = ["Stalls", "Balcony", "Box"];
-        let many: Vec<String> =
-            ["Box", "Stalls"].repeat(50_000).into_iter().map(str::to_owned).collect();
-        let found = indexes_of_names("sections", &many, available.into_iter()).unwrap();
-        assert_eq!(found, [2, 0]);
-        assert!(indexes_of_names("sections", &["Pit".to_owned()], available.into_iter()).is_err());
-    }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::fields::{check_name, parse_list};
+use crate::fields::{parse_label, parse_list};
 use crate::managed_event::ManagedEvent;
 
 endpoints![set];
@@ -42,7 +42,7 @@ struct NewCapacity {
 
 impl NewCapacity {
     fn validate(&self, field: &str, zone: &str) -> Result<Capacity, Problem> {
-        check_name(&format!("{field}.name"), &self.name)?;
+        let name = parse_label(&format!("{field}.name"), &self.name)?;
         let types = format!("{field}.ticketTypes");
         if self.ticket_types.is_empty() {
             return Err(Problem::field(&types, "must name a ticket type"));
@@ -58,8 +58,7 @@ impl NewCapacity {
             day.ok_or_else(|| Problem::field(&format!("{field}.date"), detail))
         };
         let day = self.date.as_ref().map(day).transpose()?;
-        let (name, ticket_types) = (self.name.clone(), self.ticket_types.clone());
-        Ok(Capacity { name, places: self.places, ticket_types, day })
+        Ok(Capacity { name, places: self.places, ticket_types: self.ticket_types.clone(), day })
     }
 }
 

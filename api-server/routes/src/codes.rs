@@ -21,7 +21,7 @@ use crate::late_sales;
 const PAGE_CODES: u32 = 1_000;
 
 /// Trims and case-folds a code. Converting to upper case first makes `ß` match `SS`.
-fn normalise(code: &str) -> String {
+pub fn normalise(code: &str) -> String {
     trim_code(code).to_uppercase().to_lowercase()
 }
 
@@ -32,7 +32,7 @@ fn trim_code(code: &str) -> &str {
 
 /// Finds the code that matches `typed`. Each of `codes` comes with a flag that is true if it can no
 /// longer be used; if several match, a usable one wins.
-fn find_match(typed: &str, codes: impl Iterator<Item = (String, bool)>) -> Option<String> {
+pub fn find_match(typed: &str, codes: impl Iterator<Item = (String, bool)>) -> Option<String> {
     let normalised = normalise(typed);
     let same = codes.filter(|(code, _)| normalise(code) == normalised);
     same.min_by_key(|&(_, is_closed)| is_closed).map(|(code, _)| code)
@@ -123,7 +123,8 @@ pub(crate) async fn canonicalise(
 }
 
 /// An event's existing codes, keyed by their normalised form.
-pub(crate) struct ExistingCodes(BTreeMap<String, Vec<String>>);
+#[derive(Debug)]
+pub struct ExistingCodes(BTreeMap<String, Vec<String>>);
 
 impl ExistingCodes {
     pub(crate) async fn promotions(app: &App, event: EventId) -> Result<Self, Error> {
@@ -135,7 +136,7 @@ impl ExistingCodes {
         Ok(Self::of(access_codes(app, event).await?.into_iter().map(|it| it.code)))
     }
 
-    fn of(codes: impl Iterator<Item = String>) -> Self {
+    pub fn of(codes: impl Iterator<Item = String>) -> Self {
         let mut existing: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for code in codes {
             existing.entry(normalise(&code)).or_default().push(code);
@@ -146,7 +147,7 @@ impl ExistingCodes {
     /// Adds a code and returns it trimmed. Refuses a code that differs from an existing one only in
     /// case or whitespace. An exact duplicate is accepted here, because only the cluster can tell
     /// whether the request is a retry.
-    pub(crate) fn add(&mut self, typed: &str) -> Result<String, Problem> {
+    pub fn add(&mut self, typed: &str) -> Result<String, Problem> {
         let same = self.0.entry(normalise(typed)).or_default();
         if let Some(known) = same.iter().find(|it| *it == typed || *it == trim_code(typed)) {
             return Ok(known.clone());
@@ -158,34 +159,5 @@ impl ExistingCodes {
         }
         same.push(trim_code(typed).to_owned());
         Ok(trim_code(typed).to_owned())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn codes_match_regardless_of_case_and_surrounding_whitespace() {
-        for typed in ["Summer20", "SUMMER20", " summer20\u{a0}", "summer20\u{200b}\n"] {
-            assert_eq!(normalise(typed), "summer20");
-        }
-        assert_eq!(normalise("Straße"), normalise("STRASSE"));
-        assert_ne!(normalise("SUMMER 20"), normalise("SUMMER20"));
-        let codes = || [("A ".to_owned(), true), ("a".to_owned(), false)].into_iter();
-        assert_eq!(find_match(" A", codes()).as_deref(), Some("a"));
-        assert_eq!(find_match("b", codes()), None);
-    }
-
-    #[test]
-    fn existing_code_is_accepted_only_in_its_exact_spelling() {
-        let mut existing =
-            ExistingCodes::of(["Winter ".to_owned(), "A".to_owned(), "a".to_owned()].into_iter());
-        assert_eq!(existing.add("Winter ").unwrap(), "Winter ");
-        assert_eq!(existing.add("Winter").unwrap_err().code(), ErrorCode::CodeExists);
-        assert_eq!(existing.add("a").unwrap(), "a");
-        assert_eq!(existing.add(" New ").unwrap(), "New");
-        assert_eq!(existing.add("New").unwrap(), "New");
-        assert_eq!(existing.add("NEW").unwrap_err().code(), ErrorCode::CodeExists);
     }
 }

@@ -174,7 +174,7 @@ fn holder_name(booking: &Booking, holder: UserId, people: &BTreeMap<UserId, Pers
 
 /// Returns the full name, or else the local part of the email address. The list is copied to many
 /// phones, so it omits complete addresses.
-fn display_name(names: [Option<&str>; 2], email: Option<&str>) -> String {
+pub fn display_name(names: [Option<&str>; 2], email: Option<&str>) -> String {
     let names = names.into_iter().flatten().map(str::trim).filter(|name| !name.is_empty());
     let names: Vec<&str> = names.collect();
     if !names.is_empty() {
@@ -249,18 +249,4 @@ pub(crate) async fn list(
     let no_store = HeaderValue::from_static("private, no-store");
     response.headers_mut().insert(header::CACHE_CONTROL, no_store);
     Ok(response)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn display_name_falls_back_to_local_part_of_email() {
-        let anna = Some("anna@example.org");
-        assert_eq!(display_name([Some("Anna"), Some(" Ek ")], anna), "Anna Ek");
-        assert_eq!(display_name([Some(""), Some("Ek")], anna), "Ek");
-        assert_eq!(display_name([Some(" "), None], anna), "anna@…");
-        assert_eq!(display_name([None, None], None), "");
-    }
 }

@@ -31,6 +31,18 @@ pub(crate) fn check_name(field: &str, value: &str) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Parses the name of a fee, tax or capacity. Released programs send these with line breaks, which become spaces.
+pub(crate) fn parse_label(field: &str, value: &str) -> Result<String, Problem> {
+    let label = without_controls(value);
+    check_text(field, &label, NAME_BYTES_MAX)?;
+    Ok(label)
+}
+
+/// Replaces each line break or other control character with a space.
+pub(crate) fn without_controls(text: &str) -> String {
+    text.replace("\r\n", " ").replace(char::is_control, " ")
+}
+
 /// Parses a list of at most `max` items. `read` gets each item with its field name, such as
 /// `fees[2]`.
 pub(crate) fn parse_list<T, U>(

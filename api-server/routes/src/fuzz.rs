@@ -54,6 +54,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<messages::NewMessage>,
     parses_as::<moves::NewMove>,
     parses_as::<seat_ids::SeatSelection>,
+    parses_as::<organisation_keys::NewApiKeyPolicy>,
     parses_as::<organisation_keys::NewOrganisationApiKey>,
     parses_as::<organisation_webhooks::NewWebhook>,
     parses_as::<organisation_webhooks::WebhookPatch>,

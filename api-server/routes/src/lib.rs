@@ -5,7 +5,7 @@
 mod api_keys;
 mod areas;
 mod auth;
-mod best_available;
+pub mod best_available;
 mod blocked;
 pub mod booking_view;
 pub mod bookings;
@@ -16,10 +16,10 @@ mod capacities;
 mod cart;
 mod channels;
 mod chargebacks;
-mod codes;
+pub mod codes;
 mod dates;
 mod desk;
-mod door_list;
+pub mod door_list;
 mod doors;
 mod endpoint;
 mod event_bookings;
@@ -39,12 +39,12 @@ mod messages;
 mod moves;
 pub mod new_codes;
 mod old_barcodes;
-mod openapi;
+pub mod openapi;
 mod order_imports;
 mod order_search;
 mod organisation_keys;
 mod organisation_webhooks;
-mod organisations;
+pub mod organisations;
 mod parameters;
 mod payments;
 pub mod promotions;
@@ -78,7 +78,7 @@ pub mod tickets;
 pub mod transfers;
 mod treasury;
 mod upload;
-mod user_bookings;
+pub mod user_bookings;
 mod user_view;
 mod users;
 pub mod values;
@@ -97,7 +97,7 @@ pub use self::openapi::openapi;
 use self::resources::RESOURCES;
 pub use self::search::response_body as search_response_body;
 
-fn routes() -> impl Iterator<Item = (String, MethodRouter<App>)> {
+pub fn routes() -> impl Iterator<Item = (String, MethodRouter<App>)> {
     RESOURCES.iter().chain([&openapi::RESOURCE]).flat_map(|resource| (resource.routes)())
 }
 
@@ -105,25 +105,4 @@ fn routes() -> impl Iterator<Item = (String, MethodRouter<App>)> {
 /// rewrite the URI of every request.
 pub fn api() -> Router<App> {
     routes().fold(Router::new(), |api, (path, route)| api.route(&format!("{BASE}{path}"), route))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_endpoint_is_in_the_openapi_document() {
-        let mut described = Vec::new();
-        for (path, item) in openapi()["paths"].as_object().unwrap() {
-            for method in item.as_object().unwrap().keys() {
-                if ["get", "post", "patch", "delete", "put"].contains(&method.as_str()) {
-                    described.push(path.clone());
-                }
-            }
-        }
-        let mut served: Vec<_> = routes().map(|(path, _)| path).collect();
-        served.sort();
-        described.sort();
-        assert_eq!(described, served);
-    }
 }

@@ -7,7 +7,7 @@ use api_base::problem::Problem;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use rowlock_client::types::{EventId, RequestKey};
+use rowlock_client::types::{Event, EventId, RequestKey, UserId};
 use rowlock_client::{Answered, Error, key};
 use serde::{Deserialize, Deserializer};
 use utoipa::ToSchema;
@@ -38,7 +38,9 @@ pub(crate) struct SaleEnd {
     #[schema(value_type = Option<String>)]
     sale_end_date: Option<Option<String>>,
     /// When the desk stops selling. If null, it sells until the event is over: until `endDate`, or else until the end
-    /// of its last day or six hours after its start. If left out, it stays as it is.
+    /// of its last day or six hours after its start. If left out, it stays as it is, except on a cluster that was
+    /// upgraded from a single end of sale: there it follows `saleEndDate` while the two are equal, or if it is null
+    /// when the sale is reopened.
     #[serde(default, deserialize_with = "present")]
     #[schema(value_type = Option<String>)]
     desk_sale_end_date: Option<Option<String>>,
@@ -182,12 +184,51 @@ pub(crate) async fn set_end(
     if is_desk_only {
         return event_response(&app, event.id, StatusCode::OK).await;
     }
-    let set = app.inventory.set_sale_end(event.id, ends_ms, caller.user, key::request_key()).await;
-    let set = match set {
-        Ok(set) => late_sales::set_end(&app, &event, ends_ms, caller.user).await.map(|()| set),
-        Err(error) => Err(error),
-    };
+    let set = set_online_end(&app, &event, ends_ms, desk_ms.is_none(), caller.user).await;
     event_or_error_response(&app, event.id, set).await
+}
+
+async fn set_online_end(
+    app: &App,
+    event: &Event,
+    ends_ms: u64,
+    desk_may_follow: bool,
+    user: UserId,
+) -> Result<Answered<()>, Error> {
+    let before_ms = event.life.sale_ends_ms;
+    let desk_may_follow = desk_may_follow && ends_ms != before_ms;
+    let follow = |from_ms| move_linked_desk_end(app, event.id, from_ms, ends_ms, user);
+    let reopens = desk_may_follow && app.inventory.event_details(event.id).await?.value.can_reopen;
+    // The desk comes first: the retry of a request that failed halfway finds that the ends differ, and sets the other.
+    let has_followed = desk_may_follow && follow(before_ms).await?;
+    let set = app.inventory.set_sale_end(event.id, ends_ms, user, key::request_key()).await?;
+    if desk_may_follow && !has_followed {
+        // An upgrade that is being finalised may have copied the old end to the desk meanwhile.
+        follow(before_ms).await?;
+    }
+    if reopens && !has_followed {
+        // A sale that ended before the upgrade has no copy of its end, and takes one only now that it is open.
+        follow(0).await?;
+    }
+    late_sales::set_end(app, event, ends_ms, user).await?;
+    Ok(set)
+}
+
+/// Sets the desk's end if the cluster links the ends, and it is `from_ms`. Returns true if it did.
+async fn move_linked_desk_end(
+    app: &App,
+    event: EventId,
+    from_ms: u64,
+    ends_ms: u64,
+    user: UserId,
+) -> Result<bool, Error> {
+    let inventory = &app.inventory;
+    let is_linked = inventory.event_details(event).await?.value.desk_ends_ms == from_ms
+        && inventory.has_linked_sale_ends().await?;
+    if is_linked {
+        inventory.set_desk_sale_end(event, ends_ms, user, key::request_key()).await?;
+    }
+    Ok(is_linked)
 }
 
 /// Set when doors open and when the event ends.

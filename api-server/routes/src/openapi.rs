@@ -1,9 +1,7 @@
 //! The OpenAPI document: derived from the routes, then completed with the parts that they share.
 
-mod operation_ids;
-#[cfg(test)]
-mod rules;
-mod schemas;
+pub mod operation_ids;
+pub mod schemas;
 
 use std::sync::OnceLock;
 
@@ -56,7 +54,7 @@ struct ProblemDocument {
 }
 
 /// Error codes that are never sent over HTTP.
-const NON_HTTP_CODES: [ErrorCode; 7] = [
+pub const NON_HTTP_CODES: [ErrorCode; 7] = [
     ErrorCode::IdempotencyKeyInFlight,
     ErrorCode::NotAcceptable,
     ErrorCode::ConsumerNotFound,
@@ -89,7 +87,7 @@ impl utoipa::Modify for Bearer {
     }
 }
 
-const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
+pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 /// The rules of repeats, which are added to the description of each such header.
 const REPEATS: &str = "A repeat with the same key and body has no second effect. It answers with what the first \
     request made or changed, as that is now: a hold that was paid since is shown as paid. Never use a key for another body: \
@@ -100,10 +98,10 @@ const REPEATS: &str = "A repeat with the same key and body has no second effect.
 const JSON_CONTENT: &str = "/content/application~1json";
 /// Examples, keyed by path parameter name, by method and path (requests), or by schema (responses).
 /// They all use the same sample data.
-const EXAMPLES: &str = include_str!("examples.json");
+pub const EXAMPLES: &str = include_str!("examples.json");
 
 /// Returns the document that utoipa derives from the attributes of all handlers.
-fn derived_document() -> utoipa::openapi::OpenApi {
+pub fn derived_document() -> utoipa::openapi::OpenApi {
     let mut document = Document::openapi();
     for resource in RESOURCES.iter().chain([&RESOURCE]) {
         document.merge((resource.document)());
@@ -253,88 +251,6 @@ fn complete_operation(method: &str, path: &str, operation: &mut Map<String, Valu
             parameter["description"] = json!(description);
             parameter["schema"] = json!({"type": "string", "minLength": 1, "maxLength": 255,
                 "pattern": "^[!-~]([ -~]*[!-~])?$"});
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_error_is_a_problem_document_and_every_example_is_used() {
-        let document = openapi();
-        let (text, mut operations) = (document.to_string(), Vec::new());
-        for (path, item) in document["paths"].as_object().unwrap() {
-            for (method, operation) in item.as_object().unwrap() {
-                for (status, response) in operation["responses"].as_object().unwrap() {
-                    let is_problem = response["content"].get("application/problem+json").is_some();
-                    assert_eq!(is_problem, status.as_str() >= "400", "{method} {path} {status}");
-                }
-                operations.push(format!("{} {path}", method.to_uppercase()));
-            }
-        }
-        let examples: Map<String, Value> = serde_json::from_str(EXAMPLES).unwrap();
-        for name in examples.keys() {
-            let part = name.trim_matches(['{', '}']);
-            let is_part = part != name && text.contains(&format!("\"name\":\"{part}\""));
-            let is_response = text.contains(&format!("#/components/schemas/{name}\""));
-            assert!(is_part || is_response || operations.contains(name), "{name} is of nothing");
-        }
-    }
-
-    /// Finds error codes among the hyphenated words of each response's description.
-    #[test]
-    fn every_error_code_is_listed_and_documented_under_its_status() {
-        let document = openapi();
-        let codes = &document["components"]["schemas"]["ProblemDocument"]["properties"]["code"];
-        let codes = codes["x-codes"].as_object().unwrap();
-        assert_eq!(codes.len(), ErrorCode::ALL.len() - NON_HTTP_CODES.len());
-        let is_part = |it: char| it.is_ascii_lowercase() || it == '-';
-        for (path, item) in document["paths"].as_object().unwrap() {
-            for (method, operation) in item.as_object().unwrap() {
-                for (status, response) in operation["responses"].as_object().unwrap() {
-                    let description = response["description"].as_str().unwrap();
-                    for word in description.split(|it| !is_part(it)).filter(|it| it.contains('-')) {
-                        let Some(code) = codes.get(word) else { continue };
-                        let detail = format!("{method} {path} has {word} at {status}");
-                        assert_eq!(code["status"].to_string(), *status, "{detail}");
-                    }
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn idempotency_key_documents_what_a_repeat_answers_and_how_long_it_lasts() {
-        for path in ["/bookings", "/events/{eventId}/scans"] {
-            let parameters = openapi()["paths"][path]["post"]["parameters"].as_array().unwrap();
-            let key = parameters.iter().find(|it| it["name"] == IDEMPOTENCY_KEY).unwrap();
-            let text = key["description"].as_str().unwrap();
-            assert!(text.contains("as that is now") && text.contains("24 hours"), "{text}");
-        }
-        let scans = &openapi()["paths"]["/events/{eventId}/scans"]["post"]["description"];
-        assert!(scans.as_str().unwrap().contains("`admitted: 0`"), "{scans}");
-    }
-
-    #[test]
-    fn status_503_documents_unknown_outcome_only_for_writes() {
-        let description = |method: &str, path: &str| {
-            let response = &openapi()["paths"][path][method]["responses"]["503"];
-            response["description"].as_str().unwrap().to_owned()
-        };
-        let of_read = description("get", "/bookings/{bookingId}");
-        assert!(!of_read.contains("unknown-outcome"), "{of_read}");
-        let of_write = description("post", "/bookings");
-        assert!(of_write.contains("unknown-outcome") && of_write.contains("same Idempotency-Key"));
-        assert!(
-            description("post", "/bookings/{bookingId}/payment")
-                .starts_with("payment-provider-down")
-        );
-        for item in openapi()["paths"].as_object().unwrap().values() {
-            for operation in item.as_object().unwrap().values() {
-                assert!(operation["responses"].get("504").is_none());
-            }
         }
     }
 }

@@ -13,7 +13,7 @@ use rowlock_client::accounts::ApiKey;
 use rowlock_client::key;
 use rowlock_client::organisations::{MemberRole, OrganisationOrder};
 use rowlock_proto::ErrorCode;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::api_keys::{
@@ -23,7 +23,7 @@ use crate::endpoint::endpoints;
 use crate::parameters::RepeatParams;
 use crate::values;
 
-endpoints![list, create, revoke, set_quota, remove_quota];
+endpoints![list, create, revoke, set_policy, set_quota, remove_quota];
 
 /// An API key of an organisation to create.
 #[derive(Deserialize, ToSchema)]
@@ -42,7 +42,7 @@ pub(crate) struct NewOrganisationApiKey {
     /// `tickets:redeem`.
     event_id: Option<String>,
     /// The caller's password. Required if the caller signed in with a password more than ten minutes ago, because a key
-    /// outlives the session.
+    /// outlives the session. The organisation's `api-key-policy` can lift this rule.
     #[schema(max_length = 1024)]
     password: Option<String>,
 }
@@ -98,7 +98,47 @@ pub(crate) async fn list(
     let (found, _) = organisations::find_as_owner(&app, &caller, &id).await?;
     let owner = Owner::Organisation(found.value.id);
     let api_keys = ApiKeyView::list(&app, owner, found.value.api_keys).await?;
-    Ok(reply::json_at(StatusCode::OK, found.at, &ApiKeysView { api_keys }))
+    let require_password = Some(api_keys::requires_password(&app, found.value.id).await?);
+    Ok(reply::json_at(StatusCode::OK, found.at, &ApiKeysView { api_keys, require_password }))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewApiKeyPolicy {
+    /// Whether a new key needs a password or a recent sign-in.
+    require_password: bool,
+    /// The caller's password. Required to lift the rule, if the caller has one.
+    password: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct ApiKeyPolicyView {
+    /// Whether a new key needs a password or a recent sign-in.
+    require_password: bool,
+}
+
+/// Set whether new API keys of an organisation need a password.
+///
+/// By default they do, ten minutes after the sign-in. Lift the rule for a program that creates keys with a session that
+/// it refreshes. A stolen session of an owner can then create keys too. All owners still get an email about each key.
+#[utoipa::path(put, path = "/organisations/{organisationId}/api-key-policy", tag = "organisations",
+    security(("bearer" = [])), request_body = NewApiKeyPolicy,
+    params(("organisationId" = String, Path)),
+    responses((status = 200, description = "The policy", body = ApiKeyPolicyView),
+        (status = 403, description = "not-allowed: for owners; or the password is missing or wrong"),
+        (status = 404, description = "organisation-not-found"),
+        (status = 409, description = "upgrade-not-finalized"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn set_policy(
+    State(app): State<App>,
+    caller: Caller,
+    Path(id): Path<String>,
+    body: Json<NewApiKeyPolicy>,
+) -> Result<Response, Problem> {
+    let NewApiKeyPolicy { require_password, password } = body.value;
+    api_keys::set_requires_password(&app, &caller, &id, require_password, password).await?;
+    Ok(reply::json(StatusCode::OK, &ApiKeyPolicyView { require_password }))
 }
 
 /// Revoke an API key of an organisation.

@@ -203,7 +203,7 @@ pub(crate) async fn create(
 }
 
 /// Parses a cursor into a shard and the organisation after which the page starts.
-fn parse_cursor(text: &str, shards: u32) -> Result<(ShardId, Option<OrganisationId>), Problem> {
+pub fn parse_cursor(text: &str, shards: u32) -> Result<(ShardId, Option<OrganisationId>), Problem> {
     let unknown = || Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let (shard, after) = text.split_once('.').map_or((text, None), |(it, after)| (it, Some(after)));
     let shard: u32 = shard.parse().map_err(|_| unknown())?;
@@ -546,19 +546,4 @@ pub(crate) async fn accept(
     app.recent_requests.check(&request, body.fingerprint)?;
     let joined = organisations::accept(&app, &caller, &body.value.token).await?;
     Ok(reply::json_at(StatusCode::OK, joined.at, &OrganisationView::of(&joined.value, &caller)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cursor_parses_into_shard_and_last_organisation() {
-        let id = OrganisationId(7);
-        assert_eq!(parse_cursor("2", 3).unwrap(), (ShardId(2), None));
-        assert_eq!(parse_cursor(&format!("1.{id}"), 3).unwrap(), (ShardId(1), Some(id)));
-        for wrong in ["", "3", "-1", "x", "1.", "1.x", ".org"] {
-            assert!(parse_cursor(wrong, 3).is_err(), "{wrong}");
-        }
-    }
 }

@@ -78,6 +78,11 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     income: Option<Amount>,
+    /// Only in rows by category or ticket type: the price of the places that are sold now, before discounts, fees and
+    /// added taxes. Bookings that paid nothing count as 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    list_price: Option<Amount>,
     /// Refunds, paid or still owed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
@@ -109,6 +114,7 @@ impl SumsView {
             tickets: sums.tickets,
             gross: Amount::new(if by_place { sums.still_sold } else { sums.gross }, currency),
             income: amount(sums.gross).filter(|_| by_place),
+            list_price: amount(sums.list_price).filter(|_| by_place),
             refunded: amount(sums.refunded),
             charged_back: amount(sums.charged_back),
             net: Some(Amount::signed(sums.net(), currency)),

@@ -181,7 +181,7 @@ pub async fn run(app: &App, search_query: SearchQuery) -> Result<Found, Problem>
 /// Runs `job` on a blocking thread once a permit is free. The job holds the permit until it ends,
 /// even if the client disconnects: otherwise clients that hang up and retry would occupy all
 /// threads.
-async fn run_with_permit<T: Send + 'static>(
+pub async fn run_with_permit<T: Send + 'static>(
     permits: &Arc<Semaphore>,
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
@@ -241,31 +241,4 @@ pub fn response_body(index: &Index, query: &str, now_ms: u64) -> Result<Vec<u8>,
     let search_query = SearchQuery::parse(&Query::parse(query)?, now_ms)?;
     let found = index.search(&search_query).map_err(|error| Problem::invalid(error.to_string()))?;
     serde_json::to_vec(&SearchView::of(&found, &search_query)).map_err(|_| Problem::internal())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::mpsc;
-
-    use tokio::sync::oneshot;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn search_keeps_its_permit_after_client_disconnects() {
-        let permits = Arc::new(Semaphore::new(1));
-        let (begin, begun) = oneshot::channel();
-        let (end, ended) = mpsc::channel::<()>();
-        let job = move || {
-            begin.send(()).unwrap();
-            assert!(ended.recv().is_err());
-        };
-        tokio::select! {
-            _ = run_with_permit(&permits, job) => panic!("it ended by itself"),
-            begun = begun => begun.unwrap(),
-        }
-        assert_eq!(permits.available_permits(), 0);
-        drop(end);
-        run_with_permit(&permits, || ()).await.unwrap();
-    }
 }

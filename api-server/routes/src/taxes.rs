@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::fields::{check_name, parse_list};
+use crate::fields::{parse_label, parse_list, without_controls};
 use crate::managed_event::ManagedEvent;
 
 endpoints![set];
@@ -174,17 +174,19 @@ pub(crate) async fn set(
     let known = app.inventory.terms(managed.event.id, 0, 0).await?.value.fees;
     let tax = |field: &str, new: &NewTax| {
         let named = |name: &str| format!("{field}.{name}");
-        check_name(&named("name"), &new.name)?;
+        let name = parse_label(&named("name"), &new.name)?;
         let rate = new.percent.rate();
         let rate = rate.map_err(|error| Problem::field(&named("percent"), error))?;
         let is_known = |name: &String| known.iter().any(|fee| fee.name == *name);
-        if !new.fees.iter().all(is_known) {
+        let stored =
+            |name: &String| if is_known(name) { name.clone() } else { without_controls(name) };
+        let fees: Vec<String> = new.fees.iter().map(stored).collect();
+        if !fees.iter().all(is_known) {
             let detail = "has a name that no fee of the event has: set the fees first";
             return Err(Problem::field(&named("fees"), detail));
         }
         let categories = managed.category_indexes(&named("categories"), &new.categories)?;
-        let (name, fees, included) = (new.name.clone(), new.fees.clone(), new.included);
-        Ok(Tax { name, rate, included, categories, fees })
+        Ok(Tax { name, rate, included: new.included, categories, fees })
     };
     let taxes = parse_list("taxes", &body.value.taxes, TAXES_MAX, tax)?;
     let asked = || (0..).zip(&body.value.taxes);

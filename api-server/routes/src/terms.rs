@@ -21,7 +21,7 @@ use crate::capacities::CapacityView;
 use crate::channels::ChannelView;
 use crate::endpoint::endpoints;
 use crate::events;
-use crate::fields::{check_name, parse_list};
+use crate::fields::{parse_label, parse_list};
 use crate::managed_event::ManagedEvent;
 use crate::promotions::PromotionView;
 use crate::refund_policy::RefundPolicyView;
@@ -169,18 +169,21 @@ pub(crate) async fn set_fees(
     body: Json<NewFees>,
 ) -> Result<Response, Problem> {
     let managed = ManagedEvent::find(&app, &id, &caller).await?;
+    let terms = app.inventory.terms(managed.event.id, 0, 0).await?.value;
     let fee = |field: &str, new: &NewFee| {
-        check_name(&format!("{field}.name"), &new.name)?;
+        let label = parse_label(&format!("{field}.name"), &new.name)?;
+        // A tax that an earlier release stored may refer to the name with its line break.
+        let is_taxed = terms.taxes.iter().any(|tax| tax.fees.contains(&new.name));
+        let name = if is_taxed { new.name.clone() } else { label };
         let currency = &managed.event.spec.currency;
         let (per_place, per_booking) = (new.per_place.as_ref(), new.per_booking.as_ref());
         let sum = parse_sum(field, per_place, per_booking, new.percent.as_ref(), currency)?;
         let categories =
             managed.category_indexes(&format!("{field}.categories"), &new.categories)?;
-        Ok(Fee { name: new.name.clone(), sum, categories })
+        Ok(Fee { name, sum, categories })
     };
     let fees = parse_list("fees", &body.value.fees, FEES_MAX, fee)?;
     // Taxes refer to fees by name, so renaming a fee would silently make it untaxed.
-    let terms = app.inventory.terms(managed.event.id, 0, 0).await?.value;
     let has = |fees: &[Fee], name: &str| fees.iter().any(|fee| fee.name == name);
     // Refuse only fees that this request removes: a tax may still name a fee that was removed earlier.
     let is_removed = |name: &&String| has(&terms.fees, name) && !has(&fees, name);

@@ -1,8 +1,10 @@
 //! The caller's bookings across all events, and tickets transferred to them. With `details`, each
 //! booking on the page is also read from its own shard.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
+use api_app::access::{self, Permission};
 use api_app::app::App;
 use api_app::find;
 use api_app::http::{Caller, reply};
@@ -14,10 +16,11 @@ use api_base::time;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use futures_util::stream::{self, StreamExt};
+use futures_util::stream::{self, StreamExt, TryStreamExt};
 use rowlock_client::Error;
-use rowlock_client::types::{Answered, Booking, BookingId};
-use rowlock_client::user_lists::{Listing, ListingAge, listings};
+use rowlock_client::types::{Answered, Booking, BookingId, EventId};
+use rowlock_client::user_lists::{LISTINGS_MAX, Listing, ListingAge, UserList, listings};
+use rowlock_proto::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -112,11 +115,11 @@ impl BookingSummaryView {
 }
 
 /// Returns the cursor that continues after this entry.
-fn format_cursor(age: ListingAge) -> String {
+pub fn format_cursor(age: ListingAge) -> String {
     format!("{}.{}", age.created_ms, age.booking)
 }
 
-fn parse_cursor(text: &str) -> Result<ListingAge, Problem> {
+pub fn parse_cursor(text: &str) -> Result<ListingAge, Problem> {
     let read = || {
         let (created_ms, booking) = text.split_once('.')?;
         let booking: BookingId = booking.parse().ok()?;
@@ -158,6 +161,7 @@ impl ListParams {
         ("page" = Option<u32>, Query, minimum = 1, maximum = 1000000, description = "From 1. Can't be combined with `cursor`"),
         ("limit" = Option<u32>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("atDesk" = Option<bool>, Query, description = "List the caller's sales at the desk instead, for events where the caller may still sell. `page` and `total` cover the next 1,000 of the caller's bookings; `nextCursor` leads further, also from an empty page"),
         ("details" = Option<bool>, Query, description = "Include `details` of each booking")),
     responses((status = 200, description = "One page, the newest first", body = UserBookingsView),
         (status = 401, description = "not-signed-in"),
@@ -169,15 +173,20 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let ListParams { after, page, limit, details } = ListParams::of(&query)?;
     let skip = (page - 1).saturating_mul(limit);
-    let found = app.inventory.user_list(caller.user, after, skip, limit).await?;
+    let (found, next) = if query.flag("atDesk")? {
+        Box::pin(desk_sales(&app, &caller, after, skip as usize, limit as usize)).await?
+    } else {
+        let found = app.inventory.user_list(caller.user, after, skip, limit).await?;
+        let next = next_page(&found.value);
+        (found, next)
+    };
     let list = found.value;
     let incomplete = (!list.silent.is_empty()).then_some(true);
-    let last = list.items.last().filter(|_| list.more);
     let pagination = CursorPagination {
         total: list.total,
         page: after.is_none().then_some(page),
         pages: list.total.div_ceil(limit.into()),
-        next_cursor: last.map(|last| format_cursor(last.age())),
+        next_cursor: next.map(format_cursor),
     };
     let bookings = if details {
         let ids: Vec<BookingId> = list.items.iter().map(|listing| listing.booking).collect();
@@ -192,6 +201,60 @@ pub(crate) async fn list(
         found.at,
         &UserBookingsView { bookings, pagination, incomplete },
     ))
+}
+
+fn next_page(list: &UserList) -> Option<ListingAge> {
+    list.items.last().filter(|_| list.more).map(Listing::age)
+}
+
+/// Returns a page of the caller's desk sales, and the position of the next page.
+async fn desk_sales(
+    app: &App,
+    caller: &Caller,
+    after: Option<ListingAge>,
+    skip: usize,
+    limit: usize,
+) -> Result<(Answered<UserList>, Option<ListingAge>), Problem> {
+    let Answered { value: candidates, at } =
+        app.inventory.desk_sale_candidates(caller.user, after).await?;
+    let mut by_event: BTreeMap<EventId, Vec<BookingId>> = BTreeMap::new();
+    for listing in &candidates.items {
+        by_event.entry(listing.event).or_default().push(listing.booking);
+    }
+    let reads = by_event.into_iter().map(|(event, ids)| desk_sales_among(app, caller, event, ids));
+    let mut sales = stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_concat().await?;
+    sales.sort_unstable_by_key(|listing| Reverse(listing.age()));
+    let further = next_page(&candidates);
+    let page = UserList {
+        total: sales.len() as u64,
+        more: sales.len() > skip + limit,
+        items: sales.into_iter().skip(skip).take(limit).collect(),
+        silent: candidates.silent,
+    };
+    let next = next_page(&page).or(further);
+    Ok((Answered { value: page, at }, next))
+}
+
+/// Returns those of an event's bookings that the caller sold at the desk, or none if the caller may no longer sell.
+async fn desk_sales_among(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    ids: Vec<BookingId>,
+) -> Result<Vec<Listing>, Problem> {
+    let mut sales = Vec::new();
+    match access::is_allowed_for_event(app, caller, Permission::Sell, event).await {
+        Ok(true) => {}
+        Err(problem) if problem.code() != ErrorCode::EventNotFound => return Err(problem),
+        // After a restore, a list can name an event that the backup of its shard lacked.
+        Ok(false) | Err(_) => return Ok(sales),
+    }
+    for ids in ids.chunks(LISTINGS_MAX) {
+        let Answered { value: orders, at } = app.inventory.orders_by_id(ids).await?;
+        let sold = orders.into_iter().filter(|order| order.desk && order.user == caller.user);
+        sales.extend(sold.filter_map(|it| listing_of(&Answered { value: it.booking, at }, caller)));
+    }
+    Ok(sales)
 }
 
 /// Reads the current state of a listed booking. The list may lag, so access is checked against the
@@ -224,18 +287,4 @@ fn listing_of(found: &Answered<Booking>, caller: &Caller) -> Option<Listing> {
     let all = listings(&found.value, found.at.revision, &BTreeSet::new());
     let mine = all.into_iter().find(|listing| listing.user == caller.user);
     mine.filter(|listing| listing.buyer || !listing.tickets.is_empty())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cursor_round_trips_and_malformed_ones_are_refused() {
-        let age = ListingAge { created_ms: 1_800_000_000_000, booking: BookingId(77 << 90) };
-        assert_eq!(parse_cursor(&format_cursor(age)).unwrap(), age);
-        for bad in ["", "1", "1.", ".x", "x.booking", &format!("{}x", format_cursor(age))] {
-            assert_eq!(parse_cursor(bad).unwrap_err().code, rowlock_proto::ErrorCode::Invalid);
-        }
-    }
 }

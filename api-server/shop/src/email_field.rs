@@ -62,7 +62,7 @@ fn is_one_typo_away(mut typed: &[u8], mut known: &[u8]) -> bool {
 }
 
 /// Returns the address that was probably meant, if `email` looks mistyped.
-fn suggestion(email: &str) -> Option<String> {
+pub fn suggestion(email: &str) -> Option<String> {
     let (name, domain) = email.rsplit_once('@')?;
     let domain = domain.to_ascii_lowercase();
     if DOMAINS.contains(&domain.as_str()) {
@@ -91,25 +91,6 @@ pub(crate) fn render(email: &str, is_required: bool) -> Markup {
             }
             input type="hidden" name="checked" value=(email);
             script type="module" src=(web::Links::current().to("shop/email.js")) {}
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_domain_with_one_typo_gets_a_suggestion() {
-        for typo in ["gmial.com", "gmail.con", "gmai.com", "gmaill.com", "GMAILcom"] {
-            assert_eq!(
-                suggestion(&format!("Bo@{typo}")).as_deref(),
-                Some("Bo@gmail.com"),
-                "{typo}"
-            );
-        }
-        for fine in ["bo@gmail.com", "bo@ymail.com", "bo@yahoo.ca", "bo@bühne.de", "bo@", "bo"] {
-            assert_eq!(suggestion(fine), None, "{fine}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! An event's page: its poster and details around its [`Sale`].
+//! An event's page: its poster and details around its `Sale`.
 
 use std::time::Duration;
 
@@ -97,7 +97,7 @@ pub(crate) async fn address_of(app: &App, event: &Event) -> String {
 }
 
 /// Adds the city to a street address, unless a part after the street already ends with it.
-fn with_city(street: &str, city: &str) -> String {
+pub fn with_city(street: &str, city: &str) -> String {
     if street.split([',', '\n']).skip(1).any(|part| part.trim().ends_with(city)) {
         return street.to_owned();
     }
@@ -184,16 +184,4 @@ fn format_degrees(millionths: i64) -> String {
     let sign = if millionths < 0 { "-" } else { "" };
     let millionths = millionths.unsigned_abs();
     format!("{sign}{}.{:06}", millionths / 1_000_000, millionths % 1_000_000)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn address_names_the_city_once() {
-        assert_eq!(with_city("", "Bath"), "Bath");
-        assert_eq!(with_city("1 Bath Road", "Bath"), "1 Bath Road, Bath");
-        assert_eq!(with_city("Kai 1, 20457 Hamburg", "Hamburg"), "Kai 1, 20457 Hamburg");
-    }
 }

@@ -86,7 +86,7 @@ fn scoped(visitor: &Visitor, query: &Query) -> Result<SearchQuery, Problem> {
 }
 
 /// Returns the first and the last day of a period, counted from today. `weekday` is 0 on Monday.
-fn days_of(period: &str, weekday: u64) -> Option<(u64, u64)> {
+pub fn days_of(period: &str, weekday: u64) -> Option<(u64, u64)> {
     const FRIDAY: u64 = 4;
     const SUNDAY: u64 = 6;
     match period {
@@ -292,16 +292,5 @@ fn pagination_links(home: &str, query: &Query, search_query: &SearchQuery, total
                 @if search_query.page < pages { a.button href=(link(search_query.page + 1)) { (t!("Later →")) } }
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn weekend_lasts_from_friday_or_today_to_sunday() {
-        let weekend = |weekday| days_of("weekend", weekday).unwrap();
-        assert_eq!([0, 4, 5, 6].map(weekend), [(4, 6), (0, 2), (0, 1), (0, 0)]);
     }
 }

@@ -46,14 +46,14 @@ struct RowView<'a>(&'a str, Vec<i32>, Vec<i32>, Numbers<'a>, Vec<u8>, Option<Vec
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-enum Numbers<'a> {
+pub enum Numbers<'a> {
     /// Evenly spaced seat numbers: the first number, and the step from each to the next.
     Counted(u32, i64),
     Named(Vec<&'a str>),
 }
 
 impl<'a> Numbers<'a> {
-    fn of(labels: Vec<&'a str>) -> Self {
+    pub fn of(labels: Vec<&'a str>) -> Self {
         let read = |label: &&str| {
             let number: Option<u32> = label.parse().ok();
             // A non-canonical number, such as 007, is treated as a name.
@@ -72,7 +72,7 @@ impl<'a> Numbers<'a> {
 }
 
 /// Converts positions to centimetres and delta-encodes them.
-fn delta_encode(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
+pub fn delta_encode(positions: impl Iterator<Item = i32> + Clone) -> Vec<i32> {
     let positions = positions.map(|mm| mm / MM);
     let before = once(0).chain(positions.clone());
     positions.zip(before).map(|(now, before)| now - before).collect()
@@ -167,72 +167,6 @@ pub(crate) async fn show(
     Ok(response)
 }
 
-fn to_json(layout: &Layout) -> serde_json::Result<Vec<u8>> {
+pub fn to_json(layout: &Layout) -> serde_json::Result<Vec<u8>> {
     serde_json::to_vec(&HallView::of(&layout.map))
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_proto::seat_map::{Category, Seat, Section, Shape};
-
-    use super::*;
-
-    /// Builds an arena of 20,000 seats in arcs, spaced as regularly as in a real arena.
-    fn sample_arena() -> SeatMap {
-        let seat = |row: u32, place: u32| {
-            let (row, place) = (f64::from(row), f64::from(place));
-            let (angle, radius) = (place / 125.0 * std::f64::consts::TAU, 20_000.0 + row * 850.0);
-            #[expect(clippy::cast_possible_truncation, reason = "a hall is small")]
-            let at = |factor: f64| (factor * radius) as i32 + 90_000;
-            (at(angle.cos()), at(angle.sin()))
-        };
-        let rows = |section: u32| {
-            (0..40).map(move |row| Row {
-                label: (row + 1).to_string(),
-                shape: Shape::Line,
-                seats: (0..25)
-                    .map(|place| {
-                        let (x_mm, y_mm) = seat(row, section % 5 * 25 + place);
-                        let category = u8::from(row > 20);
-                        let label = (place + 1).to_string();
-                        Seat { label, x_mm, y_mm, category, flags: 0 }
-                    })
-                    .collect(),
-            })
-        };
-        let section =
-            |number: u32| Section { name: format!("Block {number}"), rows: rows(number).collect() };
-        let category = |name: &str| Category { name: name.to_owned(), colour: 0x0033_6699 };
-        SeatMap {
-            width_mm: 180_000,
-            height_mm: 180_000,
-            focus_mm: Some((90_000, 90_000)),
-            categories: vec![category("Lower"), category("Upper")],
-            sections: (0..20).map(section).collect(),
-            areas: Vec::new(),
-        }
-    }
-
-    #[test]
-    fn a_map_of_20000_seats_is_small() {
-        let layout = Layout::new(sample_arena());
-        assert_eq!(layout.map.seat_count(), 20_000);
-        let packed = gzip::compress(&to_json(&layout).unwrap(), Compression::best()).len();
-        assert!(packed < 120_000, "{packed}");
-    }
-
-    #[test]
-    fn regular_seat_numbers_are_encoded_as_start_and_step() {
-        let of = |labels: &[&'static str]| Numbers::of(labels.to_vec());
-        assert_eq!(of(&["7"]), Numbers::Counted(7, 1));
-        assert_eq!(of(&["9", "7", "5"]), Numbers::Counted(9, -2));
-        for named in [&["1", "2", "4"][..], &["01", "02"], &["A1"], &[]] {
-            assert_eq!(of(named), Numbers::Named(named.to_vec()));
-        }
-    }
-
-    #[test]
-    fn positions_are_delta_encoded() {
-        assert_eq!(delta_encode([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
-    }
 }

@@ -13,8 +13,7 @@ use serde_json::{Map, Value};
 use crate::template;
 use crate::visitor::Visitor;
 
-/// The manual for receivers of webhooks.
-const WEBHOOKS: &str = include_str!("../../../docs/WEBHOOKS.md");
+const WEBHOOKS_AND_BROKERS: &str = include_str!("../../../docs/build/webhooks-and-brokers.md");
 const CODE_STYLE: &str = "overflow: auto; max-height: 24rem; font-size: .85rem; margin: .4rem 0 1rem; \
                           padding: .6rem; border: 1px solid var(--line); border-radius: 8px";
 
@@ -26,13 +25,14 @@ pub(crate) async fn show(State(app): State<App>, visitor: Visitor) -> Response {
     template::page(&visitor, StatusCode::OK, "API reference", &page.render())
 }
 
-struct Page<'a> {
-    document: &'a Value,
+#[derive(Debug)]
+pub struct Page<'a> {
+    pub document: &'a Value,
     /// Test-mode payment methods, and the outcome of paying with each.
-    test_cards: &'a [(&'static str, &'static str)],
+    pub test_cards: &'a [(&'static str, &'static str)],
 }
 
-fn object_members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub fn object_members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
@@ -65,6 +65,11 @@ fn text_between<'a>(guide: &'a str, from: &str, to: &str) -> &'a str {
     rest.split_once(to).map_or(rest, |(part, _)| part).trim()
 }
 
+/// Returns the manual's section for receivers of webhooks. The rest of its page is for operators.
+fn webhooks_guide() -> &'static str {
+    text_between(WEBHOOKS_AND_BROKERS, "\n## Webhooks\n", "\n## ")
+}
+
 impl<'a> Page<'a> {
     /// Groups the operations by tag, as method, path and operation. Each group keeps the order of the document.
     fn operations_by_tag(&self) -> BTreeMap<&'a str, Vec<(&'a str, &'a str, &'a Value)>> {
@@ -78,7 +83,7 @@ impl<'a> Page<'a> {
         tags
     }
 
-    fn render(&self) -> Markup {
+    pub fn render(&self) -> Markup {
         let tags = self.operations_by_tag();
         html! {
             section.card {
@@ -164,10 +169,10 @@ impl<'a> Page<'a> {
                     a href="https://www.standardwebhooks.com" { "Standard Webhooks" }
                     " describes, so its libraries can check them. The same in Python:"
                 }
-                (code_block(text_between(WEBHOOKS, "```python", "```")))
+                (code_block(text_between(webhooks_guide(), "```python", "```")))
                 details {
                     summary { "The whole guide to webhooks" }
-                    (code_block(WEBHOOKS))
+                    (code_block(webhooks_guide()))
                 }
             }
         }
@@ -310,50 +315,5 @@ fn render_bounds(schema: &Value) -> Markup {
             (None, Some(max)) => { ", at most " (max) }
             (None, None) => {}
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const CARDS: &[(&str, &str)] = &[("pm_card_visa", "succeeds")];
-
-    #[test]
-    fn every_route_and_every_schema_is_on_the_page() {
-        let document = api_routes::openapi();
-        let text = Page { document, test_cards: CARDS }.render().into_string();
-        for (path, item) in object_members(&document["paths"]) {
-            assert!(text.contains(&format!("<code>{path}</code>")), "{path}");
-            assert!(object_members(item).next().is_some());
-        }
-        for (name, _) in object_members(&document["components"]["schemas"]) {
-            assert!(text.contains(&format!("id=\"schema-{name}\"")), "{name}");
-        }
-        assert!(text.contains("<td><code>seat-taken</code></td><td>409</td>"));
-        for target in text.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
-            assert!(text.contains(&format!("id=\"{target}\"")), "a link to {target} leads nowhere");
-        }
-    }
-
-    #[test]
-    fn page_explains_tokens_test_cards_and_webhooks() {
-        let document = api_routes::openapi();
-        let text = Page { document, test_cards: CARDS }.render().into_string();
-        for expected in [
-            "<code>pm_card_visa</code></td><td>succeeds</td>",
-            "rowctl token --role organiser",
-            "<code>booking.confirmed</code>",
-            "def is_ours(secret, headers, body)",
-            "Example request:",
-            "&quot;paymentMethodId&quot;: &quot;pm_card_visa&quot;",
-            "Example answer (201):",
-            "<code>AVAILABLE</code>, <code>RESERVED</code>, <code>SOLD</code>, <code>BLOCKED</code>",
-            "1 to 100",
-        ] {
-            assert!(text.contains(expected), "{expected}");
-        }
-        let none = Page { document, test_cards: &[] }.render().into_string();
-        assert!(none.contains("This server takes real money"));
     }
 }

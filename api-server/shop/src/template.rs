@@ -303,7 +303,7 @@ pub(crate) fn nonce_field() -> Markup {
 
 /// Formats a nonce in hex, with a leading letter. Without the letter, one nonce in 18,000 would consist only of digits
 /// and could be rejected as a card number.
-fn format_nonce(random: [u8; 8]) -> String {
+pub fn format_nonce(random: [u8; 8]) -> String {
     format!("n{}", hex::encode(random))
 }
 
@@ -360,18 +360,4 @@ pub(crate) fn to_sentence(text: &str) -> String {
     let first = chars.next().map(|character| character.to_uppercase().to_string());
     let end = if text.ends_with(['.', '!', '?']) { "" } else { "." };
     format!("{}{}{end}", first.unwrap_or_default(), chars.as_str())
-}
-
-#[cfg(test)]
-mod tests {
-    use api_app::http::card_in_text;
-
-    use super::*;
-
-    #[test]
-    fn nonce_is_never_mistaken_for_a_card_number() {
-        let random = [0x42; 8];
-        assert!(card_in_text(&hex::encode(random)));
-        assert!(!card_in_text(&format_nonce(random)));
-    }
 }

@@ -5,17 +5,18 @@ use api_base::query::encode;
 use maud::html;
 
 /// As dark as the darkest grounds of a light page in `rowlock.css`: `--sunk`, and those of notices.
-const LIGHT_GROUND: Colour = Colour::new([0xe2, 0xed, 0xe6]);
+pub const LIGHT_GROUND: Colour = Colour::new([0xe2, 0xed, 0xe6]);
 /// `--card` and `--paper` of a dark page.
-const DARK_CARD: Colour = Colour::new([0x1e, 0x1d, 0x24]);
+pub const DARK_CARD: Colour = Colour::new([0x1e, 0x1d, 0x24]);
 const DARK_PAPER: Colour = Colour::new([0x14, 0x13, 0x18]);
 const BRIGHT: u16 = 210;
 
 /// The values of `--accent`, `--accent-ink`, `--accent-soft` and `--accent-strong`.
-struct Accent([Colour; 4]);
+#[derive(Debug)]
+pub struct Accent(pub [Colour; 4]);
 
 impl Accent {
-    fn light(colour: Colour) -> Self {
+    pub fn light(colour: Colour) -> Self {
         let soft = colour.mix(Colour::WHITE, 91);
         let accent = [LIGHT_GROUND, soft]
             .into_iter()
@@ -23,7 +24,7 @@ impl Accent {
         Self([accent, Colour::WHITE, soft, accent.mix(Colour::BLACK, 25)])
     }
 
-    fn dark(colour: Colour) -> Self {
+    pub fn dark(colour: Colour) -> Self {
         let soft = colour.mix(DARK_CARD, 80);
         let accent = brightened(colour).readable_on(soft, 6.0).readable_on(DARK_CARD, 6.0);
         Self([accent, DARK_PAPER, soft, accent.mix(Colour::WHITE, 25)])
@@ -75,27 +76,4 @@ pub(crate) fn icon(brand: &Brand) -> String {
         }
     };
     format!("data:image/svg+xml,{}", encode(&svg.into_string()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_accepted_colour_gives_readable_shades() {
-        let steps = || (0..=u8::MAX).step_by(51);
-        let all = steps().flat_map(|r| steps().flat_map(move |g| steps().map(move |b| [r, g, b])));
-        let reads = |text: Colour, ground| text.contrast(ground) >= Colour::CONTRAST_MIN;
-        for colour in all.map(Colour::new) {
-            assert!(reads(colour.ink(), colour), "{colour}");
-            let colour = colour.readable_on(Colour::WHITE, Colour::CONTRAST_MIN);
-            for (Accent([accent, ink, soft, strong]), ground) in
-                [(Accent::light(colour), LIGHT_GROUND), (Accent::dark(colour), DARK_CARD)]
-            {
-                for ground in [ink, soft, ground] {
-                    assert!(reads(accent, ground) && reads(strong, ground), "{colour} on {ground}");
-                }
-            }
-        }
-    }
 }

@@ -10,7 +10,7 @@
 //! A release has the files built in. A development build checks the folder on each request; only the list of pages is
 //! fixed when the server starts.
 
-mod folder;
+pub mod folder;
 mod listing;
 
 use std::collections::BTreeMap;
@@ -61,11 +61,11 @@ fn content_security_policy(file: &str) -> HeaderValue {
 }
 
 #[derive(Debug)]
-struct File {
+pub struct File {
     kind: &'static str,
-    bytes: Bytes,
+    pub bytes: Bytes,
     /// The hash of `bytes`.
-    tag: String,
+    pub tag: String,
     gzipped: OnceLock<Bytes>,
 }
 
@@ -75,15 +75,15 @@ impl File {
         Self { kind: content_type(name), bytes, tag, gzipped: OnceLock::new() }
     }
 
-    fn gzipped(&self) -> Bytes {
+    pub fn gzipped(&self) -> Bytes {
         self.gzipped.get_or_init(|| gzip::compress(&self.bytes, Compression::best()).into()).clone()
     }
 }
 
 #[derive(Debug)]
-struct Site {
-    version: String,
-    files: BTreeMap<String, File>,
+pub struct Site {
+    pub version: String,
+    pub files: BTreeMap<String, File>,
 }
 
 impl Site {
@@ -113,13 +113,13 @@ impl Site {
 }
 
 #[derive(Debug)]
-enum Source {
+pub enum Source {
     Embedded(Arc<Site>),
     Disk(Folder),
 }
 
 impl Source {
-    fn new(folder: Option<&str>, embedded: &[(&str, &'static [u8])]) -> Self {
+    pub fn new(folder: Option<&str>, embedded: &[(&str, &'static [u8])]) -> Self {
         if let Some(path) = folder {
             return Self::Disk(Folder::new(path.into()));
         }
@@ -127,7 +127,7 @@ impl Source {
         Self::Embedded(Arc::new(Site::new(files.collect())))
     }
 
-    fn site(&self) -> Result<Arc<Site>, folder::Error> {
+    pub fn site(&self) -> Result<Arc<Site>, folder::Error> {
         match self {
             Self::Embedded(site) => Ok(Arc::clone(site)),
             Self::Disk(folder) => folder.site(),
@@ -242,26 +242,4 @@ fn file_response(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     response
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn embedded_files_are_served_like_the_same_files_on_disk() {
-        let embedded: &[(&str, &[u8])] =
-            &[("app.js", b"script"), ("index.css", b"style"), ("z/index.html", b"\"/web/app.js\"")];
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join("z")).unwrap();
-        for (name, bytes) in embedded {
-            std::fs::write(folder.path().join(name), bytes).unwrap();
-        }
-        let built_in = Source::new(None, embedded).site().unwrap();
-        let on_disk = Source::new(folder.path().to_str(), &[]).site().unwrap();
-        assert_eq!(built_in.version, on_disk.version);
-        for (name, _) in embedded {
-            assert_eq!(built_in.files[*name].bytes, on_disk.files[*name].bytes, "{name}");
-        }
-    }
 }

@@ -5,6 +5,7 @@ mod file;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use api_app::email_budget::EmailLimits;
 use api_app::http::address::Network;
 use api_app::http::rate_limit::{QuotaSetting, Quotas};
 use api_base::secret::Secret;
@@ -168,9 +169,9 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE_PASSWORD_FILE", requires = "rate_limit_store")]
     pub rate_limit_store_password_file: Option<PathBuf>,
     /// Limit of places that guests can hold for one event from one IP address (a /64 with IPv6). It is off with
-    /// --rate-limit=false.
+    /// `none`, or with --rate-limit=false.
     #[arg(long, env = "ROWLOCK_API_GUEST_PLACES_MAX", default_value_t = api_app::app::GUEST_PLACES_DEFAULT,
-        value_parser = clap::value_parser!(u32).range(1..))]
+        value_parser = parse_limit::<1>)]
     pub guest_places_max: u32,
     /// Deletes the names and addresses of guests and desk buyers this many days after their event. Without this
     /// setting, they are kept until somebody deletes them.
@@ -225,10 +226,26 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_MAIL_FROM", default_value = "Rowlock <noreply@localhost>")]
     pub mail_from: String,
     /// Most emails a day that one organisation may send to its ticket holders, as messages or as tickets that are sent
-    /// again.
+    /// again, or `none` for no limit.
     #[arg(long, env = "ROWLOCK_API_ORGANISER_EMAILS_PER_DAY",
-        default_value_t = api_app::email_budget::SELLER_EMAILS_MAX)]
+        default_value_t = EmailLimits::DEFAULT.seller_emails, value_parser = parse_limit::<0>)]
     pub organiser_emails_per_day: u32,
+    /// Most different messages a day to the ticket holders of one event, or `none` for no limit.
+    #[arg(long, env = "ROWLOCK_API_EVENT_MESSAGES_PER_DAY",
+        default_value_t = EmailLimits::DEFAULT.event_messages, value_parser = parse_limit::<0>)]
+    pub event_messages_per_day: u32,
+    /// Most different messages a day from one organisation, or `none` for no limit.
+    #[arg(long, env = "ROWLOCK_API_ORGANISER_MESSAGES_PER_DAY",
+        default_value_t = EmailLimits::DEFAULT.seller_messages, value_parser = parse_limit::<0>)]
+    pub organiser_messages_per_day: u32,
+    /// Most times a day that staff may send one booking's tickets again, or `none` for no limit.
+    #[arg(long, env = "ROWLOCK_API_BOOKING_EMAILS_PER_DAY",
+        default_value_t = EmailLimits::DEFAULT.booking_emails, value_parser = parse_limit::<0>)]
+    pub booking_emails_per_day: u32,
+    /// Most new email addresses a day for one booking, or `none` for no limit.
+    #[arg(long, env = "ROWLOCK_API_BOOKING_ADDRESSES_PER_DAY",
+        default_value_t = EmailLimits::DEFAULT.booking_addresses, value_parser = parse_limit::<0>)]
+    pub booking_addresses_per_day: u32,
     /// Twilio account that sends text messages to users who want them. Without it none are
     /// sent.
     #[arg(long, env = "ROWLOCK_API_SMS_ACCOUNT", requires_all = ["sms_token_file", "sms_from"])]
@@ -291,6 +308,14 @@ fn parse_secret(text: &str) -> Result<Secret, std::convert::Infallible> {
     Ok(Secret::new(text))
 }
 
+/// Parses a number of at least `MIN`, or `none`, which gives a limit that is never reached.
+fn parse_limit<const MIN: u32>(text: &str) -> Result<u32, String> {
+    let limit = if text == "none" { Some(u32::MAX) } else { text.parse().ok() };
+    limit
+        .filter(|&limit| limit >= MIN)
+        .ok_or_else(|| format!("write a whole number from {MIN}, or none"))
+}
+
 /// Parses an HTTP or HTTPS URL without a query, such as `https://tickets.example`.
 fn parse_web_address(text: &str) -> Result<String, String> {
     let wrong = || "must be an address such as https://tickets.example".to_owned();
@@ -348,6 +373,16 @@ pub enum StripeCapture {
 }
 
 impl Config {
+    pub const fn email_limits(&self) -> EmailLimits {
+        EmailLimits {
+            event_messages: self.event_messages_per_day,
+            seller_messages: self.organiser_messages_per_day,
+            booking_emails: self.booking_emails_per_day,
+            booking_addresses: self.booking_addresses_per_day,
+            seller_emails: self.organiser_emails_per_day,
+        }
+    }
+
     /// Reads the configuration from the arguments, the environment and the configuration file. On an error, prints it
     /// and exits the process.
     pub fn read() -> Self {

@@ -1,32 +1,20 @@
 //! An organisation's own shop: pictures, colours, names, link previews and notices.
 
-use std::io::Cursor;
 use std::time::Duration;
 
 use api_app::attributes::AttributePatch;
 use api_app::brand::Name;
-use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use image::{DynamicImage, ImageFormat, Rgb, RgbImage, Rgba, RgbaImage};
+use image::{ImageFormat, Rgba, RgbaImage};
 use rowlock_client::subject;
 use rowlock_location::Location;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
-use crate::browser::{Browser, Screen};
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, pass, venue_body};
-
-const SVG: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script></svg>"#;
-
-async fn found(server: &Server, name: &str) -> String {
-    let made = server.post("/organisations", "organiser", json!({"name": name})).await;
-    assert_eq!(made.status, 201, "{}", made.text);
-    made.text_at("/id").to_owned()
-}
+use crate::support::brands::{SVG, encoded, found, halves, set_as};
 
 async fn event_of(server: &Server, organisation: &str, mut changes: Value) -> String {
     let mut venue = venue_body();
@@ -34,11 +22,6 @@ async fn event_of(server: &Server, organisation: &str, mut changes: Value) -> St
     let venue = server.post("/venues", "organiser", venue).await;
     changes["organisationId"] = json!(organisation);
     server.event_with(venue.text_at("/id"), changes).await
-}
-
-async fn set_as(server: &Server, who: &str, organisation: &str, change: Value) -> Reply {
-    let path = format!("/organisations/{organisation}/brand");
-    server.call(Method::PATCH, &path, who, "", Some(change)).await
 }
 
 async fn set(server: &Server, organisation: &str, change: Value) -> Reply {
@@ -62,18 +45,6 @@ async fn page(server: &Server, host: &str, path: &str) -> Reply {
 async fn stored(server: &Server, url: &str) -> Vec<u8> {
     let name = url.rsplit('/').next().unwrap();
     server.app.pictures.file(name).await.unwrap().unwrap().to_vec()
-}
-
-fn encoded(image: impl Into<DynamicImage>, format: ImageFormat) -> Vec<u8> {
-    let mut file = Cursor::new(Vec::new());
-    image.into().write_to(&mut file, format).unwrap();
-    file.into_inner()
-}
-
-/// Returns a picture whose left half is dark red, and whose right half is yellow.
-pub(crate) fn halves(width: u32, height: u32, format: ImageFormat) -> Vec<u8> {
-    let colour = |x, _| Rgb(if x < width / 2 { [122, 31, 61] } else { [246, 196, 92] });
-    encoded(RgbImage::from_fn(width, height, colour), format)
 }
 
 #[tokio::test]
@@ -338,102 +309,4 @@ async fn cluster_at_version_1_has_posters_and_pages_but_no_brands() {
     let event = event_of(&server, &quay, json!({"imageUrl": url})).await;
     let text = page(&server, "shop.example", &format!("/events/{event}")).await.text;
     assert!(text.contains("· Quay</title>") && text.contains(url.as_str().unwrap()), "{text}");
-}
-
-/// Chooses a file in the page's only file field.
-pub(crate) async fn choose_picture(page: &mut Browser, file: &[u8]) {
-    let choose = format!(
-        "{{ const files = new DataTransfer(); const input = document.querySelector('[type=file]'); \
-         files.items.add(new File([Uint8Array.from(atob('{}'), (it) => it.charCodeAt(0))], 'picture')); \
-         input.files = files.files; input.dispatchEvent(new Event('change', {{bubbles: true}})); }}",
-        STANDARD.encode(file)
-    );
-    page.run(&choose).await;
-}
-
-/// Asserts that the page shows a picture that matches `selector`.
-async fn assert_shows(page: &mut Browser, selector: &str) {
-    let shown = format!("document.querySelector({}).decode().then(() => true)", json!(selector));
-    assert_eq!(page.run(&shown).await, true);
-}
-
-#[tokio::test]
-async fn theatre_gives_the_shop_its_logo_colours_and_poster() {
-    let server = Server::with(|it| it.public_url = "http://shop.example".to_owned());
-    let quay = found(&server, "Quay Theatre").await;
-    set_as(&server, "admin", &quay, json!({"host": "tickets.quay.example"})).await;
-    server.event().await;
-    let mut venue = venue_body();
-    venue["organisationId"] = json!(quay);
-    let venue = server.post("/venues", "organiser", venue).await;
-    let (url, token) = (server.serve().await, server.token("organiser", Role::Organiser));
-    let mut page = Browser::start(Screen::Desktop).await;
-    page.open(&format!("{url}/desk/#token={token}")).await;
-    page.click("Organisation").await;
-    page.click("Logo and colours").await;
-    page.see("tickets.quay.example").await;
-    page.see("Only whoever runs this server can set a host name").await;
-    page.check("brand-host").await;
-    page.click("Remove this host name").await;
-    page.fill("Colour of buttons", "#ffd400").await;
-    page.see("too light to read").await;
-    page.click("Use a darker shade").await;
-    page.fill("Colour of buttons", "#7a1f3d").await;
-    page.fill("Colour of the header", "#f6c45c").await;
-    page.fill("Introduction", "Plays by the water.").await;
-    choose_picture(&mut page, SVG.as_bytes()).await;
-    page.click("Save").await;
-    page.see("This isn't a JPEG, PNG or WebP picture.").await;
-    choose_picture(&mut page, &halves(96, 96, ImageFormat::Png)).await;
-    page.click("Save").await;
-    page.see("Saved.").await;
-    page.see("Remove logo").await;
-    page.check("brand").await;
-
-    page.run(&format!("location.hash = '#/events/new?hall={}'", venue.text_at("/id"))).await;
-    page.see("What buyers should know").await;
-    choose_picture(&mut page, &halves(300, 200, ImageFormat::Png)).await;
-    page.see("Remove poster").await;
-    assert_shows(&mut page, ".poster-chosen img").await;
-    for (label, value) in [
-        ("Name", "The Tempest"),
-        ("Begins", "2099-06-21T19:30"),
-        ("Balcony", "20"),
-        ("Floor", "30"),
-    ] {
-        page.fill(label, value).await;
-    }
-    page.check("poster").await;
-    page.click("Save as draft").await;
-    page.click("Preview").await;
-    page.see("By Quay Theatre").await;
-    page.check("draft-preview").await;
-    let event = page.run("location.pathname").await;
-    let event = event.as_str().unwrap();
-    let preview = page.run("document.querySelector('[property=\"og:image\"]').content").await;
-    assert!(preview.as_str().unwrap().starts_with("http://shop.example/pictures/"), "{preview}");
-    assert_eq!(server.get(event, "").await.status, 404, "others don't see the draft");
-    server.call(Method::POST, &format!("{event}/publish"), "organiser", "", None).await;
-    server.until("/events/search", |it| it.text.contains("The Tempest")).await;
-
-    page.click("By Quay Theatre").await;
-    page.see("Plays by the water.").await;
-    let facts = "[location.pathname, document.title.includes('Rowlock'), document.body.innerText.includes('New World'), \
-                 getComputedStyle(document.body).getPropertyValue('--accent')]";
-    assert_eq!(page.run(facts).await, json!(["/o/quay-theatre", false, false, "#7a1f3d"]));
-    assert_shows(&mut page, ".top .logo").await;
-    assert_shows(&mut page, "main img").await;
-    page.check("own-page").await;
-    let dark = json!({"features": [{"name": "prefers-color-scheme", "value": "dark"}]});
-    page.call("Emulation.setEmulatedMedia", dark).await;
-    for (link, words) in [
-        ("Privacy", "What we store"),
-        ("Withdrawal", "no right of withdrawal"),
-        ("Accessibility", "Known limits"),
-    ] {
-        page.click(link).await;
-        page.see(words).await;
-        page.see("Who is responsible Quay Theatre").await;
-        page.check(link).await;
-    }
 }

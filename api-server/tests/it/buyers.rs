@@ -9,13 +9,16 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::{Method, Request, header};
 use rowlock_client::subject;
+use rowlock_client::types::{BookingId, EventId, ShardId};
+use rowlock_client::user_lists::{LISTINGS_MAX, Listing, listings};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::guests::{holds, link_to, pays, settle};
+use crate::guests::link_to;
 use crate::harness::{Reply, Server, TIMEOUT};
 use crate::pages::{Browser, location, sign_up};
+use crate::support::guests::{holds, pays, settle};
 use crate::world::World;
 
 const BEA: &str = "bea@example.org";
@@ -266,6 +269,75 @@ async fn version_1_replaces_codes_and_its_purchases_count_after_the_upgrade() {
     redeem(&server, paid.text_at("/tickets/0/code")).await.problem(409, "ticket-replaced");
     server.cluster.finalize().await;
     holds(&server, &event, &[&seats[2]], BEA, "").await.problem(409, "limit-exceeded");
+}
+
+#[tokio::test]
+async fn desk_sales_are_listed_on_request_while_the_clerk_may_sell() {
+    let world = World::of_organisation().await;
+    let (server, sam) = (&world.server, subject::user_id("sam"));
+    let event = server.event_by("admin", &world.venue, world.owned(json!({}))).await;
+    let seats = server.seats(&event).await;
+    let own = server.pay(&server.book(&event, "sam").await, "sam").await;
+    let older = sell(server, &event, "sam", json!({"seatIds": [seats[2]]})).await;
+    server.cluster.advance(1_000);
+    let newer = sell(server, &event, "sam", json!({"seatIds": [seats[3]]})).await;
+    sell(server, &event, "ida", json!({"seatIds": [seats[4]]})).await;
+    let list = async |query: &str| server.get(&format!("/users/me/bookings?{query}"), "sam").await;
+    let check = async |query: &str, sale: &Reply| {
+        let page = list(query).await;
+        assert_eq!(page.at("/bookings").as_array().map(Vec::len), Some(1), "{}", page.text);
+        let listed = page.at("/bookings/0");
+        assert_eq!(listed["bookingId"], *sale.at("/bookingId"), "{query}");
+        assert_eq!(listed["totalAmount"], *sale.at("/totalAmount"));
+        assert_eq!(listed["ticketIds"][0], *sale.at("/tickets/0/ticketId"));
+        page
+    };
+    check("atDesk=false", &own).await;
+    // The second round is after the event was archived, when only hidden rows name the sales.
+    for (ms, in_memory) in [(0, 3), (100 * 365 * 86_400_000, 0)] {
+        server.cluster.advance(ms);
+        server.cluster.collect_accounts().await;
+        let found = server.cluster.user_bookings(ShardId(0), sam).await.unwrap();
+        assert_eq!(found.value.len(), in_memory);
+        let first = check("atDesk=true&limit=1&details=true", &newer).await;
+        assert_eq!(first.at("/pagination/total"), 2);
+        check("atDesk=true&limit=1&page=2", &older).await;
+        let next = format!("atDesk=true&cursor={}", first.text_at("/pagination/nextCursor"));
+        assert_eq!(check(&next, &older).await.at("/pagination/nextCursor"), &Value::Null);
+    }
+    let member = format!("/organisations/{}/members/{sam}", world.organisation);
+    assert_eq!(server.call(Method::DELETE, &member, "olga", "", None).await.status, 204);
+    let none = list("atDesk=true").await;
+    assert_eq!((none.at("/bookings"), none.at("/pagination/total")), (&json!([]), &json!(0)));
+}
+
+#[tokio::test]
+async fn desk_sale_behind_a_thousand_other_bookings_is_reached_by_cursor() {
+    let server = Server::new();
+    let event = server.event().await;
+    let sold =
+        sell(&server, &event, "organiser", json!({"seatIds": [server.seats(&event).await[0]]}))
+            .await;
+    let booking = server.cluster.booking_now(sold.text_at("/bookingId").parse().unwrap()).await;
+    let sale = listings(&booking, 1, &[].into()).remove(0);
+    // Their event does not exist, as after a restore.
+    let newer = |id| Listing {
+        booking: BookingId(id),
+        event: EventId(1),
+        created_ms: sale.created_ms + 1,
+        ..sale.clone()
+    };
+    for rows in (1..=1_000).map(newer).collect::<Vec<_>>().chunks(LISTINGS_MAX) {
+        server.cluster.apply_listings(ShardId(0), ShardId(0), rows).await.unwrap();
+    }
+    let path = "/users/me/bookings?atDesk=true";
+    let first = server.get(path, "organiser").await;
+    assert_eq!(first.at("/bookings"), &json!([]), "{}", first.text);
+    let next = format!("{path}&cursor={}", first.text_at("/pagination/nextCursor"));
+    assert_eq!(
+        server.get(&next, "organiser").await.at("/bookings/0/bookingId"),
+        sold.at("/bookingId")
+    );
 }
 
 #[tokio::test]

@@ -1,85 +1,16 @@
-//! Cancelling with a grace period, through the API and at the desk.
+//! Cancelling with a grace period.
 
-use api_app::notify::{Notifier, Transport};
-use api_app::tokens::Role;
 use axum::body::Body;
-use axum::http::{Method, Request, header};
+use axum::http::{Request, header};
 use rowlock_client::audit::{AuditHead, Chain};
-use rowlock_client::consume::Handle as _;
 use rowlock_client::types::{Change, ChangeDetail, ChangeKind, EventId, ShardId};
 use rowlock_client::{messages, subject};
-use rowlock_proto::version::ClusterVersion;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::browser::{Browser, Screen};
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server};
+use crate::support::cancellations::Sale;
 
 const MINUTE: &str = r#"{"graceSeconds": 60}"#;
-
-/// An event with one paid booking.
-struct Sale {
-    server: Server,
-    event: String,
-    booking: String,
-}
-
-impl Sale {
-    async fn on(server: Server) -> Self {
-        let event = server.event().await;
-        server.add_user("alice").await;
-        let booked = server.book(&event, "alice").await;
-        server.pay(&booked, "alice").await;
-        Self { booking: booked.text_at("/bookingId").to_owned(), server, event }
-    }
-
-    async fn at_version_1() -> Self {
-        Self::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await
-    }
-
-    /// Sends the organiser's `action`. An empty key or body is left out.
-    async fn send(&self, action: &str, key: &str, body: &str) -> Reply {
-        let (path, token) = (format!("/events/{}/{action}", self.event), self.token());
-        let body = (!body.is_empty()).then(|| body.to_owned());
-        self.server.call_with_text(Method::POST, &path, &token, key, body).await
-    }
-
-    fn token(&self) -> String {
-        self.server.token_of("organiser")
-    }
-
-    async fn seen_by(&self, who: &str) -> Value {
-        self.server.get(&format!("/events/{}", self.event), who).await.json
-    }
-
-    async fn booking_status(&self) -> Value {
-        let booking = self.server.get(&format!("/bookings/{}", self.booking), "alice").await;
-        booking.at("/status").clone()
-    }
-
-    /// Sends the emails for the whole feed, and counts those about a cancellation.
-    async fn cancellation_emails(&self) -> usize {
-        let changes = self.server.cluster.changes(0).await;
-        let mut notifier = Notifier::new(self.server.app.clone(), Transport::Email);
-        notifier.changes(ShardId(0), &changes).await.unwrap();
-        self.server.emails().iter().filter(|email| email.contains("Subject: Cancelled")).count()
-    }
-
-    async fn until_index_shows(&self, status: &str) {
-        let shows = |found: &Reply| found.text.contains(&format!(r#""status":"{status}""#));
-        self.server.until_as("/events", "organiser", shows).await;
-    }
-
-    async fn open_desk(&self, screen: Screen) -> Browser {
-        let url = self.server.serve().await;
-        let mut page = Browser::start(screen).await;
-        let token = self.server.token("organiser", Role::Organiser);
-        page.open(&format!("{url}/desk/#token={token}")).await;
-        page.see("Events").await;
-        page.run(&format!("location.hash = '#/events/{}'", self.event)).await;
-        page
-    }
-}
 
 fn webhook_types(changes: &[Change]) -> Vec<&'static str> {
     changes.iter().filter_map(messages::of_sale).map(|message| message.kind).collect()
@@ -241,62 +172,4 @@ async fn grace_period_is_refused_until_the_upgrade_is_finalised() {
     assert_eq!((&seen["status"], &seen["maxGraceSeconds"]), (&json!("ON_SALE"), &json!(0)));
     sale.server.cluster.finalize().await;
     assert_eq!(sale.send("cancel", "", MINUTE).await.at("/status"), "PAUSED");
-}
-
-/// Cancels and takes it back, then cancels for a day and leaves the notice on the screen.
-async fn cancel_twice(sale: &Sale, screen: Screen) -> Browser {
-    let mut page = sale.open_desk(screen).await;
-    page.click("Cancel the event").await;
-    page.see("Sales stop now.").await;
-    page.check("cancel").await;
-    page.click("Cancel the event and refund").await;
-    page.see("This event will be cancelled in").await;
-    let found = sale.server.cluster.event_with_cancellation(sale.event.parse().unwrap()).await;
-    let pending = found.unwrap().value.1.unwrap();
-    assert_eq!(pending.deadline_ms - pending.requested_ms, 900_000);
-    page.check("grace-period").await;
-    page.click("Take back").await;
-    page.see("On sale").await;
-    assert_eq!(sale.booking_status().await, "CONFIRMED");
-
-    page.click("Cancel the event").await;
-    page.fill("Time to take it back", "None").await;
-    page.see("This is final").await;
-    page.fill("Time to take it back", "24 hours").await;
-    page.click("Cancel the event and refund").await;
-    page.see("This event will be cancelled in 23 h").await;
-    page
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn desk_takes_a_cancellation_back_and_cancels_now_by_phone() {
-    let sale = Sale::on(Server::new()).await;
-    let mut page = cancel_twice(&sale, Screen::Phone).await;
-    page.click("Cancel now").await;
-    page.see("This is final").await;
-    page.check("cancel-now").await;
-    page.click("Cancel the event and refund").await;
-    page.see("Cancelled").await;
-    assert_eq!(sale.booking_status().await, "REFUNDED");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn desk_shows_the_end_of_a_grace_period_without_a_reload() {
-    let sale = Sale::on(Server::new()).await;
-    let mut page = cancel_twice(&sale, Screen::Desktop).await;
-    sale.server.cluster.advance(86_400_000);
-    page.see("Cancelled").await;
-    page.check("cancelled").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn desk_before_the_upgrade_is_finalised_says_that_cancelling_is_final() {
-    let sale = Sale::at_version_1().await;
-    let mut page = sale.open_desk(Screen::Desktop).await;
-    page.click("Cancel the event").await;
-    page.see("This is final").await;
-    page.check("cancel-final").await;
-    page.click("Cancel the event and refund").await;
-    page.see("Cancelled").await;
-    assert_eq!(sale.booking_status().await, "REFUNDED");
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server};
 use crate::pages::{Browser, field, location};
-use crate::seat_map_page::put;
+use crate::support::seat_map_page::put;
 
 /// A guest at an event with three seats at $80 and two at $250.
 struct Guest<'a> {

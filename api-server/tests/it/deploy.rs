@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::process::Command;
 
 use serde_json::Value;
+
+use crate::reference::metrics::all_exported;
 
 /// Words of PromQL that stand where a metric could.
 const WORDS: [&str; 10] = [
@@ -28,43 +29,6 @@ fn root() -> PathBuf {
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap()
-}
-
-/// Returns the series that the metrics registered in a file produce, by their names in Prometheus. Each metric is
-/// registered from a field, whose type says what kind it is.
-fn exported(source: &str, prefix: &str) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    for registered in source.split("registry.register(").skip(1) {
-        let name = registered.split('"').nth(1).unwrap();
-        let metric = registered.split(".clone()").next().unwrap();
-        let field = metric.rsplit(|it: char| !it.is_alphanumeric() && it != '_').next().unwrap();
-        let of = |kind: &str| {
-            let is_it = |line: &str| {
-                line.trim().trim_start_matches("pub(crate) ").starts_with(&format!("{field}: "))
-                    && line.contains(kind)
-            };
-            source.lines().any(is_it)
-        };
-        let endings: &[&str] = match (of("Counter"), of("Histogram"), of("Gauge")) {
-            (true, false, false) => &["_total"],
-            (false, true, false) => &["_bucket", "_sum", "_count"],
-            (false, false, true) => &[""],
-            kinds => panic!("{name} in {field} is {kinds:?}"),
-        };
-        names.extend(endings.iter().map(|ending| format!("{prefix}{name}{ending}")));
-    }
-    names
-}
-
-fn all_exported() -> BTreeSet<String> {
-    let mut names = exported(&read("api-server/app/src/metrics.rs"), "");
-    names.extend(exported(&read("node/src/metrics.rs"), "rowlock_"));
-    names.extend(exported(&read("node/src/health/mod.rs"), "rowlock_"));
-    names.extend(exported(&read("cluster/src/publish/metrics.rs"), "rowlock_"));
-    let process = rowlock_process::metrics::text();
-    let series = process.lines().filter(|line| !line.starts_with('#'));
-    names.extend(series.map(|line| line.split(' ').next().unwrap().to_owned()));
-    names
 }
 
 /// Returns an expression without the parts between `open` and `close`.
@@ -111,7 +75,7 @@ fn alerts() -> Vec<(String, String)> {
             let expression = rest.split_once("expr: |\n").unwrap().1;
             let indent = expression.len() - expression.trim_start().len();
             let lines = expression.lines().take_while(|line| line.starts_with(&" ".repeat(indent)));
-            for part in ["severity: ", "summary: "] {
+            for part in ["severity: ", "summary: ", "runbook: docs/"] {
                 assert!(rest.contains(part), "{name} has no {part}");
             }
             (name.to_owned(), lines.collect::<Vec<_>>().join("\n"))
@@ -170,34 +134,15 @@ fn alerts_and_dashboard_use_only_exported_metrics() {
 }
 
 #[test]
-fn alerts_fire_when_they_should() {
-    let promtool = |args: &[&str]| {
-        let output = Command::new("../.ci/promtool").args(args).output().unwrap();
-        let said = [output.stdout, output.stderr].concat();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&said));
-    };
-    promtool(&["check", "rules", "../deploy/prometheus/alerts.yml"]);
-    promtool(&["test", "rules", "../deploy/prometheus/alerts.test.yml"]);
-    promtool(&["test", "rules", "../deploy/prometheus/alerts-slow.test.yml"]);
-}
-
-#[test]
 fn every_documented_alert_and_metric_exists() {
-    let runbook = read("docs/ALERTS.md");
+    let runbook = read("docs/operate/monitoring.md");
     for (name, _) in alerts() {
         assert!(runbook.contains(&format!("`{name}`")), "nobody is told what to do about {name}");
     }
-    let manuals = [
-        "ALERTS",
-        "API_SERVER",
-        "BACKUPS",
-        "CLUSTER",
-        "COMPATIBILITY",
-        "FEEDS",
-        "PAYMENTS",
-        "RATE_LIMITS",
-    ];
-    let text = manuals.map(|name| read(&format!("docs/{name}.md"))).join("\n");
+    let folders = ["docs/operate", "docs/concepts"];
+    let pages = folders.iter().flat_map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
+    let text: String =
+        pages.map(|page| std::fs::read_to_string(page.unwrap().path()).unwrap()).collect();
     let exported = all_exported();
     let is_part = |it: char| it.is_ascii_alphanumeric() || it == '_';
     for word in text.split(|it| !is_part(it)).filter(|word| word.starts_with("rowlock_")) {

@@ -1,49 +1,11 @@
 //! Door links open one event, and an organisation's keys need a password and alert its owners.
 
 use axum::http::Method;
-use rowlock_client::organisations::MemberRole;
-use rowlock_client::subject::user_id;
 use serde_json::{Value, json};
 
-use crate::harness::{Reply, Server, venue_body};
+use crate::support::door_links::House;
 
 const MINUTE_MS: u64 = 60_000;
-
-/// An organisation with the owners Anna, who has signed in with a password, and Olga, and with two events.
-pub(crate) struct House {
-    pub(crate) server: Server,
-    /// Anna's access token.
-    pub(crate) token: String,
-    keys: String,
-    pub(crate) events: [String; 2],
-}
-
-impl House {
-    pub(crate) async fn new() -> Self {
-        let server = Server::new();
-        let anna = json!({"email": "anna@example.org", "password": "correct horse"});
-        let anna = server.post("/auth/register", "", anna).await;
-        let owners = [user_id(anna.text_at("/user/id")), server.add_user("olga").await];
-        let owners = owners.map(|user| (user, MemberRole::Owner));
-        let id = server.cluster.add_organisation(7, &owners).await.to_string();
-        let mut venue = venue_body();
-        venue["organisationId"] = json!(id);
-        let venue = server.post("/venues", "olga", venue).await;
-        let event = async |name: &str| {
-            let changes = json!({"organisationId": id, "name": name});
-            server.event_by("olga", venue.text_at("/id"), changes).await
-        };
-        let events = [event("Tonight").await, event("Next month").await];
-        let token = anna.text_at("/accessToken").to_owned();
-        Self { server, token, keys: format!("/organisations/{id}/api-keys"), events }
-    }
-
-    async fn create(&self, key: &str, changes: Value) -> Reply {
-        let mut body = json!({"name": "North", "role": "door", "scopes": ["tickets:redeem"]});
-        body.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
-        self.server.call_with(Method::POST, &self.keys, &self.token, key, Some(body)).await
-    }
-}
 
 #[tokio::test]
 async fn door_link_opens_its_own_event_only() {
@@ -171,4 +133,28 @@ async fn key_of_an_organisation_needs_the_password_and_alerts_all_owners() {
             assert_eq!(its.count(), 1, "{owner} {key}: {emails:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn password_rule_is_lifted_only_with_the_password_and_keys_still_alert_owners() {
+    let house = House::new().await;
+    let (server, path) = (&house.server, house.keys.replace("api-keys", "api-key-policy"));
+    let before = server.until_emails(1).await.len();
+    let set = async |is_required: bool, password: Option<&str>| {
+        let body = json!({"requirePassword": is_required, "password": password});
+        server.call_with(Method::PUT, &path, &house.token, "", Some(body)).await
+    };
+    for password in [None, Some("wrong horse")] {
+        set(false, password).await.problem(403, "not-allowed");
+    }
+    assert_eq!(server.get(&house.keys, "olga").await.at("/requirePassword"), true);
+    assert_eq!(set(false, Some("correct horse")).await.at("/requirePassword"), false);
+    assert_eq!(server.get(&house.keys, "olga").await.at("/requirePassword"), false);
+    server.cluster.advance(12 * MINUTE_MS);
+    assert_eq!(house.create("", json!({})).await.status, 201);
+    let emails = server.until_emails(before + 2).await;
+    assert_eq!(emails.iter().filter(|it| it.contains("created the API key")).count(), 2);
+    house.create("", json!({"password": "wrong horse"})).await.problem(403, "not-allowed");
+    assert_eq!(set(true, None).await.at("/requirePassword"), true);
+    house.create("", json!({})).await.problem(403, "not-allowed");
 }

@@ -1,135 +1,20 @@
 //! The times of an event: the ends of its sale, a new date, and the days that its tickets show.
 
-use api_app::notify::{Notifier, Transport};
-use api_app::tokens::Role;
-use api_base::time;
+use std::sync::Arc;
+
 use axum::http::Method;
-use rowlock_client::consume::Handle as _;
-use rowlock_client::types::ShardId;
+use rowlock_client::{CLUSTER, key};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
-use crate::browser::{self, Screen};
 use crate::cluster::Cluster;
-use crate::harness::{Reply, Server, venue_with_floor};
+use crate::crash_points::CrashPoint;
+use crate::harness::Server;
+use crate::support::event_times::{Show, expect};
 use crate::{pages, pdf};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
-
-struct Show {
-    server: Server,
-    event: String,
-    pit: String,
-}
-
-impl Show {
-    /// An event in Stockholm on Friday, 2 January 2099 at 18:00.
-    async fn on(server: Server) -> Self {
-        let mut venue = venue_with_floor();
-        venue["timeZone"] = json!("Europe/Stockholm");
-        let venue = server.post("/venues", "organiser", venue).await;
-        let date = json!({"date": "2099-01-02T18:00:00+01:00"});
-        let event = server.event_with(venue.text_at("/id"), date).await;
-        let areas = server.get(&format!("/events/{event}/seats"), "").await;
-        Self { pit: areas.text_at("/areas/0/id").to_owned(), server, event }
-    }
-
-    async fn new() -> Self {
-        Self::on(Server::new()).await
-    }
-
-    /// The same event as a festival that lasts until Saturday night.
-    async fn festival() -> Self {
-        let show = Self::new().await;
-        let types = ["Day 1", "Day 2", "Pass"].map(|name| json!({"name": name}));
-        show.put("ticket-types", json!({"ticketTypes": types})).await;
-        let day = |name: &str, date: &str| json!({"name": name, "places": 9, "ticketTypes": [name, "Pass"], "date": date});
-        let days = [day("Day 1", "2099-01-02"), day("Day 2", "2099-01-03")];
-        show.put("capacities", json!({"capacities": days})).await;
-        show.put("times", json!({"endDate": "2099-01-03T23:00:00+01:00"})).await;
-        show.put("sale-end", json!({"saleEndDate": "2099-01-03T20:00:00+01:00"})).await;
-        show
-    }
-
-    fn path(&self, rest: &str) -> String {
-        format!("/events/{}{rest}", self.event)
-    }
-
-    async fn try_put(&self, name: &str, body: Value) -> Reply {
-        let path = self.path(&format!("/{name}"));
-        self.server.call(Method::PUT, &path, "organiser", "", Some(body)).await
-    }
-
-    async fn put(&self, name: &str, body: Value) -> Reply {
-        expect(200, self.try_put(name, body).await)
-    }
-
-    async fn move_to(&self, date: &str) -> Reply {
-        let body = Some(json!({"date": date}));
-        expect(200, self.server.call(Method::PATCH, &self.path(""), "organiser", "", body).await)
-    }
-
-    fn advance_to(&self, at: &str) {
-        self.server.cluster.advance(time::parse(at).unwrap() - self.server.cluster.clock_ms());
-    }
-
-    fn in_ms(&self, ms: u64) -> String {
-        time::rfc3339(self.server.cluster.clock_ms() + ms)
-    }
-
-    fn cart(&self, types: &[&str]) -> Value {
-        let mut area = json!({"areaId": self.pit, "quantity": types.len().max(1)});
-        if !types.is_empty() {
-            area["ticketTypes"] = json!(types);
-        }
-        json!({"areas": [area]})
-    }
-
-    async fn online(&self, types: &[&str]) -> Reply {
-        let mut cart = self.cart(types);
-        cart["eventId"] = json!(self.event);
-        self.server.post("/bookings", "anna", cart).await
-    }
-
-    async fn buy(&self, types: &[&str]) -> Reply {
-        self.server.pay(&expect(201, self.online(types).await), "anna").await
-    }
-
-    async fn at_desk(&self, types: &[&str]) -> Reply {
-        self.server.post(&self.path("/bookings"), "organiser", self.cart(types)).await
-    }
-
-    async fn confirm(&self, held: &Reply, sale: Value) -> Reply {
-        let path = format!("/bookings/{}/confirm-direct", held.text_at("/bookingId"));
-        self.server.post(&path, "organiser", sale).await
-    }
-
-    async fn download(&self, paid: &Reply, format: &str) -> String {
-        let ticket = paid.text_at("/tickets/0/ticketId");
-        let path = format!("/tickets/{ticket}/download?format={format}");
-        expect(200, self.server.get(&path, "anna").await).text
-    }
-
-    /// Sends the `count` emails for the whole feed, and returns the one with this subject.
-    async fn email(&self, count: usize, subject: &str) -> String {
-        let changes = self.server.cluster.changes(0).await;
-        let mut notifier = Notifier::new(self.server.app.clone(), Transport::Email);
-        notifier.changes(ShardId(0), &changes).await.unwrap();
-        self.server
-            .until_emails(count)
-            .await
-            .into_iter()
-            .find(|it| it.contains(subject))
-            .expect(subject)
-    }
-}
-
-#[track_caller]
-fn expect(status: u16, reply: Reply) -> Reply {
-    assert_eq!(reply.status, status, "{}", reply.text);
-    reply
-}
 
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {
@@ -236,6 +121,61 @@ async fn desk_sells_after_the_online_end_until_its_own() {
 }
 
 #[tokio::test]
+async fn linked_desk_end_follows_the_online_end_while_they_are_equal() {
+    let show = Show::new().await;
+    let [first, second] = [HOUR_MS, DAY_MS].map(|ms| json!(show.in_ms(ms)));
+    let desk_after = async |body| show.put("sale-end", body).await.at("/deskSaleEndDate").clone();
+    assert_eq!(desk_after(json!({"saleEndDate": first})).await, Value::Null, "not linked yet");
+    desk_after(json!({})).await;
+    show.server.cluster.link_sale_ends().await.unwrap();
+    for end in [&second, &Value::Null, &first] {
+        assert_eq!(desk_after(json!({"saleEndDate": end})).await, *end);
+    }
+    show.server.cluster.advance(2 * HOUR_MS);
+    show.at_desk(&[]).await.problem(409, "sale-closed");
+    assert_eq!(desk_after(json!({"saleEndDate": second})).await, second);
+    expect(201, show.at_desk(&[]).await);
+    assert_eq!(desk_after(json!({"saleEndDate": first, "deskSaleEndDate": second})).await, second);
+    assert_eq!(desk_after(json!({"saleEndDate": null})).await, second);
+}
+
+fn stop_before_sale_end(show: &Show) -> Arc<CrashPoint> {
+    let gate = CrashPoint::new(0);
+    *show.server.cluster.faults.before_sale_end.lock().unwrap() = Some(Arc::clone(&gate));
+    gate
+}
+
+#[tokio::test]
+async fn linked_ends_are_equal_after_the_retry_of_an_interrupted_request() {
+    let show = Show::new().await;
+    show.server.cluster.link_sale_ends().await.unwrap();
+    let (gate, end) = (stop_before_sale_end(&show), show.in_ms(DAY_MS));
+    tokio::select! {
+        _ = show.put("sale-end", json!({"saleEndDate": end})) => panic!("it was not stopped"),
+        () = gate.stopped() => {}
+    }
+    let event = show.put("sale-end", json!({"saleEndDate": end})).await;
+    assert_eq!([event.text_at("/saleEndDate"), event.text_at("/deskSaleEndDate")], [&end; 2]);
+}
+
+#[tokio::test]
+async fn end_that_an_upgrade_copies_during_a_request_follows_that_request() {
+    let show = Show::new().await;
+    let (cluster, id) = (&show.server.cluster, show.event.parse().unwrap());
+    show.put("sale-end", json!({"saleEndDate": show.in_ms(HOUR_MS)})).await;
+    let (gate, end) = (stop_before_sale_end(&show), show.in_ms(DAY_MS));
+    let upgrade = async {
+        gate.stopped().await;
+        cluster.link_sale_ends().await.unwrap();
+        let old_ms = cluster.event(id).await.unwrap().value.life.sale_ends_ms;
+        cluster.set_desk_sale_end(id, old_ms, CLUSTER, key::request_key()).await.unwrap();
+        gate.open();
+    };
+    let (event, ()) = tokio::join!(show.put("sale-end", json!({"saleEndDate": end})), upgrade);
+    assert_eq!(event.text_at("/deskSaleEndDate"), end);
+}
+
+#[tokio::test]
 async fn sale_that_ended_under_version_1_can_be_reopened_after_the_upgrade() {
     let show = Show::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await;
     let ends = json!({"saleEndDate": show.in_ms(HOUR_MS), "deskSaleEndDate": show.in_ms(DAY_MS)});
@@ -249,6 +189,21 @@ async fn sale_that_ended_under_version_1_can_be_reopened_after_the_upgrade() {
     show.server.cluster.finalize().await;
     assert_eq!(show.put("sale-end", later).await.text_at("/status"), "ON_SALE");
     expect(201, show.online(&[]).await);
+}
+
+#[tokio::test]
+async fn sale_that_ended_under_version_1_stops_the_desk_again_after_it_was_reopened() {
+    let show = Show::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await;
+    let cluster = &show.server.cluster;
+    show.put("sale-end", json!({"saleEndDate": show.in_ms(HOUR_MS)})).await;
+    cluster.advance(2 * HOUR_MS);
+    show.at_desk(&[]).await.problem(409, "sale-closed");
+    cluster.finalize().await;
+    cluster.link_sale_ends().await.unwrap();
+    show.put("sale-end", json!({"saleEndDate": show.in_ms(DAY_MS)})).await;
+    expect(201, show.at_desk(&[]).await);
+    cluster.advance(2 * DAY_MS);
+    show.at_desk(&[]).await.problem(409, "sale-closed");
 }
 
 #[tokio::test]
@@ -335,45 +290,4 @@ async fn my_tickets_lists_a_day_ticket_with_its_own_day() {
     show.server.pay(&expect(201, show.server.post("/bookings", user, cart).await), user).await;
     let page = shop.open("/bookings").await.text;
     assert!(page.contains("Sat 3 Jan 2099") && !page.contains("Fri 2"), "{page}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn desk_form_moves_both_ends_with_the_date() {
-    let show = Show::new().await;
-    show.put("sale-end", json!({"saleEndDate": "2019-01-02T17:00:00+01:00"})).await;
-    let url = show.server.serve().await;
-    let mut page = browser::Browser::start(Screen::Desktop).await;
-    let token = show.server.token("organiser", Role::Organiser);
-    page.open(&format!("{url}/desk/#token={token}")).await;
-    page.see("Events").await;
-    page.run(&format!("location.hash = '#/events/{}'", show.event)).await;
-    page.see("The online sale has ended.").await;
-    page.check("online-sale-ended").await;
-    page.click("Change the end of sale").await;
-    page.fill("Begins", "2099-01-09T18:00").await;
-    let end = page.run("document.querySelector('[name=saleEnd]').value").await;
-    assert_eq!(end, "2019-01-09T17:00");
-    page.fill("Online sale ends", "2099-01-09T17:00").await;
-    page.fill("Desk sale ends", "2099-01-09T19:00").await;
-    page.check("ends-of-sale").await;
-    page.click("Save").await;
-    page.click("Move it").await;
-    page.see("Saved.").await;
-    let saved = show.server.get(&show.path(""), "organiser").await;
-    let seen = ["/status", "/saleEndDate", "/deskSaleEndDate"].map(|name| saved.text_at(name));
-    assert_eq!(seen, ["ON_SALE", "2099-01-09T16:00:00Z", "2099-01-09T18:00:00Z"]);
-    exchange_at_desk_keeps_the_ticket_type(&show, &mut page).await;
-}
-
-async fn exchange_at_desk_keeps_the_ticket_type(show: &Show, page: &mut browser::Browser) {
-    show.put("ticket-types", json!({"ticketTypes": [{"name": "Day 1"}, {"name": "Day 2"}]})).await;
-    let seat = &show.server.seats(&show.event).await[1];
-    let cart = json!({"eventId": show.event, "seatIds": [seat], "ticketTypes": ["Day 2"]});
-    let held = expect(201, show.server.post("/bookings", "anna", cart).await);
-    show.server.pay(&held, "anna").await;
-    page.run(&format!("location.hash = '#/orders/{}'", held.text_at("/bookingReference"))).await;
-    page.click("Change seats").await;
-    page.click("Choose from a list").await;
-    page.run("document.querySelector('.seat-list button:enabled').click()").await;
-    assert_eq!(page.run("document.querySelector('.stays select').value").await, "Day 2");
 }

@@ -1,45 +1,16 @@
 //! Users of an OpenID Connect issuer.
 
-use std::sync::Arc;
-
 use api_app::tokens::Role;
-use api_app::tokens::oidc::{DocumentFetcher, Issuers};
 use axum::http::Method;
-use base64::Engine;
+use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
-use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, event_body};
 use crate::route_cases::{Audience, route_cases};
+use crate::support::external_users::{ISSUER, SEED};
 use crate::world::World;
-
-const ISSUER: &str = "https://id.example";
-const SEED: [u8; 32] = [3; 32];
-
-#[derive(Debug)]
-struct Web;
-
-impl DocumentFetcher for Web {
-    fn get<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>, String>> {
-        let x = URL_SAFE_NO_PAD.encode(SigningKey::from_bytes(&SEED).verifying_key().as_bytes());
-        let document = match url {
-            "https://id.example/.well-known/openid-configuration" => {
-                json!({"issuer": ISSUER, "jwks_uri": "https://id.example/keys?p=sign-in"})
-            }
-            "https://id.example/keys?p=sign-in" => {
-                json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "k1", "x": x}]})
-            }
-            _ => return Box::pin(async { Err("404".to_owned()) }),
-        };
-        Box::pin(async move { Ok(document.to_string().into_bytes()) })
-    }
-}
-
-pub(crate) fn issuers() -> Issuers {
-    Issuers::new(&[ISSUER.to_owned()], vec!["shop".to_owned()], Arc::new(Web)).unwrap()
-}
 
 fn token(subject: &str, changes: &Value) -> String {
     let now = jiff::Timestamp::now().as_second();

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::harness::{Reply, Server};
-use crate::waiting_room::guarded;
+use crate::support::waiting_room::guarded;
 
 async fn limits(server: &Server, event: &str, limits: Value) {
     let path = format!("/events/{event}/risk");

@@ -11,7 +11,7 @@ use crate::crash_points::ProviderFault;
 use crate::harness::TIMEOUT;
 use crate::provider_webhooks::tell;
 use crate::psp::{Fault, Psp};
-use crate::saga::{Meanwhile, PAST_ALL_MS, POINTS_MAX, PaymentFixture, until_dead, wake};
+use crate::support::saga::{Meanwhile, PAST_ALL_MS, POINTS_MAX, PaymentFixture, until_dead, wake};
 
 /// Source of the money.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

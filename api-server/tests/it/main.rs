@@ -13,20 +13,13 @@ mod bad_input;
 mod blocked;
 mod bookings;
 mod brands;
-mod browser;
 mod buyers;
 mod cancellations;
 mod chargebacks;
 mod checkout;
-mod checkout_page;
-mod cluster;
-mod configuration;
 mod connections;
-mod crash_points;
 mod deploy;
 mod desk;
-mod desk_money_pages;
-mod desk_pages;
 mod door_links;
 mod door_page;
 mod doors;
@@ -38,24 +31,18 @@ mod exchanges;
 mod external_users;
 mod fields;
 mod fraud;
-mod fuzz;
-mod generated_client;
 mod guests;
-mod hall_pages;
-mod harness;
 mod idempotency;
 mod issuer_sign_in;
 mod languages;
 mod late_charges;
 mod live;
-mod localstripe;
 mod logs;
 mod manual_refunds;
 mod members;
 mod messages;
 mod metrics;
 mod middleware;
-mod mime;
 mod money;
 mod multi_day_events;
 mod notify;
@@ -69,9 +56,6 @@ mod payments;
 mod paypal;
 mod paypal_unknown_orders;
 mod paypal_webhooks;
-mod pdf;
-#[path = "../../../node/tests/it/ports.rs"]
-mod ports;
 mod protocol;
 mod provider_webhooks;
 mod providers;
@@ -79,30 +63,26 @@ mod rate_limits;
 mod receipt_contents;
 mod receipts;
 mod reconcile;
-mod redis;
+mod reference;
 mod refunds;
 mod reported_issues;
 mod restores;
-mod route_cases;
-mod run_pages;
 mod runs;
-mod saga;
 mod sales;
 mod schemas;
 mod search;
 mod search_words;
 mod season_imports;
-mod seat_map_page;
 mod seat_selection;
 mod seating_plans;
 mod sessions;
-mod shared_limits;
 mod shifts;
-mod shop_pages;
 mod smtp;
 mod staff_events;
 mod stale_reads;
 mod stripe;
+#[path = "../support/mod.rs"]
+mod support;
 mod terms;
 mod three_d_secure;
 mod ticket_downloads;
@@ -120,14 +100,7 @@ mod waitlist;
 mod wallet;
 mod web;
 mod whole_units;
-mod world;
 
 use api_testing::stripe_double as psp;
 
-/// Begins a client for plain HTTP. `reqwest` panics unless the process has chosen its cryptography.
-#[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
-fn http() -> reqwest::ClientBuilder {
-    // An error means that it is installed already.
-    drop(rustls::crypto::ring::default_provider().install_default());
-    reqwest::Client::builder().tls_certs_only([])
-}
+use self::support::{cluster, crash_points, harness, http, mime, pdf, route_cases, world};

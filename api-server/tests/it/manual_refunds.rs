@@ -8,10 +8,11 @@ use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server, TIMEOUT};
-use crate::paypal::{self, Fake};
+use crate::paypal;
+use crate::paypal::Fake;
 use crate::provider_webhooks::tell;
 use crate::psp::{API_KEY, Fault, Psp};
-use crate::saga::Bank;
+use crate::support::saga::Bank;
 
 /// The price of each of the two seats.
 const SEAT: u64 = 8_000;

@@ -4,11 +4,15 @@ use std::sync::Arc;
 
 use api_payments::sandbox::Sandbox;
 use axum::http::{Method, header};
+use clap::Parser as _;
+use rowlock_api_server::config::Config;
+use rowlock_client::{CLUSTER, key};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server};
+use crate::support::event_times::Show;
 
 /// Returns an event of the organisation (empty: none), and the booking of its one ticket holder.
 async fn event_with_holder(server: &Server, venue: &str, organisation: &str) -> (String, String) {
@@ -115,7 +119,7 @@ async fn budgets_of_event_organisation_and_booking_hold_across_servers() {
 
 #[tokio::test]
 async fn messages_and_resent_tickets_share_the_budget_of_emails() {
-    let server = Server::with(|options| options.organiser_emails_max = 2);
+    let server = Server::with(|options| options.email_limits.seller_emails = 2);
     server.add_user("alice").await;
     let (event, booking) = event_with_holder(&server, &server.venue().await, "").await;
     let path = format!("/bookings/{booking}/resend");
@@ -138,15 +142,74 @@ async fn each_server_keeps_the_budget_until_the_upgrade_is_finalised() {
 }
 
 #[tokio::test]
-async fn names_that_appear_in_emails_must_be_one_line() {
-    let server = Server::new();
-    let event = server.event().await;
-    let name = "Fee\nYour account needs a new password";
-    for (route, body) in [
-        ("fees", json!({"fees": [{"name": name, "perPlace": 1}]})),
-        ("taxes", json!({"taxes": [{"name": name, "percent": 1}]})),
-    ] {
-        let path = format!("/events/{event}/{route}");
-        server.call(Method::PUT, &path, "organiser", "", Some(body)).await.problem(422, "invalid");
+async fn budgets_follow_their_flags_and_can_be_lifted() {
+    let parse = |flags: &str| {
+        let all = format!(
+            "rowlock-api --cluster-endpoints 127.0.0.1:1 --token-key a --ticket-key b --payment sandbox \
+             --sandbox-ledger c {flags}"
+        );
+        Config::try_parse_from(all.split(' '))
+    };
+    let config = parse(
+        "--event-messages-per-day none --organiser-messages-per-day 22 --booking-emails-per-day 7 \
+         --booking-addresses-per-day 0 --organiser-emails-per-day none --guest-places-max none",
+    )
+    .unwrap();
+    assert_eq!(config.guest_places_max, u32::MAX);
+    for wrong in ["--guest-places-max 0", "--booking-emails-per-day many"] {
+        assert!(parse(wrong).unwrap_err().to_string().contains("or none"), "{wrong}");
     }
+    let server = Server::with(|options| options.email_limits = config.email_limits());
+    server.add_user("alice").await;
+    let (event, booking) = event_with_holder(&server, &server.venue().await, "").await;
+    for number in 0..22 {
+        assert_eq!(write(&server, &event, number).await.at("/sent"), 1);
+    }
+    assert_over(&write(&server, &event, "one more").await, "organisation-messages");
+    let path = format!("/bookings/{booking}/resend");
+    for _ in 0..7 {
+        assert_eq!(server.call(Method::POST, &path, "organiser", "", None).await.status, 202);
+    }
+    assert_over(&server.call(Method::POST, &path, "organiser", "", None).await, "booking-emails");
+    let body = json!({"seatIds": [server.seats(&event).await[2]]});
+    let held = server.post(&format!("/events/{event}/bookings"), "organiser", body).await;
+    let path = format!("/bookings/{}", held.text_at("/bookingId"));
+    let gift = json!({"tender": "complimentary", "reason": "press"});
+    server.post(&format!("{path}/confirm-direct"), "organiser", gift).await;
+    let (path, buyer) = (format!("{path}/buyer"), Some(json!({"email": "bea@example.org"})));
+    assert_over(
+        &server.call(Method::PUT, &path, "organiser", "", buyer).await,
+        "booking-addresses",
+    );
+}
+
+#[tokio::test]
+async fn line_breaks_in_names_of_fees_taxes_and_capacities_become_spaces() {
+    let (show, name) = (Show::festival().await, "One\r\ntwo\nthree");
+    for (route, item) in [
+        ("fees", json!({"name": name, "perPlace": 1})),
+        ("taxes", json!({"name": name, "percent": 1, "fees": [name]})),
+        ("capacities", json!({"name": name, "places": 9, "ticketTypes": ["Pass"]})),
+    ] {
+        show.put(route, json!({route: [item]})).await;
+    }
+    let terms = show.server.get(&show.path("/terms"), "organiser").await;
+    for field in ["/fees/0/name", "/taxes/0/name", "/taxes/0/fees/0", "/capacities/0/name"] {
+        assert_eq!(terms.text_at(field), "One two three", "{field}");
+    }
+    let blank = json!({"taxes": [{"name": "\u{7}", "percent": 1}]});
+    show.try_put("taxes", blank).await.problem(422, "invalid");
+}
+
+#[tokio::test]
+async fn stored_fee_with_a_line_break_stays_taxed_when_it_is_set_again() {
+    let (show, name) = (Show::new().await, "One\ntwo");
+    let (cluster, event) = (&show.server.cluster, show.event.parse().unwrap());
+    let fees = json!({"fees": [{"name": name, "perPlace": 1}]});
+    show.put("fees", fees.clone()).await;
+    let mut stored = cluster.terms(event, 0, 0).await.unwrap().value.fees;
+    stored[0].name = name.to_owned();
+    cluster.set_fees(event, stored, CLUSTER, key::request_key()).await.unwrap();
+    show.put("taxes", json!({"taxes": [{"name": "VAT", "percent": 1, "fees": [name]}]})).await;
+    assert_eq!(show.put("fees", fees).await.text_at("/fees/0/name"), name);
 }

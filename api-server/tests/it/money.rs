@@ -284,6 +284,7 @@ async fn report_rows_carry_their_discounts_fees_and_refunds() {
     let half = json!({"code": "HALF", "percent": 50, "categories": ["Balcony"]});
     office.server.pay(&office.promote(&held, half).await, "alice").await;
     assert_eq!(column(&office.report().await["rows"], "gross"), [100.0, 255.0]);
+    assert_eq!(column(&office.report().await["rows"], "listPrice"), [200.0, 250.0]);
 
     ok(office
         .act(&held, "exchange", json!({"givePlaces": [0], "seatIds": [office.seats[2]]}))
@@ -296,6 +297,7 @@ async fn report_rows_carry_their_discounts_fees_and_refunds() {
     let columns = ["income", "refunded", "net"].map(|name| column(rows, name));
     assert_eq!(columns, [[100.0, 255.0], [10.0, 252.0], [70.0, 3.0]]);
     assert_eq!(column(rows, "gross"), [90.0, 0.0]);
+    assert_eq!(column(rows, "listPrice"), [200.0, 0.0]);
     ok(office.act(&held, "refund", json!({"reason": "ill"})).await);
     office.report().await;
 }

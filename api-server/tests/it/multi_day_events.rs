@@ -1,76 +1,10 @@
 //! An event of two days: passes and tickets for a day share the hall's capacity, and are valid on their days.
 
-use api_app::tokens::Role;
-use axum::http::Method;
-use jiff::tz::TimeZone;
-use jiff::{Timestamp, ToSpan as _};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::browser::{self, Screen};
-use crate::harness::{Reply, Server};
 use crate::pages::{Browser, location};
-
-struct Festival {
-    server: Server,
-    event: String,
-    pit: String,
-}
-
-impl Festival {
-    /// The hall takes three people a day. One day is today, the other tomorrow.
-    async fn new() -> Self {
-        let server = Server::new();
-        let (event, pit) = server.event_with_floor().await;
-        let festival = Self { server, event, pit };
-        let types = ["Friday", "Saturday", "Weekend pass"].map(|name| json!({"name": name}));
-        let set = festival.put("ticket-types", json!({"ticketTypes": types})).await;
-        assert_eq!(set.status, 200, "{}", set.text);
-        let set = festival.put("capacities", festival.days(3).await).await;
-        assert_eq!(set.status, 200, "{}", set.text);
-        assert_eq!(set.at("/capacities/1/available"), 3);
-        festival
-    }
-
-    async fn put(&self, name: &str, body: Value) -> Reply {
-        let path = format!("/events/{}/{name}", self.event);
-        self.server.call(Method::PUT, &path, "organiser", "", Some(body)).await
-    }
-
-    async fn days(&self, places: u32) -> Value {
-        let event = self.server.get(&format!("/events/{}", self.event), "").await;
-        let zone = TimeZone::get(event.text_at("/timeZone")).unwrap();
-        let now = i64::try_from(self.server.cluster.clock_ms()).unwrap();
-        let now = Timestamp::from_millisecond(now).unwrap().to_zoned_datetime(zone).datetime();
-        // A night belongs to the day before.
-        let today = now.checked_sub(6.hours()).unwrap().date();
-        let day = |name: &str, date: jiff::civil::Date| {
-            let types = [name, "Weekend pass"];
-            json!({"name": name, "places": places, "ticketTypes": types, "date": date.to_string()})
-        };
-        let days = [day("Friday", today), day("Saturday", today.tomorrow().unwrap())];
-        json!({"capacities": days})
-    }
-
-    async fn hold(&self, who: &str, quantity: usize, ticket_type: &str) -> Reply {
-        let types = vec![ticket_type; quantity];
-        let areas = json!([{"areaId": self.pit, "quantity": quantity, "ticketTypes": types}]);
-        let body = json!({"eventId": self.event, "areas": areas});
-        self.server.post("/bookings", who, body).await
-    }
-
-    /// Tickets that are left of each type.
-    async fn left(&self) -> Vec<u64> {
-        let prices = self.server.get(&format!("/events/{}/prices", self.event), "").await;
-        let types = prices.at("/ticketTypes").as_array().unwrap().iter();
-        types.map(|it| it["available"].as_u64().unwrap()).collect()
-    }
-
-    async fn scan(&self, paid: &Reply, ticket: usize) -> Reply {
-        let ticket = paid.text_at(&format!("/tickets/{ticket}/ticketId"));
-        let body = json!({"ticketId": ticket, "door": "North"});
-        self.server.post("/tickets/redeem", "door", body).await
-    }
-}
+use crate::support::multi_day_events::Festival;
 
 #[tokio::test]
 async fn passes_and_day_tickets_share_capacity() {
@@ -167,43 +101,6 @@ async fn p7_pass_admits_once_per_day() {
     let late = json!({"code": pass.at("/tickets/0/code"), "door": "South", "scannedAt": friday});
     server.post("/tickets/leave", "door", late).await.problem(409, "ticket-not-redeemed");
     assert_eq!(counts().await, json!([2, 2]));
-}
-
-/// Fills the line of a new capacity.
-const FILL: &str = r#"
-    const cards = [...document.querySelectorAll("section.card")];
-    const card = cards.find((it) => it.querySelector("h2").textContent === "Capacities");
-    const line = [...card.querySelectorAll("fieldset")].at(-1);
-    const say = (input) => input.dispatchEvent(new Event("input", { bubbles: true }));
-    for (const [key, value] of [["name", "Camping"], ["places", "2"]]) {
-        const input = line.querySelector(`[name$=".${key}"]`);
-        input.value = value;
-        say(input);
-    }
-    const pass = [...line.querySelectorAll("label.check")].find((it) => it.textContent === "Weekend pass");
-    pass.click();
-"#;
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_organiser_sets_capacities_at_the_desk() {
-    let festival = Festival::new().await;
-    let server = &festival.server;
-    let url = server.serve().await;
-    let mut page = browser::Browser::start(Screen::Desktop).await;
-    let token = server.token("organiser", Role::Organiser);
-    page.open(&format!("{url}/desk/#token={token}")).await;
-    page.see("Dvořák: New World").await;
-    page.run(&format!("location.hash = '#/events/{}/prices'", festival.event)).await;
-    page.click("Add a capacity").await;
-    page.run(FILL).await;
-    page.check("capacities").await;
-    page.click("Save").await;
-    page.see("Saved.").await;
-    let terms = server.get(&format!("/events/{}/terms", festival.event), "organiser").await;
-    let camping =
-        json!({"name": "Camping", "places": 2, "available": 2, "ticketTypes": ["Weekend pass"]});
-    assert_eq!(terms.at("/capacities/2"), &camping, "{}", terms.text);
-    assert!(terms.at("/capacities/0/date").is_string(), "{}", terms.text);
 }
 
 #[tokio::test]

@@ -18,8 +18,9 @@ use rowlock_client::{CLUSTER, key, subject};
 use serde_json::json;
 
 use crate::harness::{Reply, Server};
+use crate::support::waitlist::sold_out;
 use crate::twilio::{Fault, Phones};
-use crate::waitlist::{give_back, sold_out};
+use crate::waitlist::give_back;
 
 /// Returns all changes in the feed.
 async fn feed(server: &Server) -> Vec<Change> {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, TIMEOUT};
 use crate::psp::{Fault, Psp};
-use crate::saga::PAST_ALL_MS;
+use crate::support::saga::PAST_ALL_MS;
 
 /// Runs the server's reconciler, as of an hour later, until `done`.
 async fn looked_after(server: &Server, done: impl AsyncFn() -> bool) {

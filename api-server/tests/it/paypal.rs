@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use crate::harness::{Reply, Server, TIMEOUT};
 use crate::pages::{Browser, held, location};
 use crate::psp::Account;
-use crate::saga::{Bank, FaultCount, Scenario, over_all};
+use crate::support::saga::{Bank, FaultCount, Scenario, over_all};
 
 #[derive(Debug, Default)]
 struct Books {

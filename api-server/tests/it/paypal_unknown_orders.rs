@@ -9,9 +9,10 @@ use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, BookingState};
 
 use crate::harness::{Server, TIMEOUT};
-use crate::paypal::{self, Fake};
+use crate::paypal;
+use crate::paypal::Fake;
 use crate::psp::Account;
-use crate::saga::Bank;
+use crate::support::saga::Bank;
 
 const PAID: Account = Account { charges: 1, charged: 16_000, refunded: 0, authorised: 0 };
 /// Late enough for the reconciler to check a payment, but within the time that its customer has.

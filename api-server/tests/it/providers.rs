@@ -10,9 +10,10 @@ use serde_json::json;
 
 use crate::harness::{Reply, Server};
 use crate::pages::{Browser, held, location};
-use crate::paypal::{self, Fake};
+use crate::paypal;
+use crate::paypal::Fake;
 use crate::psp::Psp;
-use crate::saga::Bank;
+use crate::support::saga::Bank;
 
 struct Both {
     psp: Psp,

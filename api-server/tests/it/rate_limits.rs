@@ -11,6 +11,7 @@ use axum::http::{Method, Request, header};
 use serde_json::json;
 
 use crate::harness::{Reply, Server};
+use crate::support::rate_limits::left;
 
 /// Sends a request from an address, with or without a token.
 async fn ask(server: &Server, method: Method, path: &str, from: &str, token: &str) -> Reply {
@@ -70,15 +71,6 @@ async fn responses_report_remaining_quota() {
     let unlimited = Server::new();
     let reply = ask(&unlimited, Method::GET, SEARCH, "198.51.100.1", "").await;
     assert!(!reply.headers.contains_key("ratelimit"));
-}
-
-/// Returns what is left in a bucket, by its name. A slow machine lets it fill again meanwhile: there may be a little
-/// more than there was, and never as much as in a fresh one.
-pub(crate) fn left(reply: &Reply, policy: &str) -> u64 {
-    let fields = reply.headers["ratelimit"].to_str().unwrap();
-    let start = format!("\"{policy}\";r=");
-    let (_, rest) = fields.split_once(&start).unwrap_or_else(|| panic!("no {policy} in {fields}"));
-    rest.split(';').next().unwrap().parse().unwrap()
 }
 
 #[tokio::test]

@@ -16,9 +16,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, TIMEOUT, event_body, venue_body};
-use crate::paypal::{self, Fake};
+use crate::paypal;
+use crate::paypal::Fake;
 use crate::psp::{Fault, Psp};
-use crate::saga::Bank;
+use crate::support::saga::Bank;
 
 const SEAT: u64 = 8_000;
 const VERSIONS: [ClusterVersion; 2] = [ClusterVersion::V1, ClusterVersion::V2];

@@ -165,6 +165,8 @@ async fn sales_report_exports_as_csv() {
     assert!(by_day.text.starts_with("event,name,day,currency,bookings,"), "{}", by_day.text);
     let by_category = server.get(&format!("{path}&by=category"), "organiser").await;
     assert!(by_category.text.starts_with("event,name,category,currency,tickets,gross,income,"));
+    let last: Vec<_> = by_category.text.lines().filter_map(|it| it.rsplit(',').next()).collect();
+    assert_eq!(last, ["list_price", "80.00", "250.00"]);
 }
 
 #[tokio::test]

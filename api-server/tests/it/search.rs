@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, TIMEOUT, event_body, plan, venue_body};
-use crate::waiting_room::at;
+use crate::support::waiting_room::at;
 
 /// Names of the events that `query` finds, in order.
 pub(crate) async fn names(server: &Server, query: &str) -> Vec<String> {

@@ -5,8 +5,10 @@ use serde_json::json;
 
 use crate::harness::{Reply, Server};
 use crate::pages::{Browser, location, sign_up};
-use crate::waiting_room::{at, guarded, sha256};
-use crate::waitlist::{give_back, sold_out};
+use crate::support::waiting_room::{at, guarded};
+use crate::support::waitlist::sold_out;
+use crate::waiting_room::sha256;
+use crate::waitlist::give_back;
 
 const MINUTE_MS: u64 = 60_000;
 /// Texts about a place in the queue. Those that don't apply are in the page too, and hidden.

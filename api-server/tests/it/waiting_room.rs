@@ -1,31 +1,12 @@
 //! Waiting rooms: users are admitted in the order of the draw, which anybody can verify.
 
 use axum::http::Method;
-use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
+use sha2::{Digest as _, Sha256};
 
 use crate::harness::{Reply, Server};
 use crate::live::Stream;
-
-const MINUTE_MS: u64 = 60_000;
-
-/// Returns the time in so many minutes.
-pub(crate) fn at(minutes: i64) -> String {
-    (Timestamp::now() + SignedDuration::from_mins(minutes)).to_string()
-}
-
-async fn send(server: &Server, method: Method, path: &str, who: &str, body: Value) -> Reply {
-    server.call(method, path, who, "", Some(body)).await
-}
-
-async fn enter(server: &Server, event: &str, who: &str) -> Reply {
-    server.call(Method::POST, &format!("/events/{event}/queue/place"), who, "", None).await
-}
-
-async fn place(server: &Server, event: &str, who: &str) -> Reply {
-    server.get(&format!("/events/{event}/queue/place"), who).await
-}
+use crate::support::waiting_room::{MINUTE_MS, at, enter, guarded, place, send};
 
 async fn give_up(server: &Server, event: &str, who: &str) -> Reply {
     server.call(Method::DELETE, &format!("/events/{event}/queue/place"), who, "", None).await
@@ -34,14 +15,6 @@ async fn give_up(server: &Server, event: &str, who: &str) -> Reply {
 /// Asks with a queue token and nothing else.
 async fn by_token(server: &Server, event: &str, what: &str, token: &str) -> Reply {
     server.get(&format!("/events/{event}/queue/{what}?token={token}"), "").await
-}
-
-/// Creates an event whose waiting room has these rules.
-pub(crate) async fn guarded(server: &Server, rules: Value) -> String {
-    let event = server.event().await;
-    let opened = server.post(&format!("/events/{event}/queue"), "organiser", rules).await;
-    assert_eq!(opened.status, 201, "{}", opened.text);
-    event
 }
 
 pub(crate) fn sha256(parts: &[&[u8]]) -> String {
@@ -138,59 +111,6 @@ async fn p8_waiting_room_runs_from_draw_to_second_admission() {
     let next = server.post("/bookings", second, json!({"eventId": event, "seatIds": [seats[1]]}));
     assert_eq!(next.await.status, 201);
     server.book(&event, first).await.problem(403, "queue-pass-needed");
-}
-
-/// Runs the script in the manual with the data that the API publishes.
-async fn computed_outside(url: &str) -> Vec<(u64, u64)> {
-    let manual = include_str!("../../../docs/WAITING_ROOM.md");
-    let script = manual.split_once("```python\n").unwrap().1.split_once("```").unwrap().0;
-    let python = tokio::process::Command::new("python3")
-        .args(["-c", script, url])
-        .env("no_proxy", "*")
-        .output()
-        .await
-        .expect("run python3; install the package python3");
-    assert!(python.status.success(), "{}", String::from_utf8_lossy(&python.stderr));
-    let lines = String::from_utf8(python.stdout).unwrap();
-    let words = lines.lines().map(|line| line.split(' ').collect::<Vec<_>>());
-    words.map(|words| (words[1].parse().unwrap(), words[3].parse().unwrap())).collect()
-}
-
-#[tokio::test]
-async fn p8_draw_order_can_be_recomputed_from_public_values() {
-    for is_revealed in [true, false] {
-        let server = Server::new();
-        let event = server.event().await;
-        let path = format!("/events/{event}/queue");
-        let draw = json!({"opensAt": at(10), "publicSource": "a beacon"});
-        let rules = json!({"opensAt": at(60), "draw": draw, "admission": {"maxShopping": 1}});
-        let opened = server.post(&path, "organiser", rules).await;
-        server.cluster.advance(11 * MINUTE_MS);
-        let people: Vec<_> = (0..23).map(|number| format!("person-{number}")).collect();
-        for who in &people {
-            assert_eq!(enter(&server, &event, who).await.status, 201);
-        }
-        server.cluster.advance(50 * MINUTE_MS);
-        let value = json!({"publicValue": "00c0ffee"});
-        let fix = format!("{path}/public-value");
-        assert_eq!(send(&server, Method::PUT, &fix, "organiser", value).await.status, 200);
-        if is_revealed {
-            let secret = json!({"secret": opened.at("/secret")});
-            let revealed = server.post(&format!("{path}/reveal"), "organiser", secret).await;
-            assert_eq!(revealed.status, 200, "{}", revealed.text);
-        } else {
-            server.cluster.advance(11 * MINUTE_MS);
-        }
-        let mut told = Vec::new();
-        for who in &people {
-            let place = place(&server, &event, who).await;
-            // The first in line is shopping already.
-            let position = place.at("/position").as_u64().unwrap_or(0);
-            told.push((place.at("/entry").as_u64().unwrap(), position));
-        }
-        let published = format!("{}/api/v1{path}", server.serve().await);
-        assert_eq!(computed_outside(&published).await, told);
-    }
 }
 
 #[tokio::test]

@@ -4,16 +4,7 @@ use axum::http::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server};
-
-/// An event without a free seat: carol has them all.
-pub(crate) async fn sold_out(server: &Server) -> (String, String) {
-    let event = server.event().await;
-    let seats = server.seats(&event).await;
-    let booked =
-        server.post("/bookings", "carol", json!({"eventId": event, "seatIds": seats})).await;
-    assert_eq!(booked.status, 201, "{}", booked.text);
-    (event, booked.text_at("/bookingId").to_owned())
-}
+use crate::support::waitlist::sold_out;
 
 async fn join(server: &Server, event: &str, who: &str, body: Value) -> Reply {
     server.post(&format!("/events/{event}/waitlist"), who, body).await

@@ -12,7 +12,7 @@ use crate::harness::{Reply, Server};
 use crate::pages::{Browser, held};
 use crate::paypal::Fake;
 use crate::psp::{Account, Psp};
-use crate::saga::Bank;
+use crate::support::saga::Bank;
 
 /// An event in forints whose seats cost this much.
 async fn event(server: &Server, price: f64) -> String {

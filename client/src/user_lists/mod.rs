@@ -12,6 +12,7 @@ mod follow;
 mod listing;
 mod merge;
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -109,18 +110,48 @@ impl Client {
         let (fresh, desk_sales, silent) = self.fresh_listings(user).await;
         let part = merge::Part::of(&fresh, after, skip, limit);
         // Earlier releases wrote rows for a clerk's sales.
-        let desk_sales = desk_sales.into_iter().take(merge::FRESH_MAX - fresh.len());
-        let known = fresh.iter().map(|listing| listing.booking).chain(desk_sales);
+        let desk_sales = desk_sales.iter().take(merge::FRESH_MAX - fresh.len());
+        let known = fresh.iter().chain(desk_sales).map(|listing| listing.booking);
         let kept = v1::GetUserList {
             user: user.into_wire(),
             after: after.into_wire(),
             skip: part.skip,
             limit: part.limit,
             paid_only: true,
+            with_hidden: false,
             known: known.map(IntoWire::into_wire).collect(),
         };
         let found = self.read(user.slot(), Query::GetUserList(kept), case!(Found::UserList));
         Ok(found.await?.map(|kept| UserList { silent, ..part.merge(fresh, kept) }))
+    }
+
+    /// Returns up to 1,000 listings older than `after` among which are all of the user's desk sales, the newest first.
+    /// A listing does not say whether it is one, nor its amount: read that with [`Self::orders_by_id`]. `total` counts
+    /// only these listings.
+    pub async fn desk_sale_candidates(
+        &self,
+        user: UserId,
+        after: Option<ListingAge>,
+    ) -> Result<Answered<UserList>, Error> {
+        let (_, fresh, silent) = self.fresh_listings(user).await;
+        let ask = v1::GetUserList {
+            user: user.into_wire(),
+            after: after.into_wire(),
+            limit: PAGE_MAX,
+            with_hidden: true,
+            ..Default::default()
+        };
+        let found = self.read(user.slot(), Query::GetUserList(ask), case!(Found::UserList));
+        Ok(found.await?.map(|kept: merge::Kept| {
+            let mut items = merge::newest(fresh);
+            items.retain(|it| !kept.forgotten && after.is_none_or(|after| it.age() < after));
+            items.extend(kept.items);
+            items.sort_by_key(|listing| Reverse(listing.age()));
+            items.dedup_by_key(|listing| listing.booking);
+            let more = kept.more || items.len() > PAGE_MAX as usize;
+            items.truncate(PAGE_MAX as usize);
+            UserList { total: items.len() as u64, items, more, silent }
+        }))
     }
 
     /// Returns a page of the rows in the user's own shard.
@@ -136,7 +167,7 @@ impl Client {
 
     /// Returns the user's bookings in events that are in memory, the newest first; apart from them, those that the user
     /// sold at the desk; and the shards that did not answer.
-    async fn fresh_listings(&self, user: UserId) -> (Vec<Listing>, Vec<BookingId>, Vec<ShardId>) {
+    async fn fresh_listings(&self, user: UserId) -> (Vec<Listing>, Vec<Listing>, Vec<ShardId>) {
         let client = self.with_call_timeout(ANSWER_WAIT);
         let ask = async |shard| (shard, client.user_orders(shard, user).await);
         let asked = (0..self.shard_count()).map(ShardId).map(ask);
@@ -144,11 +175,11 @@ impl Client {
         for (shard, found) in join_all(asked).await {
             match found {
                 Ok(found) => {
-                    let (sold, own): (Vec<_>, Vec<_>) = found.value.iter().partition(|it| it.desk);
-                    desk_sales.extend(sold.into_iter().map(|order| order.id));
-                    let all = own.into_iter();
-                    let all = all.flat_map(|it| listings(it, found.at.revision, &BTreeSet::new()));
-                    fresh.extend(all.filter(|listing| listing.user == user));
+                    for order in &found.value {
+                        let all = listings(order, found.at.revision, &BTreeSet::new());
+                        let list = if order.desk { &mut desk_sales } else { &mut fresh };
+                        list.extend(all.into_iter().filter(|listing| listing.user == user));
+                    }
                 }
                 Err(error) => {
                     tracing::debug!(shard = shard.0, %error, "ask for bookings of a user");
@@ -184,7 +215,8 @@ impl Client {
         Ok(self.orders_by_id(ids).await?.map(bookings_of))
     }
 
-    async fn orders_by_id(&self, ids: &[BookingId]) -> Result<Answered<Vec<Order>>, Error> {
+    /// Like [`Self::bookings_by_id`], and says which are desk sales.
+    pub async fn orders_by_id(&self, ids: &[BookingId]) -> Result<Answered<Vec<Order>>, Error> {
         let first = ids.first().ok_or_else(|| Error::unavailable("no bookings were named"))?;
         let asked = ids.iter().map(|id| id.into_wire()).collect();
         let kind = Query::GetBookings(v1::GetBookings { bookings: asked });

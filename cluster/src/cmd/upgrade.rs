@@ -1,12 +1,16 @@
 //! `rowctl upgrade`: the versions of nodes and shards, and the step that ends an upgrade.
 
 use std::io::IsTerminal as _;
+use std::time::Duration;
 
 use anyhow::Context as _;
 
 use super::Context;
 use crate::output::{Output, table};
-use crate::upgrade::{self, Stage, Survey};
+use crate::upgrade::{self, Stage, Survey, desk_ends};
+
+/// Time for `status` to learn whether ends of sale remain to be copied.
+const DUE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -32,12 +36,20 @@ enum Action {
 
 pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     let (endpoints, output) = (context.endpoints()?, context.output);
-    let survey = Survey::take(&endpoints).await?;
+    let mut survey = Survey::take(&endpoints).await?;
     let Action::Finalize { yes } = args.action else {
+        // A read-only certificate can't ask, and still gets the rest of the status.
+        let is_due = Box::pin(async { desk_ends::is_due(&context.connect().await?).await });
+        if survey.stage == Stage::Finalized
+            && matches!(tokio::time::timeout(DUE_WAIT_MAX, is_due).await, Ok(Ok(true)))
+        {
+            survey.stage = Stage::Finalizing;
+        }
         output.show(&survey, text)?;
         return Ok(survey.nodes.iter().all(|node| node.alive));
     };
-    if survey.stage == Stage::Finalized {
+    let client = context.connect().await?;
+    if survey.stage == Stage::Finalized && !desk_ends::is_due(&client).await? {
         output.show(&survey, Survey::advice)?;
         return Ok(true);
     }
@@ -54,7 +66,13 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<bool> {
     if !yes && survey.stage == Stage::Ready && !is_confirmed(output)? {
         anyhow::bail!("not confirmed, and changed nothing");
     }
+    if survey.shards.iter().any(|shard| shard.cluster_version == Some(1)) {
+        desk_ends::begin(&client).await?;
+    }
     let survey = upgrade::finalize(&endpoints, survey, output).await?;
+    Box::pin(desk_ends::complete(&client)).await.context(
+        "desks may sell after an event's end of sale until you run rowctl upgrade finalize again",
+    )?;
     output.show(&survey, |_| format!("Cluster version {target} is in force in all shards."))?;
     Ok(true)
 }

@@ -61,7 +61,7 @@ pub async fn load(
     sample::found_theatre(client).await?;
     let Some(address) = api.filter(|_| is_new) else { return sample.load(client, progress).await };
     let token = token::read_key(&directory.token_key())?.sign(Role::Organiser, sample::OWNER)?;
-    let http = crate::socket::http().no_proxy().build()?;
+    let http = crate::socket::http().build()?;
     let api = Api { http, address: address.to_owned(), token };
     add_posters(&api, &mut sample).await.context("upload the sample's posters")?;
     add_brand(&api).await.context("set the sample's brand")?;

@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 
-use crate::playground::{PATIENCE, json as rowctl_json};
 use crate::require_servers;
 use crate::shop::{Shop, event, signed_in, text, token};
+use crate::support::playground::{PATIENCE, json as rowctl_json};
 
 /// Finds the event by a misspelt name, on both servers.
 async fn found(shop: &Shop, event: &str) {

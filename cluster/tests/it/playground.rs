@@ -1,54 +1,15 @@
 use std::io::{BufRead as _, BufReader};
-use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use rowlock_client::tls::{Files, Tls};
+use rowlock_client::load_test;
 use rowlock_client::types::{EventState, ShardId};
-use rowlock_client::{Client, Config, load_test};
 use serde_json::Value;
 
 use crate::node::logged;
-use crate::{ports, require_servers, rowctl};
-
-/// Longest wait for anything that works, even on a slow and busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
-
-/// Ends the playground however its test ends.
-pub(crate) struct Running<'a>(pub(crate) &'a Path);
-
-impl Drop for Running<'_> {
-    fn drop(&mut self) {
-        rowctl(&["playground", "stop", "--data", self.0.to_str().unwrap()]);
-    }
-}
-
-/// Returns the first of three free ports in a row.
-pub(crate) fn free_ports() -> u16 {
-    ports::reserve(3)
-}
-
-/// Returns a client of the playground in `data`, made from `playground.json` as other programs do.
-pub(crate) async fn client(data: &Path) -> Client {
-    let state = std::fs::read(data.join("playground.json")).unwrap();
-    let state: Value = serde_json::from_slice(&state).unwrap();
-    let endpoints = vec![state["nodes"][0]["grpc"].as_str().unwrap().to_owned()];
-    let file = |name: &str| state["tls"][name].as_str().unwrap().into();
-    let tls = Tls::open(Files { ca: file("ca"), cert: file("cert"), key: file("key") }).unwrap();
-    let config = Config { endpoints, call_timeout: PATIENCE, connect_timeout: PATIENCE };
-    Client::connect_with(config, Some(tls)).await.unwrap()
-}
-
-pub(crate) fn json(args: &[&str], data: &Path) -> Value {
-    let data = data.to_str().unwrap();
-    let output = rowctl(&[args, &["--data", data, "--output", "json"]].concat());
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{args:?}: {error}");
-    let text = String::from_utf8(output.stdout).unwrap();
-    serde_json::from_str(text.lines().last().unwrap()).unwrap()
-}
+use crate::support::playground::{Running, client, free_ports, json};
+use crate::{require_servers, rowctl};
 
 #[test]
 fn a_playground_in_the_foreground_ends_when_it_is_stopped_elsewhere() {

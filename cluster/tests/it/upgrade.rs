@@ -6,7 +6,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use crate::playground::{Running, free_ports, json};
+use crate::support::playground::{Running, free_ports, json};
 use crate::{require_servers, rowctl};
 
 fn formats(data: &Path) -> [Value; 3] {
@@ -52,7 +52,7 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     assert_eq!(formats(data), [1, 1, 1]);
 
     json(&["playground", "restart-node", "--node", "3"], data);
-    let deadline = std::time::Instant::now() + crate::playground::PATIENCE;
+    let deadline = std::time::Instant::now() + crate::support::playground::PATIENCE;
     while !rowctl(&["status", "--data", path]).status.success() {
         assert!(std::time::Instant::now() < deadline, "node 3 is not back");
     }

@@ -1,15 +1,7 @@
-//! Simulated clusters: the same run from the same seed, and promises that hold over many seeds.
+//! A few simulated clusters. The system tests sweep more seeds.
 
 use rowlock_jepsen::history::Kind;
-use rowlock_jepsen::sim::parts::Part;
-use rowlock_jepsen::sim::{Kind as Fault, Plan, Sweep, simulate, sweep};
-
-use crate::machine;
-
-/// Seeds of every test run, enough for every kind of fault. `make jepsen` sweeps more.
-const SEEDS: u64 = 30;
-const OFFICE_SEEDS: u64 = 12;
-const TINY_CACHE_SEEDS: u64 = 6;
+use rowlock_jepsen::sim::{Kind as Fault, Plan, simulate};
 
 #[test]
 fn a_seed_gives_the_same_run_twice() {
@@ -34,31 +26,11 @@ fn p10_upgrade_is_rolled_back_and_forward_and_finalised_while_leaders_change() {
     assert!(outcome.is_finalized);
 }
 
-/// The general sweep runs each part in some seeds only.
-#[test]
-fn what_staff_and_customers_of_a_box_office_change_stays_so() {
-    for seed in 1..=OFFICE_SEEDS {
-        let plan = Plan { parts: vec![Part::Office], ..Plan::of(seed) };
-        assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
-    }
-}
-
-#[test]
-fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
-    let _machine = machine::beside_others();
-    let folder = tempfile::tempdir().unwrap();
-    let (dir, keeps_all, seeds) = (folder.path().to_owned(), false, TINY_CACHE_SEEDS);
-    let tiny =
-        Sweep { first: 1, seeds, jobs: 1, steps: None, tiny_user_cache: true, dir, keeps_all };
-    let verdict = sweep(&tiny).unwrap().verdict;
-    assert_eq!(verdict.failures, []);
-    let counts = verdict.user_cache.unwrap();
-    assert!(counts.loads.min(counts.evictions) > 100 * seeds, "{counts:?}");
-}
-
 #[test]
 fn every_answer_says_where_it_was_made() {
-    let entries = simulate(12, &Plan::of(12)).entries;
+    let outcome = simulate(12, &Plan::of(12));
+    assert_eq!(outcome.violations, []);
+    let entries = outcome.entries;
     let (done, refused): (Vec<_>, Vec<_>) = entries
         .iter()
         .filter(|entry| entry.kind == Kind::Ok || entry.value.refused.is_some())
@@ -66,30 +38,4 @@ fn every_answer_says_where_it_was_made() {
     assert!(!done.is_empty() && !refused.is_empty());
     let unplaced = done.iter().chain(&refused).find(|entry| entry.at.is_none());
     assert_eq!(unplaced, None);
-}
-
-#[test]
-fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
-    let _machine = machine::beside_others();
-    let folder = tempfile::tempdir().unwrap();
-    let (dir, keeps_all) = (folder.path().to_owned(), false);
-    let seeds = Sweep {
-        first: 1,
-        seeds: SEEDS,
-        jobs: 2,
-        steps: None,
-        tiny_user_cache: false,
-        dir,
-        keeps_all,
-    };
-    let swept = sweep(&seeds).unwrap();
-    assert_eq!(swept.verdict.failures, []);
-    assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
-    assert!(swept.verdict.faults.contains_key("rolling-upgrade"));
-    let count = usize::try_from(SEEDS).unwrap();
-    assert_eq!(swept.traces.len(), count);
-    let operations = swept.verdict.operations;
-    assert!(operations > 500 * count, "{operations} operations");
-    assert!(swept.charges > 5 * SEEDS / 2, "{} charges", swept.charges);
-    assert!(swept.undecided < count / 10, "{} events not decided", swept.undecided);
 }

@@ -14,10 +14,11 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("rowlock-proto", &["rowlock-derive"]),
     ("rowlock-features", &[]),
     ("rowlock-tls", &[]),
-    ("rowlock-location", &[]),
+    ("rowlock-location", &["rowlock-proto"]),
     ("rowlock-process", &["rowlock-proto"]),
     ("rowlock-types", &["rowlock-derive", "rowlock-proto"]),
     ("rowlock-core", &["rowlock-proto", "rowlock-types"]),
+    ("rowlock-model", &["rowlock-proto"]),
     ("rowlock-raft-store", &["rowlock-proto", "rowlock-types", "rowlock-core"]),
     (
         "rowlock-node",
@@ -160,12 +161,12 @@ const WITHOUT_ROCKSDB: &[&str] =
 /// Promises that a test must name.
 const PROMISES: &[u32] = &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     // The folder where tests run, not where they were built: clones share their build folder.
     fs::canonicalize("..").expect("the workspace above this crate")
 }
 
-fn metadata() -> Metadata {
+pub(crate) fn metadata() -> Metadata {
     let manifest = root().join("Cargo.toml");
     // Crates of other platforms are in the lock file, but may not have been downloaded.
     let options = ["--locked", "--offline", "--filter-platform", &host()].map(str::to_owned);
@@ -357,23 +358,6 @@ fn nothing_is_left_to_do_or_ignored() {
         for (line, content) in (1..).zip(text.lines()) {
             if marks.iter().any(|mark| content.contains(mark.as_str())) {
                 wrong.push(format!("{name}:{line}: {content}"));
-            }
-        }
-    }
-    assert_eq!(wrong, Vec::<String>::new());
-}
-
-#[test]
-fn test_binaries_are_one_a_crate() {
-    let mut wrong = Vec::new();
-    for package in metadata().workspace_packages() {
-        for target in package.targets.iter().filter(|target| target.is_test()) {
-            if !target.src_path.ends_with("tests/it/main.rs") {
-                wrong.push(target.src_path.to_string());
-            }
-            let text = fs::read_to_string(&target.src_path).unwrap();
-            if !text.starts_with("#![cfg(test)]") && !text.contains("\n#![cfg(test)]") {
-                wrong.push(format!("{} does not start with #![cfg(test)]", target.src_path));
             }
         }
     }

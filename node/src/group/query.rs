@@ -149,6 +149,11 @@ pub(crate) enum Query {
         skip: usize,
         limit: usize,
     },
+    AllListings {
+        user: UserId,
+        after: Option<Age>,
+        limit: usize,
+    },
     PaidList {
         user: UserId,
         after: Option<Age>,
@@ -269,7 +274,9 @@ impl Query {
             Self::UserByEmail(email) => Wanted::email(email),
             Self::Account(user) => Wanted::Account(*user),
             Self::Memberships(user) => Wanted::Memberships(*user),
-            Self::UserList { user, .. } | Self::PaidList { user, .. } => Wanted::UserList(*user),
+            Self::UserList { user, .. }
+            | Self::AllListings { user, .. }
+            | Self::PaidList { user, .. } => Wanted::UserList(*user),
             Self::ReceiptNumbers { seller, booking, .. } => {
                 Wanted::ReceiptNumbers(*seller, *booking)
             }
@@ -336,6 +343,7 @@ impl Query {
             | Self::Tills(_)
             | Self::Shifts { .. }
             | Self::UserList { .. }
+            | Self::AllListings { .. }
             | Self::PaidList { .. }
             | Self::UserBookings { .. }
             | Self::OldListings { .. }
@@ -409,6 +417,9 @@ impl Query {
             }
             Self::UserList { user, after, skip, limit } => {
                 Ok(Found::UserList(state.user_list(user, after, skip, limit)))
+            }
+            Self::AllListings { user, after, limit } => {
+                Ok(Found::UserList(state.all_listings(user, after, limit)))
             }
             Self::PaidList { user, after, skip, limit, known } => {
                 Ok(Found::UserList(state.paid_list(user, after, skip, limit, &known)))

@@ -174,6 +174,9 @@ fn get_list(wire: v1::GetUserList) -> Result<Query, Refusal> {
     let (after, limit) = (field("after", wire.after)?, limit(wire.limit));
     let skip = usize::try_from(wire.skip).unwrap_or(usize::MAX);
     let user = field("user", wire.user)?;
+    if wire.with_hidden {
+        return Ok(Query::AllListings { user, after, limit });
+    }
     if !wire.paid_only {
         return Ok(Query::UserList { user, after, skip, limit });
     }

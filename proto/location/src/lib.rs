@@ -5,6 +5,8 @@
 //! - Credentials come from the environment, under AWS's names. Without them nothing is tried: left to itself,
 //!   `object_store` would ask the instance metadata service.
 
+mod connector;
+
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -146,6 +148,7 @@ impl Location {
                 named("AWS_DISABLE_BULK_DELETE").is_some_and(|it| it == "true"),
             )
             .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
+            .with_http_connector(connector::Connector)
             .with_client_options(options);
         if named("AWS_ACCESS_KEY_ID").is_none_or(|it| it.is_empty()) && has_role(&named) {
             for name in ROLE_VARIABLES.into_iter().flatten() {

@@ -3,7 +3,7 @@
 //! A new command needs one line here, and nothing in the core's codec:
 //!
 //! ```text
-//! code "name" tag => Variant { fields in stored order } since V2,
+//! code "name" tag => Variant { fields in stored order } since V3,
 //! ```
 //!
 //! `since` names the cluster version that brought the command. Commands of version 1 have none.
@@ -324,21 +324,5 @@ impl Encode for Raw<&Option<u128>> {
 impl<Context> Decode<Context> for Raw<Option<u128>> {
     fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
         Ok(Self(Option::<Raw<u128>>::decode(decoder)?.map(|Raw(number)| number)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn every_command_has_a_number_and_a_name_of_its_own() {
-        let numbers: BTreeSet<_> = CommandCode::ALL.iter().collect();
-        let names: BTreeSet<_> = CommandCode::ALL.iter().map(|code| code.name()).collect();
-        assert_eq!((numbers.len(), names.len()), (CommandCode::ALL.len(), CommandCode::ALL.len()));
-        assert!(!numbers.contains(&CommandCode(0)) && !names.contains(""));
-        assert_eq!(CommandCode(0).name(), "");
     }
 }

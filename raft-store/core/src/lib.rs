@@ -55,7 +55,6 @@ mod small_map;
 mod state;
 mod table;
 #[cfg(any(test, feature = "testing"))]
-#[expect(clippy::indexing_slicing, clippy::wildcard_enum_match_arm, reason = "a naive model")]
 pub mod testing;
 pub mod tickets;
 

@@ -43,7 +43,9 @@ impl Peer {
         let Some(target) = head.strip_prefix("CONNECT ") else {
             return socket.write_all(answer.as_bytes()).await;
         };
-        let target: SocketAddr = target.split(' ').next().unwrap().parse().unwrap();
+        let Ok(target) = target.split(' ').next().unwrap().parse::<SocketAddr>() else {
+            return Ok(());
+        };
         assert!(target.ip().is_loopback(), "{target}");
         let mut target = TcpStream::connect(target).await?;
         socket.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
@@ -126,29 +128,34 @@ async fn redirects_are_not_followed_and_long_answers_are_refused() {
 
 /// A process can't safely change its own environment, so the test makes its calls in a copy of itself.
 #[tokio::test]
-async fn calls_follow_the_proxy_variables() {
-    const TARGETS: &str = "ROWLOCK_TEST_TARGETS";
-    if let Ok(targets) = std::env::var(TARGETS) {
-        let (proxied, exempt) = targets.split_once(' ').unwrap();
+async fn calls_follow_the_proxy_variables_except_to_loopback() {
+    const PORT: &str = "ROWLOCK_TEST_PORT";
+    if let Ok(port) = std::env::var(PORT) {
         let outbound = Outbound::new(false).unwrap();
-        for target in [proxied, exempt] {
-            assert_eq!(get(&outbound, &format!("http://{target}/")).await.unwrap(), 200);
+        for host in ["127.0.0.1", "localhost"] {
+            assert_eq!(get(&outbound, &format!("http://{host}:{port}/")).await.unwrap(), 200);
         }
-        // The tunnel opens, and no TLS server is behind it.
-        get(&outbound, &format!("https://{proxied}/")).await.unwrap_err();
+        // Names lead to this test's listeners, without a DNS lookup.
+        let (named, here) = (client(tls_config(false).unwrap()), SocketAddr::new(PRIVATE, 0));
+        let client =
+            named.resolve("proxied.test", here).resolve("exempt.test", here).build().unwrap();
+        let outbound = Outbound { client, ..outbound };
+        for host in ["proxied.test", "exempt.test"] {
+            assert_eq!(get(&outbound, &format!("http://{host}:{port}/")).await.unwrap(), 200);
+        }
+        // The proxy opens no tunnel to a name.
+        get(&outbound, &format!("https://proxied.test:{port}/")).await.unwrap_err();
         return;
     }
     let (plain, secure) = (Peer::start(PRIVATE, OK).await, Peer::start(PRIVATE, OK).await);
-    let exempt = Peer::start(PUBLIC, OK).await;
-    let proxied = TcpListener::bind((PRIVATE, 0)).await.unwrap();
-    let address = proxied.local_addr().unwrap();
-    tokio::spawn(async move { while proxied.accept().await.is_ok() {} });
+    let exempt = Peer::start(PRIVATE, OK).await;
+    let address = format!("proxied.test:{}", exempt.address.port());
     let child = tokio::process::Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "outbound::tests::calls_follow_the_proxy_variables"])
-        .env(TARGETS, format!("{address} {}", exempt.address))
+        .arg("calls_follow_the_proxy_variables_except_to_loopback")
+        .env(PORT, exempt.address.port().to_string())
         .env("HTTP_PROXY", format!("http://{}", plain.address))
         .env("HTTPS_PROXY", format!("http://{}", secure.address))
-        .env("NO_PROXY", PUBLIC.to_string())
+        .env("NO_PROXY", "exempt.test")
         .output();
     let child = child.await.unwrap();
     assert!(child.status.success(), "{child:?}");
@@ -157,5 +164,5 @@ async fn calls_follow_the_proxy_variables() {
     };
     assert_eq!(lines(&plain), [format!("get http://{address}/ http/1.1")]);
     assert_eq!(lines(&secure), [format!("connect {address} http/1.1")]);
-    assert_eq!(lines(&exempt), ["get / http/1.1"]);
+    assert_eq!(lines(&exempt), ["get / http/1.1"; 3]);
 }

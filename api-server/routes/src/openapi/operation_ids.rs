@@ -1,7 +1,7 @@
 //! Operation ids, from which client generators derive method names.
 
 /// Operation ids that don't follow from method and path alone.
-const OVERRIDES: &[(&str, &str, &str)] = &[
+pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/openapi.json", "getDocument"),
     ("post", "/auth/refresh", "refreshTokens"),
     ("post", "/auth/password-reset", "requestPasswordReset"),
@@ -69,7 +69,7 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
 
 /// Returns a verb and its object: `publishEvent` for `post /events/{eventId}/publish`,
 /// `createBooking` for `post /bookings`.
-pub(super) fn operation_id(method: &str, path: &str) -> String {
+pub fn operation_id(method: &str, path: &str) -> String {
     let overridden = OVERRIDES
         .iter()
         .find(|(other_method, other_path, _)| (*other_method, *other_path) == (method, path));
@@ -122,45 +122,4 @@ fn derive_from_path(method: &str, path: &str) -> String {
 
 fn singular(word: &str) -> &str {
     word.strip_suffix('s').unwrap_or(word)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn operation_ids_are_unique_and_camel_case() {
-        let document = crate::openapi::openapi();
-        let (mut names, mut overridden) = (BTreeSet::new(), 0);
-        for (path, item) in document["paths"].as_object().unwrap() {
-            for (method, operation) in item.as_object().unwrap() {
-                let name = operation["operationId"].as_str().unwrap();
-                let is_plain = name.chars().all(|character| character.is_ascii_alphanumeric());
-                assert!(is_plain && name.starts_with(|it: char| it.is_ascii_lowercase()), "{name}");
-                assert!(names.insert(name), "{method} {path} has the name of another: {name}");
-                overridden += OVERRIDES.iter().filter(|it| it.0 == method && it.1 == path).count();
-            }
-        }
-        assert_eq!(overridden, OVERRIDES.len(), "a name was written for a route that is not there");
-    }
-
-    #[test]
-    fn names_come_from_method_and_path() {
-        for (method, path, name) in [
-            ("post", "/auth/login", "login"),
-            ("post", "/auth/password-reset/confirm", "confirmPasswordReset"),
-            ("patch", "/users/me", "updateMe"),
-            ("delete", "/users/me/api-keys/{keyId}", "deleteMyApiKey"),
-            ("post", "/events", "createEvent"),
-            ("get", "/events/{eventId}", "getEvent"),
-            ("get", "/events/{eventId}/seats", "getEventSeats"),
-            ("post", "/events/{eventId}/publish", "publishEvent"),
-            ("put", "/events/{eventId}/channels/{channel}", "setEventChannel"),
-            ("post", "/bookings/{bookingId}/chargebacks", "createBookingChargeback"),
-        ] {
-            assert_eq!(operation_id(method, path), name);
-        }
-    }
 }

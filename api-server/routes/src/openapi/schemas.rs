@@ -47,7 +47,7 @@ fn apply_schema_rules(value: &mut Value) {
 }
 
 /// Returns true if a field of this name is a timestamp.
-pub(super) fn is_time(name: &str) -> bool {
+pub fn is_time(name: &str) -> bool {
     name.ends_with("At") || name.ends_with("Date") || TIME_FIELDS.contains(&name)
 }
 

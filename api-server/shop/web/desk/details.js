@@ -41,6 +41,8 @@ export default async function details({ event: id, me }) {
         const ends = {};
         if (canSetEnds && saleEnd !== shown(saved.saleEndDate)) ends.saleEndDate = time(saleEnd);
         if (canSetEnds && hasDeskEnd && deskEnd !== shown(saved.deskSaleEndDate)) ends.deskSaleEndDate = time(deskEnd);
+        // On some clusters a desk end that is left out would follow the online end, unlike the form's field.
+        if (hasDeskEnd && "saleEndDate" in ends && !("deskSaleEndDate" in ends)) ends.deskSaleEndDate = saved.deskSaleEndDate ?? null;
         if (Object.keys(ends).length > 0) await api.put(`/events/${id}/sale-end`, ends);
         const isOther = doors !== shown(saved.doorsDate) || end !== shown(saved.endDate);
         if (isOther) await api.put(`/events/${id}/times`, { doorsDate: time(doors), endDate: time(end) });

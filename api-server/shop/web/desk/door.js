@@ -5,7 +5,7 @@ import { el, fill } from "../shared/dom.js";
 import { invite, keysPath } from "../shared/door-link.js";
 import { number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { ask, badge, doing, figures, say } from "../shared/ui.js";
+import { ask, badge, dialog, doing, field, figures, form, say } from "../shared/ui.js";
 import { reload } from "./parts.js";
 
 /** Interval at which the counts are read again: admissions are not among the changes of seats that the page follows. */
@@ -50,10 +50,28 @@ export async function doorCard(event, me, signal) {
   );
 }
 
+/** Says whether new keys need a password, with a button that changes it. */
+function passwordRule(organisationId, isRequired) {
+  const save = (password) => api.put(`/organisations/${organisationId}/api-key-policy`, { requirePassword: !isRequired, password });
+  const lift = () =>
+    dialog(t("Stop asking for the password"), (close) => [
+      el("p", t("Anybody at a device where an owner is signed in can then create a key. Owners still get an email about each one.")),
+      form(
+        { action: t("Allow it"), cancel: () => close(), send: async ({ password }) => close(await save(password || undefined)) },
+        field(t("Your password"), { name: "password", type: "password", autocomplete: "current-password" }),
+      ),
+    ]);
+  return el(
+    "div.line.apart",
+    el("p.small.soft.grow", isRequired ? t("New links and keys need a password or a recent sign-in.") : t("New links and keys need no password.")),
+    doing(isRequired ? t("Stop asking for the password") : t("Ask for the password"), async () => (await (isRequired ? lift() : save())) && reload()),
+  );
+}
+
 /** The card with all keys of an organisation, for its owners. */
 export async function keysCard(organisationId) {
   const path = keysPath({ organisationId });
-  const { apiKeys } = await api.get(path);
+  const { apiKeys, requirePassword } = await api.get(path);
   const row = async (key) => {
     if (!key.eventId) return keyRow(path, key, t("For all events: {0}", key.scopes.join(", ")));
     const event = await api.get(`/events/${key.eventId}`).catch(() => ({ name: key.eventId }));
@@ -63,5 +81,6 @@ export async function keysCard(organisationId) {
     "div.card.stack",
     el("h3", t("Door links and API keys")),
     apiKeys.length > 0 ? el("ul.plain.stack.tight", await Promise.all(apiKeys.map(row))) : el("p.soft", t("There are none. Invite helpers on the overview of an event.")),
+    passwordRule(organisationId, requirePassword !== false),
   );
 }

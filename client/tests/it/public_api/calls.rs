@@ -199,6 +199,8 @@ functions! { Client:
     async set_sale_end(
         it: &Client, event: EventId, ends_ms: u64, principal: UserId, key: RequestKey,
     ) -> Answer<()>;
+    async link_sale_ends(it: &Client) -> Answer<()>;
+    async has_linked_sale_ends(it: &Client) -> Result<bool, Error>;
     async set_desk_sale_end(
         it: &Client, event: EventId, ends_ms: u64, principal: UserId, key: RequestKey,
     ) -> Answer<()>;
@@ -444,6 +446,10 @@ functions! { Client:
     async user_list(
         it: &Client, user: UserId, after: Option<user_lists::ListingAge>, skip: u32, limit: u32,
     ) -> Answer<user_lists::UserList>;
+    async desk_sale_candidates(
+        it: &Client, user: UserId, after: Option<user_lists::ListingAge>,
+    ) -> Answer<user_lists::UserList>;
+    async orders_by_id(it: &Client, ids: &[BookingId]) -> Answer<Vec<rowlock_client::buyers::Order>>;
     async user_bookings(it: &Client, shard: ShardId, user: UserId) -> Answer<Vec<Booking>>;
     async bookings_by_id(it: &Client, ids: &[BookingId]) -> Answer<Vec<Booking>>;
     async apply_listings(

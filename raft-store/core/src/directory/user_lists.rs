@@ -24,7 +24,7 @@
 //! - `order` has exactly the rows that are shown, `ended` those of bookings that ended unpaid.
 //! - A user has at most [`ENDED_MAX`] rows of bookings that ended unpaid. A user who is forgotten has no rows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::ops::Bound;
 
 use rowlock_proto::BookingState;
@@ -334,6 +334,28 @@ impl Directory {
             listings,
             total: list.order.len() as u64,
             more: rest.next().is_some(),
+            forgotten: list.forgotten,
+        }
+    }
+
+    /// Returns a page of all rows of a user's list, including the hidden ones, newest first.
+    pub(crate) fn all_listings(
+        &self,
+        user: UserId,
+        after: Option<Age>,
+        limit: usize,
+    ) -> UserListView {
+        let Some(list) = self.user_lists.get(&user) else { return UserListView::default() };
+        list.assert_whole();
+        let ages = list.rows.iter().map(|(&booking, row)| (row.created_ms, booking));
+        let mut rest: BinaryHeap<Age> =
+            ages.filter(|age| after.is_none_or(|after| *age < after)).collect();
+        let listing = |(_, booking): Age| Some(list.rows.get(&booking)?.listing(user, booking));
+        let newest = std::iter::from_fn(|| rest.pop()).take(limit.min(PAGE_MAX));
+        UserListView {
+            listings: newest.filter_map(listing).collect(),
+            total: list.rows.len() as u64,
+            more: !rest.is_empty(),
             forgotten: list.forgotten,
         }
     }

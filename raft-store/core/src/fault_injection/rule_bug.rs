@@ -197,9 +197,8 @@ pub enum RuleBug {
     TicketDayIgnored,
 }
 
-#[cfg(test)]
 impl RuleBug {
-    pub(crate) const ALL: &[Self] = &[
+    pub const ALL: &[Self] = &[
         Self::TakenSeatGranted,
         Self::PartialGrant,
         Self::IdempotencyKeyForgotten,

@@ -1,6 +1,5 @@
 //! Test helpers for this crate and others, behind the feature `testing`.
 
 mod memory_rows;
-pub mod model;
 
 pub use self::memory_rows::MemoryRows;

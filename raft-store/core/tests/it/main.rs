@@ -25,6 +25,7 @@ mod attributes;
 mod best_available;
 mod budgets;
 mod collection;
+mod command_codes;
 mod documents;
 mod fixture;
 mod goldens;

@@ -101,7 +101,8 @@ impl AppleWallet {
         Self::new(&std::fs::read_to_string(certificates)?, &std::fs::read_to_string(key)?, now)
     }
 
-    fn new(chain: &str, key: &str, now: Duration) -> Result<Self, Error> {
+    /// Takes the certificates and the key as PEM.
+    pub fn new(chain: &str, key: &str, now: Duration) -> Result<Self, Error> {
         let mut chain = parse_certificates(chain)?;
         if chain.len() < 2 {
             return Err(Error::Chain);

@@ -87,6 +87,11 @@ impl State {
         self.directory.user_list(user, after, skip, limit)
     }
 
+    /// Returns a page of all rows of a user's list, including the hidden ones, newest first.
+    pub fn all_listings(&self, user: UserId, after: Option<Age>, limit: usize) -> UserListView {
+        self.directory.all_listings(user, after, limit)
+    }
+
     /// Returns a page of the user's paid bookings and tickets, except those in `known`, which the caller has read from
     /// their own shards.
     pub fn paid_list(

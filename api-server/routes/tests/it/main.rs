@@ -1,0 +1,13 @@
+//! Unit tests, by module. Inside the crate they would have it compiled a second time.
+#![cfg(test)]
+
+mod best_available;
+mod codes;
+mod door_list;
+mod openapi;
+mod openapi_operation_ids;
+mod openapi_rules;
+mod organisations;
+mod router;
+mod search;
+mod user_bookings;

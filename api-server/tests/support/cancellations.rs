@@ -1,0 +1,65 @@
+//! An event with sales, ready to be cancelled.
+
+use api_app::notify::{Notifier, Transport};
+use axum::http::Method;
+use rowlock_client::consume::Handle as _;
+use rowlock_client::types::ShardId;
+use rowlock_proto::version::ClusterVersion;
+use serde_json::Value;
+
+use crate::cluster::Cluster;
+use crate::harness::{Reply, Server};
+
+/// An event with one paid booking.
+pub(crate) struct Sale {
+    pub(crate) server: Server,
+    pub(crate) event: String,
+    pub(crate) booking: String,
+}
+
+impl Sale {
+    pub(crate) async fn on(server: Server) -> Self {
+        let event = server.event().await;
+        server.add_user("alice").await;
+        let booked = server.book(&event, "alice").await;
+        server.pay(&booked, "alice").await;
+        Self { booking: booked.text_at("/bookingId").to_owned(), server, event }
+    }
+
+    pub(crate) async fn at_version_1() -> Self {
+        Self::on(Server::resumed(Cluster::at_version(ClusterVersion::V1), "")).await
+    }
+
+    /// Sends the organiser's `action`. An empty key or body is left out.
+    pub(crate) async fn send(&self, action: &str, key: &str, body: &str) -> Reply {
+        let (path, token) = (format!("/events/{}/{action}", self.event), self.token());
+        let body = (!body.is_empty()).then(|| body.to_owned());
+        self.server.call_with_text(Method::POST, &path, &token, key, body).await
+    }
+
+    pub(crate) fn token(&self) -> String {
+        self.server.token_of("organiser")
+    }
+
+    pub(crate) async fn seen_by(&self, who: &str) -> Value {
+        self.server.get(&format!("/events/{}", self.event), who).await.json
+    }
+
+    pub(crate) async fn booking_status(&self) -> Value {
+        let booking = self.server.get(&format!("/bookings/{}", self.booking), "alice").await;
+        booking.at("/status").clone()
+    }
+
+    /// Sends the emails for the whole feed, and counts those about a cancellation.
+    pub(crate) async fn cancellation_emails(&self) -> usize {
+        let changes = self.server.cluster.changes(0).await;
+        let mut notifier = Notifier::new(self.server.app.clone(), Transport::Email);
+        notifier.changes(ShardId(0), &changes).await.unwrap();
+        self.server.emails().iter().filter(|email| email.contains("Subject: Cancelled")).count()
+    }
+
+    pub(crate) async fn until_index_shows(&self, status: &str) {
+        let shows = |found: &Reply| found.text.contains(&format!(r#""status":"{status}""#));
+        self.server.until_as("/events", "organiser", shows).await;
+    }
+}

@@ -1,0 +1,281 @@
+//! Transport from a server to the node, with injected faults.
+
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use rowlock_client::consume::Handle as _;
+use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
+use rowlock_client::types::ShardId;
+use rowlock_client::user_lists::UserLists;
+use rowlock_proto::v1;
+use rowlock_proto::v1::call::Body;
+use rowlock_proto::v1::command::Kind as Command;
+use rowlock_proto::v1::money_command::Kind as Money;
+use rowlock_proto::v1::query::Kind as Query;
+use tokio::sync::oneshot;
+
+use super::Cluster;
+use super::node::map;
+use crate::crash_points::CrashPoint;
+
+/// Message of a panic: words such as only a user knows.
+pub(crate) const PANIC: &str = "opensesame, said ann@example.org";
+/// Longest pause that a client makes when a node asks for it. A client whose calls may take no longer than this gives
+/// up at once instead.
+pub(super) const RETRY_MAX: Duration = Duration::from_secs(2);
+
+/// Age of the data that a lagging follower has.
+pub(crate) const BEHIND_MS: u32 = 900;
+
+/// Faults injected between servers and the cluster, and a count of what was asked.
+#[derive(Debug)]
+pub(crate) struct Faults {
+    /// Number of event listings; an index without data makes one.
+    pub(crate) listed: AtomicU64,
+    /// Number of reads of the rules for an event's buyers.
+    pub(crate) rules_read: AtomicU64,
+    /// Number of further event listings that panic.
+    pub(crate) panics: AtomicU64,
+    /// While set, everything is unavailable.
+    pub(crate) down: AtomicBool,
+    /// Number of further calls until everything is unavailable.
+    pub(crate) calls_left: AtomicU64,
+    /// While set, nobody can read an organisation's members.
+    pub(crate) organisations_down: AtomicBool,
+    /// The next read of an organisation is answered only once this receives a message, with the data from before.
+    pub(crate) late: Mutex<Option<oneshot::Receiver<()>>>,
+    /// While set, seat maps can't be read.
+    pub(crate) maps_down: AtomicBool,
+    /// Bookings behind this number can't be read.
+    pub(crate) readable: AtomicU32,
+    /// While set, the answer to a command that attaches an intent is lost, and the cluster is unavailable from then
+    /// on.
+    pub(crate) lose_attach: AtomicBool,
+    /// The next command that sets an online end of sale stops here before it is sent.
+    pub(crate) before_sale_end: Mutex<Option<Arc<CrashPoint>>>,
+    /// Largest number of changes that feeds send together.
+    pub(crate) changes_at_once: AtomicUsize,
+    /// The inventory as seen by a follower that is [`BEHIND_MS`] behind.
+    pub(crate) follower: Mutex<Option<Cluster>>,
+}
+
+impl Default for Faults {
+    fn default() -> Self {
+        Self {
+            listed: AtomicU64::new(0),
+            rules_read: AtomicU64::new(0),
+            panics: AtomicU64::new(0),
+            down: AtomicBool::new(false),
+            calls_left: AtomicU64::new(u64::MAX),
+            organisations_down: AtomicBool::new(false),
+            late: Mutex::new(None),
+            before_sale_end: Mutex::new(None),
+            maps_down: AtomicBool::new(false),
+            readable: AtomicU32::new(u32::MAX),
+            lose_attach: AtomicBool::new(false),
+            changes_at_once: AtomicUsize::new(usize::MAX),
+            follower: Mutex::new(None),
+        }
+    }
+}
+
+/// Decrements a count; false if it was 0 already.
+fn take(count: &AtomicU64) -> bool {
+    count.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
+}
+
+impl Faults {
+    /// Returns true if nobody can answer the call.
+    fn prevents(&self, body: &Body) -> bool {
+        let is_lost = match body {
+            Body::Query(query) => match &query.kind {
+                Some(Query::ListEvents(_)) => {
+                    self.listed.fetch_add(1, Ordering::SeqCst);
+                    assert!(!take(&self.panics), "{PANIC}");
+                    false
+                }
+                Some(Query::GetBuyerRules(_)) => {
+                    self.rules_read.fetch_add(1, Ordering::SeqCst);
+                    false
+                }
+                Some(Query::GetOrganisation(_)) => self.organisations_down.load(Ordering::SeqCst),
+                Some(Query::GetSeatMap(_)) => self.maps_down.load(Ordering::SeqCst),
+                Some(Query::ListBookings(list)) => {
+                    list.after_seq >= self.readable.load(Ordering::SeqCst)
+                }
+                _ => false,
+            },
+            Body::Command(_) => false,
+        };
+        is_lost || !take(&self.calls_left) || self.down.load(Ordering::SeqCst)
+    }
+
+    /// Returns the lagging follower, if the query accepts an answer that old.
+    fn follower_for(&self, body: &Body) -> Option<Cluster> {
+        let Body::Query(query) = body else { return None };
+        let takes_it = query.stale && query.age_max_ms.is_some_and(|max_ms| max_ms > BEHIND_MS);
+        self.follower.lock().unwrap().clone().filter(|_| takes_it)
+    }
+}
+
+/// Updater of users' lists, and the revision that it has reached.
+#[derive(Debug)]
+struct Lists {
+    lists: UserLists,
+    revision: u64,
+}
+
+/// See the module documentation.
+#[derive(Debug)]
+pub(super) struct FaultyTransport {
+    cluster: Cluster,
+    lists: tokio::sync::Mutex<Lists>,
+}
+
+fn is_step_of_payment(body: &Body) -> bool {
+    let Body::Command(command) = body else { return false };
+    match &command.kind {
+        Some(
+            Command::BeginPayment(_)
+            | Command::AttachIntent(_)
+            | Command::ConfirmPayment(_)
+            | Command::FailPayment(_)
+            | Command::SettleRefund(_),
+        ) => true,
+        Some(Command::Money(money)) => matches!(money.kind, Some(Money::CommitAuthorized(_))),
+        _ => false,
+    }
+}
+
+fn is_attachment(body: &Body) -> bool {
+    matches!(body, Body::Command(command) if matches!(command.kind, Some(Command::AttachIntent(_))))
+}
+
+/// Returns true for queries of a user's lists over all events, which a follower of the feed keeps up to date.
+fn is_of_lists(body: &Body) -> bool {
+    let Body::Query(query) = body else { return false };
+    matches!(query.kind, Some(Query::GetUserList(_) | Query::GetMemberships(_)))
+}
+
+fn is_of_organisation(body: &Body) -> bool {
+    matches!(body, Body::Query(query) if matches!(query.kind, Some(Query::GetOrganisation(_))))
+}
+
+/// Returns an answer that clients don't retry.
+fn unavailable() -> v1::Answer {
+    let mut retry = v1::Retry { retry_after_ms: u32::MAX, ..v1::Retry::default() };
+    retry.set_kind(v1::retry::Kind::Unavailable);
+    v1::Answer { id: 0, at: None, body: Some(v1::answer::Body::Retry(retry)) }
+}
+
+impl FaultyTransport {
+    pub(super) fn new(cluster: Cluster) -> Self {
+        let lists = Lists { lists: UserLists::new(cluster.client.clone()), revision: 0 };
+        Self { cluster, lists: tokio::sync::Mutex::new(lists) }
+    }
+
+    async fn pass_gate(&self) {
+        if let Some(gate) = &self.cluster.gate {
+            gate.pass().await;
+        }
+    }
+
+    /// Brings the lists of all users up to date.
+    async fn update_user_lists(&self) {
+        let Lists { lists, revision } = &mut *self.lists.lock().await;
+        // Updating the lists makes changes, too.
+        loop {
+            let changes = self.cluster.changes(*revision).await;
+            let Some(last) = changes.last() else { return };
+            lists.changes(ShardId(0), &changes).await.unwrap();
+            *revision = last.revision;
+        }
+    }
+
+    async fn forward(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
+        let Some(body) = &call.body else { return Err(Broken::Unsent) };
+        if self.cluster.faults.prevents(body) {
+            return Ok(unavailable());
+        }
+        if let Some(follower) = self.cluster.faults.follower_for(body) {
+            let mut answer = follower.site.serve(call).await?;
+            if let Some(at) = &mut answer.at {
+                at.age_ms = Some(BEHIND_MS);
+            }
+            return Ok(answer);
+        }
+        if let Body::Command(v1::Command { kind: Some(v1::command::Kind::SetSaleEnd(_)), .. }) =
+            body
+        {
+            let gate = self.cluster.faults.before_sale_end.lock().unwrap().take();
+            if let Some(gate) = gate {
+                gate.pass().await;
+            }
+        }
+        if is_of_lists(body) {
+            self.update_user_lists().await;
+        }
+        let late =
+            is_of_organisation(body).then(|| self.cluster.faults.late.lock().unwrap().take());
+        let loses = is_attachment(body) && self.cluster.faults.lose_attach.load(Ordering::SeqCst);
+        let answer = self.cluster.site.serve(call).await;
+        if let Some(Some(release)) = late {
+            // The sender may have gone away.
+            release.await.ok();
+        }
+        if loses {
+            self.cluster.faults.down.store(true, Ordering::SeqCst);
+            return Err(Broken::Sent);
+        }
+        answer
+    }
+}
+
+impl Transport for FaultyTransport {
+    fn call(
+        &self,
+        _: &str,
+        call: v1::Call,
+        _: tokio::time::Instant,
+    ) -> Carried<'_, Result<v1::Answer, Broken>> {
+        let is_step = call.body.as_ref().is_some_and(is_step_of_payment);
+        Box::pin(async move {
+            if !is_step {
+                return self.forward(call).await;
+            }
+            self.pass_gate().await;
+            let answer = self.forward(call).await;
+            self.pass_gate().await;
+            answer
+        })
+    }
+
+    fn map(&self, _: &str) -> Carried<'_, Option<v1::ClusterMap>> {
+        Box::pin(async { Some(map()) })
+    }
+
+    fn watch(&self, _: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>> {
+        let faults = Arc::clone(&self.cluster.faults);
+        Box::pin(async move {
+            let batches = self.cluster.site.follow(request).await?;
+            Ok(Feed::new(batches.flat_map(move |batch| {
+                stream::iter(split(batch, faults.changes_at_once.load(Ordering::SeqCst)))
+            })))
+        })
+    }
+}
+
+/// Splits a batch into batches of at most `changes_max` changes.
+fn split(
+    batch: Result<v1::WatchBatch, Status>,
+    changes_max: usize,
+) -> Vec<Result<v1::WatchBatch, Status>> {
+    let batch = match batch {
+        Ok(batch) if batch.changes.len() > changes_max => batch,
+        batch => return vec![batch],
+    };
+    let parts = batch.changes.chunks(changes_max);
+    parts.map(|part| Ok(v1::WatchBatch { changes: part.to_vec(), ..batch.clone() })).collect()
+}

@@ -1,0 +1,556 @@
+//! A server over the inventory in memory, and helpers for requests to it.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use api_app::app::{App, Options};
+use api_app::payment::reconcile::Reconciler;
+use api_app::tokens::{Role, Tokens};
+use api_app::webhook_sender::Sender;
+use api_base::email::Spool;
+use api_base::outbound::Outbound;
+use api_documents::tickets::Signer;
+use api_payments::provider::Provider;
+use api_payments::sandbox::Sandbox;
+use api_search::{Identity, Index};
+use axum::Router;
+use axum::body::Body;
+use axum::extract::ConnectInfo;
+use axum::http::{HeaderMap, Method, Request, StatusCode, header};
+use ed25519_dalek::SigningKey;
+use rowlock_client::types::{User, UserId};
+use rowlock_client::{key, subject};
+use serde_json::{Value, json};
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use tower::ServiceExt;
+
+use crate::cluster::Cluster;
+
+pub(crate) const TOKEN_SEED: [u8; 32] = [1; 32];
+pub(crate) const TICKET_SEED: [u8; 32] = [2; 32];
+pub(crate) const IDENTITY: Identity = Identity { cluster: [9; 16], shards: 1 };
+const WEBHOOK_SEED: [u8; 32] = [3; 32];
+const LEDGER: &str = "ledger.jsonl";
+/// Timeout for everything that must happen. It is only reached if something is broken, even on a slow and busy
+/// machine.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+
+pub(crate) struct Server {
+    pub(crate) cluster: Cluster,
+    pub(crate) app: App,
+    pub(crate) reconciler: Reconciler,
+    /// Built for the first request: that takes longer than the rest of a server, and many servers get none.
+    router: OnceLock<Router>,
+    tokens: Tokens,
+    dir: tempfile::TempDir,
+    stop: CancellationToken,
+    committer: JoinHandle<()>,
+}
+
+/// Response to a request.
+#[derive(Debug)]
+pub(crate) struct Reply {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: HeaderMap,
+    pub(crate) text: String,
+    pub(crate) json: Value,
+}
+
+impl Reply {
+    pub(crate) fn at(&self, pointer: &str) -> &Value {
+        self.json.pointer(pointer).unwrap_or(&Value::Null)
+    }
+    pub(crate) fn text_at(&self, pointer: &str) -> &str {
+        self.at(pointer).as_str().unwrap_or("")
+    }
+    /// Asserts a problem document of this status and code.
+    #[track_caller]
+    pub(crate) fn problem(&self, status: u16, code: &str) {
+        assert_eq!(self.status, status, "{}", self.text);
+        assert_eq!(self.headers[header::CONTENT_TYPE], "application/problem+json");
+        assert_eq!(self.text_at("/code"), code, "{}", self.text);
+        assert_eq!(self.at("/status"), status);
+        for member in ["/type", "/title", "/detail"] {
+            assert!(!self.text_at(member).is_empty(), "{member} of {}", self.text);
+        }
+    }
+}
+
+impl Server {
+    pub(crate) fn new() -> Self {
+        Self::with(|_| {})
+    }
+
+    /// Another server of the same inventory, or the same one after a restart: its index is in `dir`.
+    pub(crate) fn on_disk(cluster: &Cluster, dir: &Path) -> Self {
+        Self::build(cluster.clone(), Index::in_directory(dir, IDENTITY).unwrap(), |_| {})
+    }
+
+    /// Stops the commits to the search index, whose threads cost more than the rest of a server that never searches.
+    pub(crate) fn without_search(self) -> Self {
+        self.committer.abort();
+        self
+    }
+
+    /// Ends the server as a signal does.
+    pub(crate) async fn end(mut self) {
+        self.stop.cancel();
+        (&mut self.committer).await.unwrap();
+    }
+
+    pub(crate) fn rate_limited() -> Self {
+        Self::with(|options| options.rate_limit = Some(vec!["10.0.0.0/8".parse().unwrap()]))
+    }
+
+    /// A server whose options differ from the usual ones by `change`.
+    pub(crate) fn with(change: impl FnOnce(&mut Options)) -> Self {
+        Self::build(Cluster::new(), Index::in_memory(IDENTITY).unwrap(), change)
+    }
+
+    /// Another server of the same inventory, whose options differ from the usual ones by `change`.
+    pub(crate) fn of_cluster(cluster: &Cluster, change: impl FnOnce(&mut Options)) -> Self {
+        Self::build(cluster.clone(), Index::in_memory(IDENTITY).unwrap(), change)
+    }
+
+    /// A server with another payment provider.
+    pub(crate) fn with_provider(provider: Arc<dyn Provider>) -> Self {
+        Self::over(Cluster::new(), provider)
+    }
+
+    /// Another server of the same inventory.
+    pub(crate) fn over(cluster: Cluster, provider: Arc<dyn Provider>) -> Self {
+        let index = Index::in_memory(IDENTITY).unwrap();
+        Self::assemble(cluster, index, provider, tempfile::tempdir().unwrap(), |_| {})
+    }
+
+    /// A server with this payment provider, whose options differ from the usual ones by `change`.
+    pub(crate) fn with_options(
+        provider: Arc<dyn Provider>,
+        change: impl FnOnce(&mut Options),
+    ) -> Self {
+        let (index, dir) = (Index::in_memory(IDENTITY).unwrap(), tempfile::tempdir().unwrap());
+        Self::assemble(Cluster::new(), index, provider, dir, change)
+    }
+
+    /// Another server of the same inventory, with its index in `dir`.
+    pub(crate) fn over_on_disk(cluster: Cluster, provider: Arc<dyn Provider>, dir: &Path) -> Self {
+        let index = Index::in_directory(dir, IDENTITY).unwrap();
+        Self::assemble(cluster, index, provider, tempfile::tempdir().unwrap(), |_| {})
+    }
+
+    /// A server that begins with this inventory, and with this ledger of its payment provider.
+    pub(crate) fn resumed(cluster: Cluster, ledger: &str) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join(LEDGER), ledger).unwrap();
+        Self::beside(dir, cluster, Index::in_memory(IDENTITY).unwrap(), |_| {})
+    }
+
+    fn build(cluster: Cluster, index: Index, change: impl FnOnce(&mut Options)) -> Self {
+        Self::beside(tempfile::tempdir().unwrap(), cluster, index, change)
+    }
+
+    /// A server whose payment provider has its ledger in `dir`.
+    fn beside(
+        dir: tempfile::TempDir,
+        cluster: Cluster,
+        index: Index,
+        change: impl FnOnce(&mut Options),
+    ) -> Self {
+        let provider = Arc::new(Sandbox::open(&dir.path().join(LEDGER)).unwrap());
+        Self::assemble(cluster, index, provider, dir, change)
+    }
+
+    fn assemble(
+        cluster: Cluster,
+        index: Index,
+        provider: Arc<dyn Provider>,
+        dir: tempfile::TempDir,
+        change: impl FnOnce(&mut Options),
+    ) -> Self {
+        let mut options = Options {
+            mailer: Arc::new(Spool::open(dir.path().join("mail"), "shop".to_owned()).unwrap()),
+            public_url: "https://shop.example".to_owned(),
+            seller: "Town Hall Ltd\n1 Main Street\nNew York".to_owned(),
+            issuers: Some(crate::support::external_users::issuers()),
+            webhooks: Some(Arc::new(Sender::new(
+                &[SigningKey::from_bytes(&WEBHOOK_SEED)],
+                Outbound::new(false).unwrap(),
+                true,
+            ))),
+            ..Options::default()
+        };
+        change(&mut options);
+        let key = SigningKey::from_bytes(&TOKEN_SEED);
+        let app = App::new(
+            cluster.server_client(),
+            provider,
+            index,
+            Tokens::new(&key),
+            Signer::new(SigningKey::from_bytes(&TICKET_SEED)),
+            options,
+        );
+        let (stop, reconciler) = (CancellationToken::new(), Reconciler::default());
+        let committer = api_app::indexer::start(&app, &reconciler, &stop);
+        Self {
+            router: OnceLock::new(),
+            tokens: Tokens::new(&key),
+            cluster,
+            app,
+            reconciler,
+            dir,
+            stop,
+            committer,
+        }
+    }
+
+    fn router(&self) -> Router {
+        self.router.get_or_init(|| rowlock_api_server::router(self.app.clone())).clone()
+    }
+
+    /// Serves on a real socket as well, and returns its address.
+    pub(crate) async fn serve(&self) -> String {
+        self.serve_on(tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap())
+    }
+
+    /// The same, for a server that had to know its address before it was made.
+    pub(crate) fn serve_on(&self, listener: tokio::net::TcpListener) -> String {
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let (router, stop) = (self.router(), self.stop.clone());
+        tokio::spawn(async move {
+            let served = axum::serve(listener, router);
+            served.with_graceful_shutdown(stop.cancelled_owned()).await.unwrap();
+        });
+        url
+    }
+
+    pub(crate) fn provider(&self) -> &dyn Provider {
+        &*self.app.provider
+    }
+
+    pub(crate) fn ledger(&self) -> PathBuf {
+        self.dir.path().join(LEDGER)
+    }
+
+    /// Emails that were sent, in no order.
+    pub(crate) fn emails(&self) -> Vec<String> {
+        let files = std::fs::read_dir(self.dir.path().join("mail")).unwrap();
+        let paths = files.map(|file| file.unwrap().path());
+        let whole = paths.filter(|path| path.extension().is_some_and(|it| it == "eml"));
+        whole.map(|path| std::fs::read_to_string(path).unwrap()).collect()
+    }
+
+    /// Waits until there are `count` emails.
+    pub(crate) async fn until_emails(&self, count: usize) -> Vec<String> {
+        let waiting = async {
+            loop {
+                let emails = self.emails();
+                if emails.len() >= count {
+                    return emails;
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("letters")
+    }
+
+    /// Lines of the ledger that are of this kind.
+    pub(crate) fn ledger_lines(&self, op: &str) -> usize {
+        let text = std::fs::read_to_string(self.ledger()).unwrap();
+        text.lines().filter(|line| line.contains(&format!("\"op\":\"{op}\""))).count()
+    }
+
+    pub(crate) fn token(&self, subject: &str, role: Role) -> String {
+        self.tokens.access_token(subject, role)
+    }
+
+    pub(crate) async fn raw(&self, request: Request<Body>) -> Reply {
+        let response = self.router().oneshot(request).await.unwrap();
+        let (parts, body) = response.into_parts();
+        let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+        let text = String::from_utf8_lossy(&bytes).into_owned();
+        let json = serde_json::from_str(&text).unwrap_or(Value::Null);
+        Reply { status: parts.status, headers: parts.headers, text, json }
+    }
+
+    /// A call as `who` (empty: nobody), with an idempotency key (empty: none).
+    pub(crate) async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        who: &str,
+        key: &str,
+        body: Option<Value>,
+    ) -> Reply {
+        self.call_with(method, path, &self.token_of(who), key, body).await
+    }
+
+    pub(crate) fn token_of(&self, who: &str) -> String {
+        let role = match who {
+            "" => return String::new(),
+            "organiser" => Role::Organiser,
+            "admin" => Role::Admin,
+            "door" => Role::Door,
+            _ => Role::Customer,
+        };
+        self.token(who, role)
+    }
+
+    /// A call with a bearer token (empty: none).
+    pub(crate) async fn call_with(
+        &self,
+        method: Method,
+        path: &str,
+        token: &str,
+        key: &str,
+        body: Option<Value>,
+    ) -> Reply {
+        self.call_with_text(method, path, token, key, body.map(|body| body.to_string())).await
+    }
+
+    /// The same, with a body that is text already.
+    pub(crate) async fn call_with_text(
+        &self,
+        method: Method,
+        path: &str,
+        token: &str,
+        key: &str,
+        body: Option<String>,
+    ) -> Reply {
+        let mut request = Request::builder().method(method).uri(format!("/api/v1{path}"));
+        if !token.is_empty() {
+            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+        }
+        if !key.is_empty() {
+            request = request.header("idempotency-key", key);
+        }
+        let body = match body {
+            Some(body) => {
+                request = request.header(header::CONTENT_TYPE, "application/json");
+                Body::from(body)
+            }
+            None => Body::empty(),
+        };
+        self.raw(request.body(body).unwrap()).await
+    }
+
+    pub(crate) async fn get(&self, path: &str, who: &str) -> Reply {
+        self.call(Method::GET, path, who, "", None).await
+    }
+
+    pub(crate) async fn post(&self, path: &str, who: &str, body: Value) -> Reply {
+        self.call(Method::POST, path, who, "", Some(body)).await
+    }
+
+    /// Creates an account for `who`: tokens that are made by the tests have none.
+    pub(crate) async fn add_user(&self, who: &str) -> UserId {
+        let id = subject::user_id(who);
+        let doc = User {
+            email: format!("{who}@example.com"),
+            password_hash: "x".to_owned(),
+            first_name: String::new(),
+            last_name: String::new(),
+            phone: String::new(),
+            created_ms: 0,
+        };
+        self.cluster.register_user(id, doc, id, key::request_key()).await.unwrap();
+        id
+    }
+
+    pub(crate) async fn venue(&self) -> String {
+        let reply = self.post("/venues", "organiser", venue_body()).await;
+        assert_eq!(reply.status, 201, "{}", reply.text);
+        reply.text_at("/id").to_owned()
+    }
+
+    /// A published event on sale, in a hall with a floor to stand on; and the floor's id.
+    pub(crate) async fn event_with_floor(&self) -> (String, String) {
+        let venue = self.post("/venues", "organiser", venue_with_floor()).await;
+        assert_eq!(venue.status, 201, "{}", venue.text);
+        let event = self.event_with(venue.text_at("/id"), json!({})).await;
+        let seats = self.get(&format!("/events/{event}/seats"), "").await;
+        (event, seats.text_at("/areas/0/id").to_owned())
+    }
+
+    /// Pays for a booking in full.
+    pub(crate) async fn pay(&self, booked: &Reply, who: &str) -> Reply {
+        let path = format!("/bookings/{}/payment", booked.text_at("/bookingId"));
+        let amount = booked.at("/totalAmount").clone();
+        let body = json!({"paymentMethodId": "pm_card_visa", "amount": amount});
+        let paid = self.post(&path, who, body).await;
+        assert_eq!(paid.status, 200, "{}", paid.text);
+        paid
+    }
+
+    /// A published event on sale.
+    pub(crate) async fn event(&self) -> String {
+        let venue = self.venue().await;
+        self.event_with(&venue, json!({})).await
+    }
+
+    /// A published event that differs from the usual one in `changes`.
+    pub(crate) async fn event_with(&self, venue: &str, changes: Value) -> String {
+        self.event_by("organiser", venue, changes).await
+    }
+
+    /// The same, made by `who`.
+    pub(crate) async fn event_by(&self, who: &str, venue: &str, changes: Value) -> String {
+        let mut body = event_body(venue);
+        for (name, value) in changes.as_object().unwrap() {
+            body[name] = value.clone();
+        }
+        let made = self.post("/events", who, body).await;
+        assert_eq!(made.status, 201, "{}", made.text);
+        let id = made.text_at("/id").to_owned();
+        let path = format!("/events/{id}/publish");
+        let published = self.call(Method::POST, &path, who, "", None).await;
+        assert_eq!(published.status, 200, "{}", published.text);
+        id
+    }
+
+    /// Ids of the event's seats, in the order of the map.
+    pub(crate) async fn seats(&self, event: &str) -> Vec<String> {
+        let reply = self.get(&format!("/events/{event}/seats"), "").await;
+        let seats = reply.at("/seats").as_array().unwrap().iter();
+        seats.map(|seat| seat["id"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// A booking of the first two seats by `who`.
+    pub(crate) async fn book(&self, event: &str, who: &str) -> Reply {
+        let seats = self.seats(event).await;
+        self.post("/bookings", who, json!({"eventId": event, "seatIds": &seats[..2]})).await
+    }
+
+    /// Returns the metrics, as scraped from this machine.
+    pub(crate) async fn metrics(&self) -> String {
+        let peer: SocketAddr = "127.0.0.1:9".parse().unwrap();
+        let request = Request::get("/metrics").extension(ConnectInfo(peer));
+        let reply = self.raw(request.body(Body::empty()).unwrap()).await;
+        assert_eq!(reply.status, 200, "{}", reply.text);
+        reply.text
+    }
+
+    /// Waits until a scrape has `line`.
+    pub(crate) async fn until_metrics(&self, line: &str) -> String {
+        let waiting = async {
+            loop {
+                let text = self.metrics().await;
+                if text.lines().any(|it| it == line) {
+                    return text;
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, waiting).await.expect(line)
+    }
+
+    pub(crate) async fn until_ready(&self) {
+        let waiting = async {
+            loop {
+                let request = Request::builder().uri("/readyz").body(Body::empty()).unwrap();
+                if self.raw(request).await.status == 200 {
+                    return;
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("a server that is ready");
+    }
+
+    /// Waits until `done` is true of what `path` answers.
+    pub(crate) async fn until(&self, path: &str, done: impl Fn(&Reply) -> bool) -> Reply {
+        self.until_as(path, "", done).await
+    }
+
+    /// Waits until `done` is true of what `path` answers to `who`.
+    pub(crate) async fn until_as(
+        &self,
+        path: &str,
+        who: &str,
+        done: impl Fn(&Reply) -> bool,
+    ) -> Reply {
+        let waiting = async {
+            loop {
+                let reply = self.get(path, who).await;
+                if done(&reply) {
+                    return reply;
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("what was waited for")
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+/// Moves tokio's clock forward for all tasks that wait.
+pub(crate) async fn pass(time: Duration) {
+    tokio::time::pause();
+    tokio::time::advance(time).await;
+    tokio::time::resume();
+}
+
+/// A venue whose hall has a floor for four people to stand on.
+pub(crate) fn venue_with_floor() -> Value {
+    let mut body = venue_body();
+    body["seatMapCompanion"] = json!({
+        "version": 1,
+        "focus": {"x": 150, "y": 200},
+        "areas": [{"name": "Pit", "category": "Floor", "capacity": 4,
+            "x": 0, "y": 120, "width": 300, "height": 60}],
+        "wheelchair": [{"section": "BALCONY", "row": "A", "seats": ["1"]}],
+    });
+    body
+}
+
+/// Two sections of one row each; three seats at 80.00, two at 250.00.
+pub(crate) fn plan() -> Value {
+    let seat = |number: u32, guid: &str, category: &str| {
+        json!({
+            "seat_number": number.to_string(),
+            "seat_guid": guid,
+            "position": {"x": number * 50, "y": 0},
+            "category": category,
+        })
+    };
+    json!({
+        "name": "Small hall",
+        "categories": [
+            {"name": "Balcony", "color": "#2196F3"},
+            {"name": "Floor", "color": "#F44336"},
+        ],
+        "zones": [
+            {"name": "BALCONY", "position": {"x": 0, "y": 0}, "rows": [{
+                "position": {"x": 0, "y": 0}, "row_number": "A", "row_number_position": "start",
+                "seats": [seat(1, "b1", "Balcony"), seat(2, "b2", "Balcony"), seat(3, "b3", "Balcony")],
+            }]},
+            {"name": "FLOOR", "position": {"x": 0, "y": 100}, "rows": [{
+                "position": {"x": 0, "y": 0}, "row_number": "B", "row_number_position": "start",
+                "seats": [seat(1, "f1", "Floor"), seat(2, "f2", "Floor")],
+            }]},
+        ],
+        "size": {"width": 300, "height": 200},
+    })
+}
+
+pub(crate) fn venue_body() -> Value {
+    json!({
+        "name": "Town Hall", "city": "New York", "country": "US", "address": "1 Main Street",
+        "latitude": 40.7505, "longitude": -73.9934, "seatMap": plan(),
+    })
+}
+
+pub(crate) fn event_body(venue: &str) -> Value {
+    json!({
+        "name": "Dvořák: New World", "description": "A symphony", "category": "music",
+        "venueId": venue, "date": "2099-12-15T19:00:00Z", "saleStartDate": "2020-01-01T00:00:00Z",
+        "currency": "USD", "prices": {"Balcony": 80.00, "Floor": 250.00},
+    })
+}

@@ -1,0 +1,35 @@
+//! System tests of the API server: they need a browser or another program, or run for minutes.
+#![cfg(test)]
+
+mod brands;
+mod browser;
+mod cancellations;
+mod checkout_page;
+mod deploy;
+mod desk_money_pages;
+mod desk_pages;
+mod door_page;
+mod embed;
+mod event_times;
+mod fuzz;
+mod generated_client;
+mod hall_pages;
+mod localstripe;
+mod multi_day_events;
+#[path = "../../../node/tests/it/ports.rs"]
+mod ports;
+mod redis;
+mod run_pages;
+mod saga;
+mod seat_map_page;
+mod shared_limits;
+mod shop_pages;
+#[path = "../support/mod.rs"]
+mod support;
+mod ticket_emails;
+mod transfers;
+mod waiting_room;
+
+use api_testing::stripe_double as psp;
+
+use self::support::{cluster, crash_points, harness, http, mime, pdf, route_cases, world};

@@ -1,0 +1,311 @@
+//! A run of dates in a real browser: put on sale at the desk, and found in the shop.
+
+use api_app::tokens::Role;
+use axum::http::Method;
+use image::ImageFormat;
+use serde_json::json;
+
+use crate::brands::choose_picture;
+use crate::browser::{Browser, Screen};
+use crate::harness::Server;
+use crate::mime::Part;
+use crate::seat_map_page::until;
+use crate::support::brands::halves;
+use crate::support::guests::settle;
+
+const PDF: &str = "application/pdf";
+
+/// Counts what the organiser enters: fields filled, choices and buttons.
+struct Entries<'a> {
+    page: &'a mut Browser,
+    count: usize,
+}
+
+impl Entries<'_> {
+    async fn click(&mut self, words: &str) {
+        self.count += 1;
+        self.page.click(words).await;
+    }
+
+    async fn fill(&mut self, fields: &[(&str, &str)]) {
+        for (label, value) in fields {
+            self.count += 1;
+            self.page.fill(label, value).await;
+        }
+    }
+
+    async fn choose_picture(&mut self, width: u32, height: u32) {
+        self.count += 1;
+        choose_picture(self.page, &halves(width, height, ImageFormat::Png)).await;
+    }
+}
+
+/// Begins without an account, and returns the number of entries.
+async fn put_twelve_dates_on_sale(server: &Server, page: &mut Browser) -> usize {
+    let mut it = Entries { page, count: 0 };
+    it.click("Create an account").await;
+    it.fill(&[
+        ("First name", "Anna"),
+        ("Last name", "Ek"),
+        ("Email", "anna@example.org"),
+        ("Password", "correct horse battery"),
+    ])
+    .await;
+    it.click("Create account").await;
+    it.click("Begin").await;
+    it.page.see("rowctl token --role founder").await;
+    let command = it.page.run("document.querySelector('.code').innerText").await;
+    let code = server.token(command.as_str().unwrap().rsplit(' ').next().unwrap(), Role::Founder);
+    it.fill(&[("Name", "Quay Theatre"), ("Code", &code)]).await;
+    it.click("Create organisation").await;
+
+    it.page.see("Quay Theatre is ready").await;
+    it.page.see("Your organisation (done)").await;
+    it.click("Add logo").await;
+    it.page.see("Colour of buttons").await;
+    it.choose_picture(96, 96).await;
+    it.click("Save").await;
+
+    it.click("Describe it").await;
+    it.fill(&[
+        ("Rows", "8"),
+        ("Seats in a row", "12"),
+        ("Name", "Main House"),
+        ("City", "Graz"),
+        ("Country", "Austria"),
+        ("Time zone", "Europe/Vienna"),
+    ])
+    .await;
+    it.click("Save hall").await;
+
+    it.click("New event here").await;
+    it.page.see("What buyers should know").await;
+    it.choose_picture(300, 200).await;
+    it.fill(&[
+        ("Name", "The Tempest"),
+        ("Begins", "2099-03-12T19:30"),
+        ("Currency", "EUR"),
+        ("Stalls", "24"),
+        ("Booking fee per ticket", "1.50"),
+    ])
+    .await;
+    it.click("Save as draft").await;
+
+    it.click("Add dates").await;
+    it.fill(&[("Last day", "2099-04-04")]).await;
+    for choice in ["Fri", "Sat", "Publish all dates now"] {
+        it.click(choice).await;
+    }
+    it.page.check("add-dates").await;
+    it.click("Add 11 dates").await;
+    it.page.see("Done for 12 dates.").await;
+    it.page.check("dates-added").await;
+    it.click("Close").await;
+    it.page.see("Report on all dates").await;
+    it.page.check("dates").await;
+    it.count
+}
+
+async fn paste_dates_and_change_all(server: &Server, page: &mut Browser, dates: &[String]) {
+    let lines = json!([
+        "2099-04-05T15:00",
+        "Sun 5 April, 3 pm",
+        "April 5th 2099 3:00pm",
+        "So, 5.4.99 15 Uhr",
+        "05/04/2099\t15:00:00",
+        "5. Apr. 2099 15.00",
+        "5 Apr",
+        "31.4.2099",
+        "5 Apr 25:00",
+        "5 Apr 7"
+    ]);
+    let read = format!(
+        "import('/web/desk/date-list.js').then(({{readDate}}) => {lines}.map((it) => readDate(it, '15:00', '2099-03-01')))"
+    );
+    let mut expected = vec![json!("2099-04-05T15:00"); 7];
+    expected.resize(10, json!(null));
+    assert_eq!(page.run(&read).await, json!(expected));
+    page.click("Or paste a list").await;
+    page.fill("Dates, one on each line", "Sun 5 April, 3 pm\n4.4.2099\nEaster").await;
+    page.see("Add 1 date").await;
+    page.see("Left out, as past or already there: 1 date. Not understood: Easter").await;
+
+    page.click("Details").await;
+    page.fill("Doors open", "2099-03-12T19:00").await;
+    page.click("Save").await;
+    page.see("Done for 11 dates.").await;
+    page.click("Close").await;
+    let last = server.get(&format!("/events/{}", dates[11]), "").await;
+    assert_eq!(last.at("/doorsDate"), "2099-04-04T17:00:00Z");
+
+    page.see("Saved.").await;
+    page.click("Codes").await;
+    page.fill("Discount", "10").await;
+    page.fill("Code", "PRESS").await;
+    page.check("codes").await;
+    page.click("Create code").await;
+    page.see("Done for 11 dates.").await;
+    page.click("Close").await;
+    let terms = server.get(&format!("/events/{}/terms", dates[11]), "admin").await;
+    assert_eq!(terms.at("/promotions/0/code"), "PRESS");
+    page.see("Stop").await;
+}
+
+/// Sends the emails that are due, and returns those whose subject begins with these words.
+async fn emails(server: &Server, subject: &str) -> Vec<Part> {
+    settle(server).await;
+    let all = server.emails().into_iter().map(|it| Part::parse(&it));
+    all.filter(|it| it.header("Subject").starts_with(subject)).collect()
+}
+
+async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
+    let event = server.get(&format!("/events/{}", dates[0]), "").await;
+    let organisation = format!("/organisations/{}", event.text_at("/organisationId"));
+    let english = Some(json!({"language": "en"}));
+    assert_eq!(server.call(Method::PATCH, &organisation, "admin", "", english).await.status, 200);
+    server.add_user("alice").await;
+    server.pay(&server.book(&dates[0], "alice").await, "alice").await;
+    page.click("Sell").await;
+    page.click("Choose from a list").await;
+    page.click("Seat 1,").await;
+    page.click("Move to another date").await;
+    page.click("Fri, Apr 3").await;
+    page.see("Reserve the same seats").await;
+    page.check("move").await;
+    page.click("Reserve the same seats").await;
+    page.see("New tickets €51.00 Returned tickets -€51.00 To pay €0.00").await;
+    page.check("move-amounts").await;
+    page.click("Move the tickets").await;
+    page.see("moved from BKG-").await;
+    page.see("Apr 3, 2099").await;
+    page.check("moved").await;
+    let available = async |at: usize| server.get(&format!("/events/{}", dates[at]), "alice").await;
+    assert!(
+        available(0).await.at("/availableSeats") == 96
+            && available(10).await.at("/availableSeats") == 94
+    );
+    let sent = emails(server, "Your tickets").await;
+    assert!(
+        sent.iter()
+            .any(|it| it.text("text/plain").contains("3 April 2099") && it.all(PDF).len() == 1)
+    );
+    let returned = emails(server, "Your change of date").await;
+    assert!(returned[0].text("text/plain").contains("€51.00"));
+
+    page.click("Change seats").await;
+    page.click("Choose from a list").await;
+    for seat in ["Seat 5,", "Seat 6,"] {
+        page.click(seat).await;
+    }
+    page.see("Current seats").await;
+    page.click("Change seats").await;
+    page.see("the new ones go to alice@example.com").await;
+    assert_eq!(emails(server, "Your seats have changed").await[0].all(PDF).len(), 1);
+}
+
+/// The seat is sold on one of the other dates.
+async fn hold_back_a_seat_on_all_dates(server: &Server, page: &mut Browser, event: &str) {
+    let seat = json!({"seatIds": [server.seats(event).await[4]], "reason": "Camera"});
+    assert_eq!(
+        server.post(&format!("/events/{event}/block-seats"), "admin", seat).await.status,
+        204
+    );
+    page.run(&format!("location.hash = '#/events/{event}/dates'")).await;
+    page.click("Apply settings to all dates").await;
+    page.click("Seats that are held back").await;
+    page.check("apply-settings").await;
+    page.click("Apply to 11 dates").await;
+    page.see("1 of 11 failed").await;
+    page.check("date-failed").await;
+    page.click("Close").await;
+}
+
+async fn add_guests_and_write_to_all(page: &mut Browser, event: &str) {
+    page.run(&format!("location.hash = '#/events/{event}/guests'")).await;
+    page.click("Paste a list").await;
+    page.fill("Guests, one on each line", "Bo Lund <bo@example.org>, 2\nCoach party\t97\nEk, Ida")
+        .await;
+    page.click("Add all").await;
+    page.see("3 tickets for 2 guests").await;
+    page.see("These were not added. Coach party").await;
+    page.check("guests").await;
+
+    page.click("Email buyers").await;
+    page.click("All 12 dates").await;
+    page.fill("Subject", "A new Prospero").await;
+    page.fill("Text", "The cast has changed.").await;
+    page.click("Preview").await;
+    page.see("Send to 2 orders").await;
+    page.check("email-all-dates").await;
+}
+
+async fn find_the_run_in_the_shop(server: &Server, url: &str) {
+    let venue = server.venue().await;
+    for (name, date) in
+        [("Dvořák: New World", "2099-03-14T19:00:00Z"), ("Late Jazz", "2099-05-02T21:00:00Z")]
+    {
+        server.event_with(&venue, json!({"name": name, "date": date})).await;
+    }
+    server.until("/events/search", |it| it.at("/pagination/total") == 14).await;
+    let mut page = Browser::start(Screen::Phone).await;
+    page.open(&format!("{url}/")).await;
+    page.see("The Tempest 12 dates · 12 Mar – 4 Apr 2099 Main House, Graz €25.50").await;
+    let poster =
+        "{ const it = document.querySelector('img.art'); it.decode().then(() => it.width) }";
+    assert!(page.run(poster).await.as_u64().unwrap() > 340);
+    page.check("home").await;
+    page.click("This weekend").await;
+    page.see("match your search").await;
+    page.check("home-empty").await;
+    page.click("Any date").await;
+    page.see("Late Jazz").await;
+    page.draw().await;
+    page.run("new Promise((done) => document.readyState === 'complete' ? done() : addEventListener('load', done))").await;
+    page.run("window.stayed = true; document.querySelector('[name=q]').focus()").await;
+    page.call("Input.insertText", json!({"text": "temp"})).await;
+    page.see("1 event").await;
+    let found = "[window.stayed, location.search, document.querySelectorAll('.show').length]";
+    assert_eq!(page.run(found).await, json!([true, "?q=temp", 1]));
+    page.click("The Tempest").await;
+    page.click("Fri 3 Apr").await;
+    page.see("Fri 3 Apr 2099").await;
+    page.see("Best seats").await;
+    let shows_current = "((it) => it.left >= 0 && it.right <= innerWidth)\
+                         (document.querySelector('.dates [aria-current]').getBoundingClientRect())";
+    until(&mut page, shows_current).await;
+    page.check("choice-of-dates").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn theatre_puts_twelve_dates_on_sale_in_at_most_forty_entries() {
+    let server = Server::new();
+    let url = server.serve().await;
+    let mut page = Browser::start(Screen::Desktop).await;
+    page.open(&format!("{url}/desk/")).await;
+    let entries = put_twelve_dates_on_sale(&server, &mut page).await;
+    page.note(&format!("twelve dates on sale: {entries} entries"));
+    assert!(entries <= 40, "{entries}");
+
+    let found = server.until("/events/search", |it| it.at("/pagination/total") == 12).await;
+    let mut dates = Vec::new();
+    for hit in found.at("/events").as_array().unwrap() {
+        let event = server.get(&format!("/events/{}", hit["id"].as_str().unwrap()), "").await;
+        assert_eq!(event.at("/status"), "ON_SALE");
+        assert!(
+            event.text_at("/localDate").contains("T19:30")
+                && event.text_at("/imageUrl").contains("/pictures/")
+        );
+        dates.push(event.text_at("/id").to_owned());
+    }
+    paste_dates_and_change_all(&server, &mut page, &dates).await;
+    move_a_visitor(&server, &mut page, &dates).await;
+    hold_back_a_seat_on_all_dates(&server, &mut page, &dates[0]).await;
+    add_guests_and_write_to_all(&mut page, &dates[0]).await;
+    find_the_run_in_the_shop(&server, &url).await;
+    page.open(&format!("{url}/")).await;
+    page.see("Late Jazz").await;
+    page.check("home").await;
+    page.click("The Tempest").await;
+    page.see("By Quay Theatre").await;
+    page.check("choice-of-dates").await;
+}

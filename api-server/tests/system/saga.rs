@@ -1,0 +1,36 @@
+//! P6 over all combinations of crashes and provider faults, which `support/saga.rs` describes.
+
+use crate::psp::Psp;
+use crate::support::saga::{FaultCount, Scenario, over_all};
+
+async fn told(scenario: Scenario) {
+    let psp = Psp::start().await.unwrap();
+    let combinations = over_all(&psp, &[scenario], FaultCount::More).await;
+    // Fewer would mean that servers do not die where they should.
+    assert!(combinations > 250, "only {combinations} combinations");
+}
+
+#[tokio::test]
+async fn p6_valid_card_is_charged_at_most_once_after_crash_at_any_point() {
+    told(Scenario::Pays).await;
+}
+
+#[tokio::test]
+async fn p6_declined_card_is_never_charged_after_crash_at_any_point() {
+    told(Scenario::Declines).await;
+}
+
+#[tokio::test]
+async fn p6_authenticated_payment_is_charged_at_most_once_after_crash_at_any_point() {
+    told(Scenario::Challenged(true)).await;
+}
+
+#[tokio::test]
+async fn p6_failed_authentication_is_never_charged_after_crash_at_any_point() {
+    told(Scenario::Challenged(false)).await;
+}
+
+#[tokio::test]
+async fn p6_unanswered_authentication_is_never_charged_after_crash_at_any_point() {
+    told(Scenario::IgnoresChallenge).await;
+}

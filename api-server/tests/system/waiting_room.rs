@@ -1,0 +1,60 @@
+//! The manual's script recomputes the draw of a waiting room.
+
+use axum::http::Method;
+use serde_json::json;
+
+use crate::harness::Server;
+use crate::support::waiting_room::{MINUTE_MS, at, enter, place, send};
+
+/// Runs the script in the manual with the data that the API publishes.
+async fn computed_outside(url: &str) -> Vec<(u64, u64)> {
+    let manual = include_str!("../../../docs/sell/on-sales.md");
+    let script = manual.split_once("```python\n").unwrap().1.split_once("```").unwrap().0;
+    let python = tokio::process::Command::new("python3")
+        .args(["-c", script, url])
+        .env("no_proxy", "*")
+        .output()
+        .await
+        .expect("run python3; if python3 is missing, run make tools");
+    assert!(python.status.success(), "{}", String::from_utf8_lossy(&python.stderr));
+    let lines = String::from_utf8(python.stdout).unwrap();
+    let words = lines.lines().map(|line| line.split(' ').collect::<Vec<_>>());
+    words.map(|words| (words[1].parse().unwrap(), words[3].parse().unwrap())).collect()
+}
+
+#[tokio::test]
+async fn p8_draw_order_can_be_recomputed_from_public_values() {
+    for is_revealed in [true, false] {
+        let server = Server::new();
+        let event = server.event().await;
+        let path = format!("/events/{event}/queue");
+        let draw = json!({"opensAt": at(10), "publicSource": "a beacon"});
+        let rules = json!({"opensAt": at(60), "draw": draw, "admission": {"maxShopping": 1}});
+        let opened = server.post(&path, "organiser", rules).await;
+        server.cluster.advance(11 * MINUTE_MS);
+        let people: Vec<_> = (0..23).map(|number| format!("person-{number}")).collect();
+        for who in &people {
+            assert_eq!(enter(&server, &event, who).await.status, 201);
+        }
+        server.cluster.advance(50 * MINUTE_MS);
+        let value = json!({"publicValue": "00c0ffee"});
+        let fix = format!("{path}/public-value");
+        assert_eq!(send(&server, Method::PUT, &fix, "organiser", value).await.status, 200);
+        if is_revealed {
+            let secret = json!({"secret": opened.at("/secret")});
+            let revealed = server.post(&format!("{path}/reveal"), "organiser", secret).await;
+            assert_eq!(revealed.status, 200, "{}", revealed.text);
+        } else {
+            server.cluster.advance(11 * MINUTE_MS);
+        }
+        let mut told = Vec::new();
+        for who in &people {
+            let place = place(&server, &event, who).await;
+            // The first in line is shopping already.
+            let position = place.at("/position").as_u64().unwrap_or(0);
+            told.push((place.at("/entry").as_u64().unwrap(), position));
+        }
+        let published = format!("{}/api/v1{path}", server.serve().await);
+        assert_eq!(computed_outside(&published).await, told);
+    }
+}

@@ -1,0 +1,222 @@
+//! Access to nodes: real processes, with certificates as operators make them.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use rowlock_cluster::certs::{Authority, Issued};
+use rowlock_proto::v1;
+use rowlock_proto::v1::change_request::Change;
+use rowlock_proto::v1::cluster_client::ClusterClient;
+use rowlock_proto::v1::members_client::MembersClient;
+use rowlock_tls::{Files, Identity, Role, Tls};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tonic::Code;
+use tonic::transport::{Channel, Endpoint};
+
+use crate::node::{Node, logged};
+use crate::support::playground::{Running, free_ports, json};
+use crate::{require_servers, rowctl};
+
+/// A playground of one node.
+struct Place {
+    data: PathBuf,
+    certs: PathBuf,
+    grpc: String,
+}
+
+impl Place {
+    fn logged(&self, parts: &[&str]) {
+        logged(&self.data.join("node-1.log"), parts);
+    }
+
+    /// Connects with a certificate through a program that is not ours. Returns the node's answer to HTTP/2.
+    fn shown(&self, certificate: Option<&Issued>) -> Vec<u8> {
+        let mut client = Command::new("openssl");
+        client.args(["s_client", "-quiet", "-alpn", "h2", "-connect", &self.grpc]);
+        if let Some(Issued { cert, key, .. }) = certificate {
+            client.arg("-cert").arg(cert).arg("-key").arg(key);
+        }
+        // A node that accepts the caller sends a greeting, and then ends the connection since this is no HTTP/2.
+        let nonsense = self.data.join("nonsense");
+        std::fs::write(&nonsense, "x".repeat(100)).unwrap();
+        client.stdin(File::open(nonsense).unwrap()).stderr(Stdio::null());
+        client.output().expect("run openssl; if openssl is missing, run make tools").stdout
+    }
+
+    fn tls(&self, issued: &Issued) -> Tls {
+        let Issued { cert, key, .. } = issued.clone();
+        Tls::open(Files { ca: self.certs.join("ca.crt"), cert, key }).unwrap()
+    }
+
+    /// Connects as nodes do for Raft's frames, and returns true if the node answers a ping.
+    async fn answers_frames(&self, issued: &Issued) -> bool {
+        let mut framed = self.tls(issued).connect_framed(&self.grpc).await.unwrap().unwrap();
+        framed.write_u32(0).await.is_ok() && framed.read_u32().await.is_ok()
+    }
+
+    async fn channel(&self, issued: &Issued) -> Channel {
+        let tls = self.tls(issued);
+        let endpoint = Endpoint::from_shared(format!("http://{}", self.grpc)).unwrap();
+        rowlock_tls::connect(&endpoint, Some(&tls)).await.unwrap()
+    }
+}
+
+fn start(data: &Path) -> Place {
+    let port = free_ports().to_string();
+    let start = ["playground", "--nodes", "1", "--apis", "0", "--detach", "--grpc-port", &port];
+    json(&start, data);
+    Place { data: data.to_owned(), certs: data.join("certs"), grpc: format!("127.0.0.1:{port}") }
+}
+
+#[tokio::test]
+async fn unauthenticated_callers_are_refused_and_roles_are_enforced() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let _running = Running(dir.path());
+    let place = start(dir.path());
+    let authority = Authority::open(&place.certs).unwrap();
+    let identity = |role, name| authority.identity(role, name).unwrap();
+
+    // Without TLS.
+    let status = rowctl(&["status", "--endpoints", &place.grpc]);
+    assert_eq!(status.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&status.stderr).contains("--tls-cert"), "{status:?}");
+    place.logged(&["caller refused", "somebody without a certificate", "does not use TLS"]);
+    // With TLS, and no certificate.
+    assert_eq!(place.shown(None), b"");
+    place.logged(&["caller refused", "shows no certificate"]);
+    // An expired one.
+    let late = authority.issue(&identity(Role::Operator, "late"), &[], 0).unwrap();
+    assert_eq!(place.shown(Some(&late)), b"");
+    place.logged(&["caller refused", "operator/late", "expired"]);
+    // A certificate of another cluster, by the same CA.
+    let other = Identity::new(&"f".repeat(32), Role::Node, "7").unwrap();
+    let other = authority.issue(&other, &[], 1).unwrap();
+    assert_eq!(place.shown(Some(&other)), b"");
+    place.logged(&["caller refused", "node/7", "another cluster", &"f".repeat(32)]);
+    // One that is good: the node begins to speak HTTP/2.
+    let shop = authority.issue(&identity(Role::Api, "shop"), &[], 1).unwrap();
+    assert_ne!(place.shown(Some(&shop)), b"");
+
+    let mut node = ClusterClient::new(place.channel(&shop).await);
+    let refused = node.stop(v1::StopRequest {}).await.unwrap_err();
+    assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
+    place.logged(&["call refused", "api/shop", "Cluster/Stop"]);
+    assert!(!place.answers_frames(&shop).await);
+    place.logged(&["call refused", "api/shop", "Raft/Frames"]);
+    let read_only = authority.issue(&identity(Role::ReadOnly, "screen"), &[], 1).unwrap();
+    let mut node = ClusterClient::new(place.channel(&read_only).await);
+    assert!(node.status(v1::StatusRequest {}).await.is_ok());
+    assert!(node.stop(v1::StopRequest {}).await.is_err());
+}
+
+#[tokio::test]
+async fn operators_are_logged_until_their_certificate_is_revoked() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let _running = Running(dir.path());
+    let place = start(dir.path());
+    let data = dir.path().to_str().unwrap();
+
+    json(&["cert", "issue", "operator", "mallory"], dir.path());
+    let issued = json(&["cert", "issue", "operator", "mallory"], dir.path());
+    assert_eq!((&issued["new"], &issued["state"]), (&false.into(), &"good".into()));
+    let file = |name: &str| issued[name].as_str().unwrap().to_owned();
+    let (cert, key, ca) = (file("certificate"), file("key"), place.certs.join("ca.crt"));
+    let act = |command: &[&str]| {
+        let ca = ca.to_str().unwrap();
+        let who =
+            ["--endpoints", &place.grpc, "--tls-ca", ca, "--tls-cert", &cert, "--tls-key", &key];
+        rowctl(&[command, &who[..]].concat())
+    };
+    let now = jiff::Timestamp::now().to_string();
+    assert!(act(&["clock", "accept", &now]).status.success());
+    place.logged(&["audit", "operator/mallory", "Cluster/AcceptTime", "unix_us", "done"]);
+    assert!(act(&["workload", "hotseats", "--clients", "2", "--seconds", "1"]).status.success());
+    place.logged(&["audit", "operator/mallory", "CreateEvent", "HoldSeats"]);
+
+    let steal = |file: &str| {
+        let copy = dir.path().join(Path::new(file).file_name().unwrap());
+        std::fs::copy(file, &copy).unwrap();
+        copy.to_str().unwrap().to_owned()
+    };
+    let [old_ca, stolen_cert, stolen_key] = [ca.to_str().unwrap(), &cert, &key].map(steal);
+    json(&["cert", "renew", "operator", "mallory"], dir.path());
+    // Earlier versions kept no copy of a certificate that they renewed.
+    std::fs::remove_dir_all(place.certs.join("issued")).unwrap();
+    let (cert, key) = ((&stolen_cert).into(), (&stolen_key).into());
+    let tls = Tls::open(Files { ca: (&old_ca).into(), cert, key }).unwrap();
+    let endpoint = Endpoint::from_shared(format!("http://{}", place.grpc)).unwrap();
+    let mut node = ClusterClient::new(rowlock_tls::connect(&endpoint, Some(&tls)).await.unwrap());
+    assert!(node.status(v1::StatusRequest {}).await.is_ok());
+    // The node reads the list of revoked certificates by itself, and ends the open connection.
+    json(&["cert", "revoke", "operator", "mallory"], dir.path());
+    place.logged(&["a connection ends", "operator/mallory", "revoked"]);
+    assert!(node.status(v1::StatusRequest {}).await.is_err());
+    assert!(rowctl(&["status", "--data", data]).status.success(), "others are still let in");
+    let who = ["--tls-ca", &old_ca, "--tls-cert", &stolen_cert, "--tls-key", &stolen_key];
+    let refused = rowctl(&[&["status", "--endpoints", &place.grpc], &who[..]].concat());
+    let said = String::from_utf8(refused.stderr).unwrap();
+    // The connection may also close before the first call is sent.
+    let is_explained = said.contains("refuses this certificate") || said.contains("rowctl: reach ");
+    assert!(is_explained && !said.contains("tonic::"), "{said}");
+}
+
+#[test]
+fn renewed_certificate_under_the_wrong_name_is_reported() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let (certs, data) = (dir.path().join("certs"), dir.path().join("data"));
+    let cluster = "0".repeat(32);
+    let (authority, _) = Authority::create(&certs, &cluster, 1).unwrap();
+    let identity = authority.identity(Role::Node, "1").unwrap();
+    let Issued { cert, key, .. } = authority.issue(&identity, &[], 1).unwrap();
+    std::fs::copy(cert, dir.path().join("node.crt")).unwrap();
+    std::fs::copy(key, dir.path().join("node.key")).unwrap();
+    let renewed = authority.renew(&identity, None, 1).unwrap();
+    std::fs::copy(renewed.cert, dir.path().join("node-1.crt")).unwrap();
+    let grpc = format!("127.0.0.1:{}", free_ports());
+    let flags = format!(
+        "--cluster {cluster} --node 1 --listen {grpc} --peers 1={grpc} --replicas 1 \
+         --tls-ca certs/ca.crt --tls-cert node.crt --tls-key node.key"
+    );
+    let _node = Node::start(flags.split(' '), &data);
+    logged(&data.with_extension("log"), &["a renewed certificate is not used", "node-1.crt"]);
+}
+
+#[tokio::test]
+async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let _running = Running(data);
+    let place = start(data);
+    let (second, third) = (free_ports(), free_ports());
+    json(&["node", "add", &format!("127.0.0.1:{second}")], data);
+    let authority = Authority::open(&place.certs).unwrap();
+    let issued = authority.issue(&authority.identity(Role::Node, "2").unwrap(), &[], 1).unwrap();
+    let mut members = MembersClient::new(place.channel(&issued).await);
+    let add = Change::Add(v1::AddNode { addr: format!("127.0.0.1:{third}") });
+    let add = v1::ChangeRequest { change: Some(add), from: None };
+    members.change(add.clone()).await.unwrap();
+    place.logged(&["audit", "a node's call", "node/2", "Members/Change", "done"]);
+    assert!(place.answers_frames(&issued).await);
+
+    // Without the CA at hand, the certificate stays valid, and the nodes refuse it all the same.
+    let elsewhere = data.join("elsewhere");
+    let remove = ["node", "remove", "2", "--data", data.to_str().unwrap()];
+    let removed = rowctl(&[&remove[..], &["--certs", elsewhere.to_str().unwrap()]].concat());
+    assert!(String::from_utf8_lossy(&removed.stderr).contains("cert revoke node 2"), "{removed:?}");
+    place.logged(&["a connection ends", "node/2", "removed"]);
+    let mut members = MembersClient::new(place.channel(&issued).await);
+    assert_eq!(members.change(add).await.unwrap_err().code(), Code::PermissionDenied);
+    let looked = members.look(v1::LookRequest { epoch: None }).await;
+    assert_eq!(looked.unwrap_err().code(), Code::PermissionDenied);
+    assert!(!place.answers_frames(&issued).await);
+
+    assert!(rowctl(&remove).status.success());
+    let listed = json(&["cert", "list"], data);
+    let its = listed.as_array().unwrap().iter().filter(|it| it["name"] == "2");
+    assert_eq!(its.map(|it| it["state"].as_str().unwrap()).collect::<Vec<_>>(), ["revoked"]);
+}

@@ -1,0 +1,263 @@
+//! All disks are filled during an on-sale, and the cluster recovers as "A full disk" in docs/operate/disasters.md says.
+
+use std::fs;
+use std::fs::OpenOptions;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sys::signal::{Signal, kill};
+use reqwest::Method;
+use rowlock_client::key::request_key;
+use rowlock_client::{Client, Config};
+use rowlock_proto::{EventId, UserId};
+use serde_json::{Value, json};
+
+use crate::diagnosis::await_diagnosis;
+use crate::shop::{Shop, event, signed_in, text, token};
+use crate::slow_node::{SetOnDrop, alarms_of, pid_of, until};
+use crate::support::playground::{PATIENCE, free_ports, json as rowctl_json};
+use crate::{beside, require_servers, rowctl};
+
+const NODES: [usize; 3] = [1, 2, 3];
+/// Set in the copy of the test that has mounts of its own.
+const INSIDE: &str = "ROWLOCK_TEST_OWN_MOUNTS";
+const RESERVE_BYTES: u64 = 4 << 20;
+
+/// Returns true if this process may mount. Otherwise it runs the test again in namespaces of its own, where it may.
+fn has_own_mounts(test: &str) -> bool {
+    if std::env::var_os(INSIDE).is_some() {
+        return true;
+    }
+    let mut refusals = String::new();
+    for flags in [&["--mount"][..], &["--mount", "--map-root-user"]] {
+        let probe = ["mount", "-t", "tmpfs", "tmpfs", "/tmp"];
+        let probe = Command::new("unshare").args(flags).args(probe).env("LC_ALL", "C").output();
+        let probe = probe.expect("unshare is part of util-linux");
+        if !probe.status.success() {
+            refusals += &String::from_utf8_lossy(&probe.stderr).to_lowercase();
+            continue;
+        }
+        let mut again = Command::new("unshare");
+        again.args(flags).arg(std::env::current_exe().unwrap()).args(["--exact", test]);
+        let output = again.env(INSIDE, "1").output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && said.contains(" 1 passed"), "{said}");
+        return false;
+    }
+    panic!("{test} mounts file systems: run it as root, or allow user namespaces: {refusals}");
+}
+
+/// A file system of 64 MiB for each node.
+struct Disks([PathBuf; 3]);
+
+impl Disks {
+    fn mount(data: &Path) -> Self {
+        Self(NODES.map(|node| {
+            let dir = data.join(format!("node-{node}"));
+            fs::create_dir(&dir).unwrap();
+            mount(Some("tmpfs"), &dir, Some("tmpfs"), MsFlags::empty(), Some("size=64m")).unwrap();
+            dir
+        }))
+    }
+}
+
+impl Drop for Disks {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|dir| umount2(dir, MntFlags::MNT_DETACH).unwrap_or_default());
+    }
+}
+
+/// Takes the last byte, as `dd` does.
+fn fill(disk: &Path) {
+    let mut file = OpenOptions::new().create(true).append(true).open(disk.join("filler")).unwrap();
+    let zeros = vec![0; 1 << 20];
+    while file.write_all(&zeros).is_ok() {}
+}
+
+async fn all_low(data: &Path, is_low: bool) {
+    let matches = |alarms: Vec<String>| alarms.contains(&"disk-low".to_owned()) == is_low;
+    for node in NODES {
+        let what = format!("node {node} has disk-low: {is_low}");
+        until(&what, async || alarms_of(data, node).await.is_some_and(matches)).await;
+    }
+}
+
+/// Holds a seat under an idempotency key of its own.
+async fn hold(data: &Path, event: &str, seat: &str, buyer: &str) -> reqwest::Response {
+    let state = fs::read(data.join("playground.json")).unwrap();
+    let state: Value = serde_json::from_slice(&state).unwrap();
+    let url = format!("http://{}/api/v1/bookings", text(&state, "/apis/0/http"));
+    let request = crate::http_client().post(url).bearer_auth(buyer).header("Idempotency-Key", seat);
+    request.json(&json!({"eventId": event, "seatIds": [seat]})).send().await.unwrap()
+}
+
+#[tokio::test]
+async fn p3_p6_cluster_survives_full_disks_during_an_onsale() {
+    static IS_OVER: AtomicBool = AtomicBool::new(false);
+    require_servers();
+    if !has_own_mounts("full_disk::p3_p6_cluster_survives_full_disks_during_an_onsale") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let disks = Disks::mount(data);
+    let (_running, shop) = Shop::open(data);
+    let [organiser, door] = ["organiser", "door"].map(|role| token(data, role, role));
+    let event = event(&shop, &organiser).await;
+    let seats = shop.seats(&event).await;
+    let anna = signed_in(&shop, "anna@example.org").await;
+    let mut bookings = Vec::new();
+    for seat in &seats[..3] {
+        let booked: Value = hold(data, &event, seat, &anna).await.json().await.unwrap();
+        bookings.push(format!("/bookings/{}", text(&booked, "/bookingId")));
+    }
+    let [held, sold, paying] = &bookings[..] else { unreachable!() };
+    let card = |name: &str| json!({"paymentMethodId": name, "amount": 80});
+    shop.post(&format!("{sold}/payment"), &anna, card("pm_card_visa"), 200).await;
+    let (pay, secure) = (format!("{paying}/payment"), card("pm_card_threeDSecure2Required"));
+    let asked = shop.post(&pay, &anna, secure.clone(), 202).await;
+
+    // Another program fills the disks, and goes on taking all space that the nodes release.
+    let pids = NODES.map(|node| pid_of(data, node));
+    let mut onsale = Command::new(env!("CARGO_BIN_EXE_rowctl"))
+        .args(["workload", "onsale", "--rate", "200", "--seconds", "3", "--output", "json"])
+        .args(["--data", data.to_str().unwrap()])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut notes = BufReader::new(onsale.stderr.take().unwrap()).lines();
+    assert!(notes.any(|line| line.unwrap().contains("measuring")));
+    let revision = || rowctl_json(&["status"], data)["shards"].to_string();
+    let before = revision();
+    until("the on-sale has begun", async || revision() != before).await;
+    let (over, dirs) = (SetOnDrop(&IS_OVER), disks.0.clone());
+    let filler = std::thread::spawn(move || {
+        while !IS_OVER.load(Ordering::Relaxed) {
+            dirs.iter().for_each(|dir| fill(dir));
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    });
+    all_low(data, true).await;
+    let report = String::from_utf8(onsale.wait_with_output().unwrap().stdout).unwrap();
+    let report: Value = serde_json::from_str(report.lines().last().unwrap()).unwrap();
+    assert!(report["holds_ok"].as_u64() > Some(0) && report["double_sales"] == 0, "{report}");
+
+    let cluster = ["--data", data.to_str().unwrap()];
+    let cause = await_diagnosis(&cluster, Some("disk-low"));
+    assert!(cause["nodes"] == json!(NODES) && text(&cause, "/why").contains("MiB more"), "{cause}");
+
+    // Nothing new is begun.
+    let refused = hold(data, &event, &seats[3], &anna).await;
+    assert_eq!(refused.status(), 503);
+    assert_eq!(refused.headers()["retry-after"], "10");
+    assert_eq!(refused.json::<Value>().await.unwrap()["code"], "disk-low");
+    let refused = shop.post(&format!("{held}/payment"), &anna, card("pm_card_visa"), 503).await;
+    assert_eq!(refused["code"], "disk-low");
+
+    // The payment that had begun ends, its ticket is admitted, and people sign in.
+    let bank = format!("/payments/{}/authenticate", text(&asked, "/paymentId"));
+    let yes = json!({"clientSecret": text(&asked, "/action/clientSecret"), "success": true});
+    shop.post(&bank, &anna, yes, 200).await;
+    let paid = shop.post(&pay, &anna, secure, 200).await;
+    let scan = json!({"code": text(&paid, "/tickets/0/code"), "door": "North"});
+    shop.post("/tickets/redeem", &door, scan, 200).await;
+    let account = json!({"email": "anna@example.org", "password": "correct horse battery"});
+    shop.post("/auth/login", "", account, 200).await;
+    assert_eq!(shop.call(Method::DELETE, held, &anna, Value::Null).await.0, 204);
+    for (node, pid) in NODES.into_iter().zip(pids) {
+        assert_eq!(pid_of(data, node), pid);
+        let log = fs::read_to_string(data.join(format!("node-{node}.log"))).unwrap();
+        assert!(log.contains("disk-low") && !log.contains("storage fault"), "{log}");
+    }
+
+    // The nodes also start on the full disks, and refund.
+    drop(over);
+    filler.join().unwrap();
+    for (node, pid) in NODES.into_iter().zip(pids) {
+        kill(pid, Signal::SIGKILL).unwrap();
+        let arguments = || fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        until("the node has ended", async || arguments().is_empty()).await;
+        fill(&disks.0[node - 1]);
+        rowctl_json(&["playground", "restart-node", "--node", &node.to_string()], data);
+    }
+    all_low(data, true).await;
+    let is_read = async || shop.call(Method::GET, paying, &anna, Value::Null).await.0 == 200;
+    until("the shard has a leader", is_read).await;
+    let refund = json!({"reason": "ill"});
+    let refunded = shop.post(&format!("{sold}/refund"), &organiser, refund, 200).await;
+    assert_eq!(refunded["refunds"][0]["status"], "PAID");
+    assert_eq!(shop.get(paying, &anna).await["status"], "CONFIRMED");
+
+    // The manual: make room, wait for the alarms to end, and verify.
+    disks.0.iter().for_each(|dir| fs::remove_file(dir.join("filler")).unwrap());
+    all_low(data, false).await;
+    let is_held = async || hold(data, &event, &seats[3], &anna).await.status() == 201;
+    until("the refused request succeeds with its key", is_held).await;
+    assert_eq!(rowctl_json(&["verify"], data)["ok"], true);
+    await_diagnosis(&cluster, None);
+    for dir in &disks.0 {
+        assert_eq!(fs::metadata(dir.join("store.reserve")).unwrap().len(), RESERVE_BYTES);
+    }
+}
+
+/// A child process that is killed however its test ends.
+struct Killed(Child);
+
+impl Drop for Killed {
+    fn drop(&mut self) {
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
+
+#[tokio::test]
+async fn node_whose_write_meets_a_full_disk_starts_again_and_waits_for_room() {
+    require_servers();
+    if !has_own_mounts(
+        "full_disk::node_whose_write_meets_a_full_disk_starts_again_and_waits_for_room",
+    ) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let disks = Disks::mount(dir.path());
+    let (disk, log) = (&disks.0[0], dir.path().join("log"));
+    let addr = format!("127.0.0.1:{}", free_ports());
+    let node = Command::new(beside("rowlock-node"))
+        .args(["--node", "1", "--cluster", &"c1".repeat(16), "--replicas", "1", "--bootstrap"])
+        .args([
+            "--listen",
+            &addr,
+            "--peers",
+            &format!("1={addr}"),
+            "--data",
+            disk.to_str().unwrap(),
+        ])
+        .args(["--disk-reserve-mib", "0", "--disk-free-min-mib", "0"])
+        .stderr(fs::File::create(&log).unwrap())
+        .spawn();
+    let mut node = Killed(node.unwrap());
+    let serves = async || rowctl(&["status", "--endpoints", &addr]).status.success();
+    until("the node serves", serves).await;
+
+    let (endpoints, timeout) = (vec![addr.clone()], Duration::from_secs(1));
+    let config = Config { endpoints, call_timeout: timeout, connect_timeout: PATIENCE };
+    let client = Client::connect(config).await.unwrap();
+    fill(disk);
+    // Each refusal takes a little space in the log.
+    let seats: Vec<u32> = (0..100).map(|seat| seat * 1_000).collect();
+    let waits = async || {
+        client.hold(EventId(1), &seats, UserId(1), request_key()).await.unwrap_err();
+        fs::read_to_string(&log).unwrap().contains("starts once there is room")
+    };
+    until("the node waits for room", waits).await;
+
+    fs::remove_file(disk.join("filler")).unwrap();
+    until("the node serves again", serves).await;
+    assert_eq!(node.0.try_wait().unwrap(), None);
+    assert!(rowctl(&["verify", "--endpoints", &addr]).status.success());
+}

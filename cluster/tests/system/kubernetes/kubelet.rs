@@ -1,0 +1,252 @@
+//! Runs the pods of a rendered chart as processes on this machine.
+//!
+//! Commands, variables, files and probes are those of the manifests. Only three things are mapped: each pod's host name
+//! to loopback, its ports to free ones, and its mount paths to folders.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::Value;
+
+use crate::shop::text;
+use crate::support::playground::PATIENCE;
+use crate::{beside, http_client, ports};
+
+/// Pods that may listen, each on two ports.
+const PODS: [&str; 5] =
+    ["rowlock-node-1", "rowlock-node-2", "rowlock-node-3", "rowlock-node-4", "rowlock-api-1"];
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+pub(super) struct Kubelet {
+    dir: tempfile::TempDir,
+    first_port: u16,
+    objects: Vec<Value>,
+    running: BTreeMap<String, Child>,
+}
+
+impl Drop for Kubelet {
+    fn drop(&mut self) {
+        for child in self.running.values_mut() {
+            child.kill().ok();
+            child.wait().ok();
+        }
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+impl Kubelet {
+    pub(super) fn new() -> Self {
+        let first_port = ports::reserve(2 * u16::try_from(PODS.len()).unwrap());
+        let dir = tempfile::tempdir().unwrap();
+        Self { dir, first_port, objects: Vec::new(), running: BTreeMap::new() }
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
+    /// Renders the chart with an example and further values. Running pods are left alone.
+    pub(super) fn apply(&mut self, example: &str, values: &str) {
+        let example = format!("../deploy/helm/examples/{example}.yaml");
+        let rendered = Command::new("../.ci/tool")
+            .args(["helm", "template", "rowlock", "../deploy/helm/rowlock", "--namespace", "shop"])
+            .args(["--values", &example, "--set", values])
+            .output()
+            .unwrap();
+        assert!(rendered.status.success(), "{}", String::from_utf8_lossy(&rendered.stderr));
+        let mut convert = Command::new("../.ci/yaml-to-json");
+        let mut convert = convert.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        convert.stdin.take().unwrap().write_all(&rendered.stdout).unwrap();
+        self.objects = serde_json::from_slice(&convert.wait_with_output().unwrap().stdout).unwrap();
+    }
+
+    fn object(&self, kinds: &[&str], name: &str) -> &Value {
+        let is_it =
+            |it: &&Value| kinds.contains(&text(it, "/kind")) && it["metadata"]["name"] == name;
+        self.objects.iter().find(is_it).unwrap_or_else(|| panic!("no {kinds:?} {name}"))
+    }
+
+    /// Returns the StatefulSet or Deployment of a pod.
+    pub(super) fn owner(&self, pod: &str) -> &Value {
+        self.object(&["StatefulSet", "Deployment"], pod.rsplit_once('-').unwrap().0)
+    }
+
+    fn container(&self, pod: &str) -> &Value {
+        &self.owner(pod)["spec"]["template"]["spec"]["containers"][0]
+    }
+
+    /// Returns the port on this machine for a container's port with this name.
+    pub(super) fn port(&self, pod: &str, name: &str) -> u16 {
+        let place = items(&self.container(pod)["ports"]).position(|port| port["name"] == name);
+        let offset = 2 * PODS.iter().position(|it| *it == pod).unwrap() + place.unwrap();
+        self.first_port + u16::try_from(offset).unwrap()
+    }
+
+    /// Adds a file to a secret. As in Kubernetes, running pods see it.
+    pub(super) fn put_secret(&self, secret: &str, key: &str, content: &str) {
+        let folder = self.dir().join("secrets").join(secret);
+        fs::create_dir_all(&folder).unwrap();
+        fs::remove_file(folder.join(key)).ok();
+        fs::write(folder.join(key), content).unwrap();
+        fs::set_permissions(folder.join(key), fs::Permissions::from_mode(0o440)).unwrap();
+    }
+
+    /// Returns the folder of one of the pod's volumes, with the files that Kubernetes would put there.
+    fn volume(&self, pod: &str, name: &str) -> PathBuf {
+        let folder = self.dir().join(pod).join(name);
+        fs::create_dir_all(&folder).unwrap();
+        let spec = &self.owner(pod)["spec"];
+        let Some(volume) =
+            items(&spec["template"]["spec"]["volumes"]).find(|it| it["name"] == name)
+        else {
+            assert!(items(&spec["volumeClaimTemplates"]).any(|it| it["metadata"]["name"] == name));
+            return folder;
+        };
+        if let Some(map) = volume["configMap"]["name"].as_str() {
+            for (key, content) in self.object(&["ConfigMap"], map)["data"].as_object().unwrap() {
+                fs::write(folder.join(key), content.as_str().unwrap()).unwrap();
+            }
+        }
+        if let Some(secret) = volume["secret"]["secretName"].as_str() {
+            let whole = self.dir().join("secrets").join(secret);
+            if volume["secret"]["items"].is_null() {
+                return whole;
+            }
+            for item in items(&volume["secret"]["items"]) {
+                fs::copy(whole.join(text(item, "/key")), folder.join(text(item, "/path"))).unwrap();
+            }
+        }
+        folder
+    }
+
+    /// Maps the host names, ports and mount paths in an argument or a variable of the pod.
+    fn mapped(&self, pod: &str, original: &str) -> String {
+        let mut mapped = original.to_owned();
+        let mounts = items(&self.container(pod)["volumeMounts"]);
+        // The folders that replace the other paths are in this machine's /tmp.
+        for mount in mounts.filter(|mount| mount["mountPath"] != "/tmp") {
+            let folder = self.volume(pod, text(mount, "/name"));
+            mapped = mapped.replace(text(mount, "/mountPath"), folder.to_str().unwrap());
+        }
+        for port in items(&self.container(pod)["ports"]) {
+            let here = format!("127.0.0.1:{}", self.port(pod, text(port, "/name")));
+            mapped = mapped.replace(&format!("0.0.0.0:{}", port["containerPort"]), &here);
+        }
+        let service = text(self.owner(PODS[0]), "/spec/serviceName");
+        let number = &self.object(&["Service"], service)["spec"]["ports"][0]["port"];
+        for node in PODS.iter().filter(|pod| pod.starts_with("rowlock-node-")) {
+            let address = format!("{node}.{service}.shop.svc.cluster.local:{number}");
+            mapped = mapped.replace(&address, &format!("127.0.0.1:{}", self.port(node, "grpc")));
+        }
+        assert!(!mapped.contains("0.0.0.0:") && !mapped.contains(".svc."), "{mapped}");
+        mapped
+    }
+
+    /// Returns a command as the pod's container would run it, on a machine in `zone`.
+    fn command(&self, pod: &str, zone: &str, words: &[&str]) -> Command {
+        let mut command = Command::new(words[0]);
+        command.args(words[1..].iter().map(|word| self.mapped(pod, word)));
+        command.env_clear().env("PATH", format!("{}:/usr/bin:/bin", beside("").display()));
+        command.envs(std::env::var("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)));
+        command.current_dir(self.volume(pod, "data"));
+        for source in items(&self.container(pod)["envFrom"]) {
+            let secret = self.dir().join("secrets").join(text(source, "/secretRef/name"));
+            for file in fs::read_dir(secret).unwrap().map(Result::unwrap) {
+                command.env(file.file_name(), fs::read_to_string(file.path()).unwrap());
+            }
+        }
+        for variable in items(&self.container(pod)["env"]) {
+            let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                None => self.mapped(pod, text(variable, "/value")),
+                Some("metadata.name") => pod.to_owned(),
+                Some("metadata.labels['topology.kubernetes.io/zone']") => zone.to_owned(),
+                Some(field) => panic!("unknown field {field}"),
+            };
+            command.env(text(variable, "/name"), value);
+        }
+        command
+    }
+
+    /// Starts a pod on a machine in `zone`.
+    pub(super) fn start(&mut self, pod: &str, zone: &str) {
+        let container = self.container(pod);
+        let words = items(&container["command"]).chain(items(&container["args"]));
+        let words: Vec<&str> = words.map(|word| word.as_str().unwrap()).collect();
+        let log = fs::File::create(self.dir().join(format!("{pod}.log"))).unwrap();
+        let child = self.command(pod, zone, &words).stdout(Stdio::null()).stderr(log).spawn();
+        assert!(self.running.insert(pod.to_owned(), child.unwrap()).is_none());
+    }
+
+    /// Stops a pod with SIGTERM. It must exit cleanly within its grace period.
+    pub(super) async fn stop(&mut self, pod: &str) {
+        let grace = &self.owner(pod)["spec"]["template"]["spec"]["terminationGracePeriodSeconds"];
+        let deadline = Instant::now() + Duration::from_secs(grace.as_u64().unwrap());
+        let child = self.running.get_mut(pod).unwrap();
+        kill(Pid::from_raw(i32::try_from(child.id()).unwrap()), Signal::SIGTERM).unwrap();
+        while child.try_wait().unwrap().is_none() {
+            assert!(Instant::now() < deadline, "{pod} outlives its grace period");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        let status = self.running.remove(pod).unwrap().wait().unwrap();
+        assert!(status.success(), "{pod}: {status}: {}", self.log(pod));
+    }
+
+    /// Stops a pod, and deletes its volumes.
+    pub(super) async fn lose_volume(&mut self, pod: &str) {
+        self.stop(pod).await;
+        fs::remove_dir_all(self.dir().join(pod)).unwrap();
+    }
+
+    /// Runs `rowctl` in the operators' pod, and returns its result.
+    pub(super) fn rowctl(&self, arguments: &str) -> Value {
+        let line = format!("rowctl --output json {arguments}");
+        let words: Vec<&str> = line.split(' ').collect();
+        let output = self.command("rowlock-rowctl-1", "", &words).output().unwrap();
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert!(output.status.success(), "{line}: {printed}{}", output.stderr.escape_ascii());
+        serde_json::from_str(printed.lines().last().unwrap()).unwrap()
+    }
+
+    pub(super) fn log(&self, pod: &str) -> String {
+        fs::read_to_string(self.dir().join(format!("{pod}.log"))).unwrap()
+    }
+
+    /// Returns true if the probe succeeds now.
+    pub(super) async fn probe(&self, pod: &str, probe: &str) -> bool {
+        let get = &self.container(pod)[probe]["httpGet"];
+        let port = self.port(pod, text(get, "/port"));
+        let url = format!("http://127.0.0.1:{port}{}", text(get, "/path"));
+        let reply = http_client().get(url).timeout(PATIENCE).send().await;
+        reply.is_ok_and(|reply| reply.status().is_success())
+    }
+
+    /// Waits until the condition holds. The pod must not exit meanwhile.
+    pub(super) async fn wait(&mut self, pod: &str, condition: impl AsyncFn(&Self) -> bool) {
+        let deadline = Instant::now() + PATIENCE;
+        while !condition(self).await {
+            let is_running = self.running.get_mut(pod).unwrap().try_wait().unwrap().is_none();
+            assert!(is_running && Instant::now() < deadline, "{pod}: {}", self.log(pod));
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    pub(super) async fn wait_until_alive(&mut self, pod: &str) {
+        self.wait(pod, async |it| it.probe(pod, "startupProbe").await).await;
+        assert!(self.probe(pod, "livenessProbe").await);
+    }
+
+    pub(super) async fn wait_until_ready(&mut self, pod: &str) {
+        self.wait_until_alive(pod).await;
+        self.wait(pod, async |it| it.probe(pod, "readinessProbe").await).await;
+    }
+}

@@ -1,0 +1,73 @@
+//! The packages, as a user finds them after unpacking one.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use crate::shop::{Shop, buy_two, token};
+use crate::support::playground::{Running, free_ports};
+use crate::{beside, require_servers};
+
+fn run(command: &mut Command) -> Output {
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    output
+}
+
+/// Packages these programs and unpacks the archive. Returns the folder that it holds.
+fn unpacked(dir: &Path) -> PathBuf {
+    let (packages, elsewhere) = (dir.join("packages"), dir.join("else where"));
+    let programs = beside("rowctl");
+    let mut package = Command::new("../scripts/package");
+    package.env("PACKAGE_TEST_BUILD", "1");
+    let made = run(package.arg(programs.parent().unwrap()).arg(&packages));
+    // The script succeeds without a .deb where the tools for one are missing.
+    let sums = String::from_utf8_lossy(&made.stdout);
+    assert!(
+        sums.contains(".deb\n"),
+        "no .deb was made; if dpkg-dev is missing, run make tools: {made:?}"
+    );
+    run(Command::new("sha256sum").args(["--check", "SHA256SUMS"]).current_dir(&packages));
+    std::fs::create_dir(&elsewhere).unwrap();
+    let mut files = std::fs::read_dir(&packages).unwrap().map(|file| file.unwrap().path());
+    let archive = files.find(|file| file.extension().is_some_and(|it| it == "gz")).unwrap();
+    run(Command::new("tar").arg("-xf").arg(archive).arg("-C").arg(&elsewhere));
+    std::fs::read_dir(&elsewhere).unwrap().next().unwrap().unwrap().path()
+}
+
+/// The example configurations lack only the values that their owner has to fill in.
+fn check_examples(folder: &Path) {
+    let check = |script: &str, expected: &str| {
+        let output = Command::new("sh").args(["-c", script]).current_dir(folder).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{script}: {error}");
+        assert!(error.contains(expected), "{script}: {error}");
+    };
+    let node = ". config/node.conf; exec ./rowlock-node --data x $ROWLOCK_NODE_FLAGS";
+    check(node, "a cluster id is 32 hexadecimal digits");
+    let not_given = "arguments were not provided:\n  --payment <PAYMENT>\n\n";
+    check("exec ./rowlock-api --config config/api.toml", not_given);
+}
+
+#[tokio::test]
+async fn an_unpacked_package_sells_tickets_in_any_folder() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let folder = unpacked(dir.path());
+    check_examples(&folder);
+    for page in ["rowctl-playground-stop.1", "rowlock-node.1", "rowlock-api.1"] {
+        assert!(folder.join("man").join(page).is_file(), "{page}");
+    }
+    let data = folder.join("data/playground");
+    let _running = Running(&data);
+    let (grpc, http) = (free_ports().to_string(), free_ports());
+    let start = ["playground", "--shards", "2", "--apis", "2", "--detach", "--grpc-port", &grpc];
+    let rowctl = || {
+        let mut command = Command::new("./rowctl");
+        command.current_dir(&folder);
+        command
+    };
+    run(rowctl().args(start).args(["--http-port", &http.to_string()]));
+    buy_two(&Shop::at([http, http + 1]), &token(&data, "organiser", "organiser")).await;
+    let stopped = run(rowctl().args(["playground", "stop"]));
+    assert_eq!(String::from_utf8_lossy(&stopped.stdout), "stopped\n");
+}

@@ -1,0 +1,360 @@
+//! Restores to a point in time: from an S3 server that others wrote, and from an archive that has lived through faults.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use futures_util::TryStreamExt as _;
+use jiff::{SignedDuration, Timestamp};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::path::Path as Key;
+use object_store::{ObjectStore as _, ObjectStoreExt as _};
+use reqwest::Method;
+use rowlock_client::money::Paper;
+use rowlock_client::types::{Booking, BookingId, ShardId};
+use serde_json::{Value, json};
+
+use crate::backup::{bookings, sum};
+use crate::money::{Caller, event};
+use crate::shop::text;
+use crate::support::playground::{PATIENCE, Running, client, free_ports, json as rowctl_json};
+use crate::{ports, require_servers, restore};
+
+const POLL: Duration = Duration::from_millis(100);
+
+/// A process that is killed however its test ends.
+struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
+
+/// Runs rowctl with the variables of an S3 server, or without any.
+#[derive(Default)]
+struct Operator(BTreeMap<String, String>);
+
+impl Operator {
+    fn with_s3_server(dir: &Path) -> (Self, Process) {
+        let mut command = Command::new("../.ci/s3-server");
+        command.arg(dir).arg(ports::reserve(2).to_string()).stdout(Stdio::piped());
+        let mut server = Process(command.spawn().unwrap());
+        let lines = BufReader::new(server.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let pair = |line: String| line.split_once('=').map(|(a, b)| (a.to_owned(), b.to_owned()));
+        let variables: BTreeMap<_, _> = lines.map_while(pair).collect();
+        assert_eq!(variables.len(), 4, ".ci/s3-server did not start");
+        (Self(variables), server)
+    }
+
+    fn bucket(&self) -> AmazonS3 {
+        // Installs the TLS provider.
+        drop(crate::http_client());
+        let builder = AmazonS3Builder::new().with_bucket_name("backups").with_allow_http(true);
+        let builder = builder
+            .with_endpoint(&self.0["AWS_ENDPOINT_URL"])
+            .with_region(&self.0["AWS_REGION"])
+            .with_access_key_id(&self.0["AWS_ACCESS_KEY_ID"])
+            .with_secret_access_key(&self.0["AWS_SECRET_ACCESS_KEY"]);
+        builder.build().unwrap()
+    }
+
+    fn command(&self, args: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rowctl"));
+        command.env_remove("AWS_ENDPOINT_URL_S3").env_remove("AWS_SESSION_TOKEN");
+        command.envs(&self.0).args(args).args(["--output", "json"]);
+        command
+    }
+
+    fn spawn(&self, args: &[&str]) -> Process {
+        Process(self.command(args).stdout(Stdio::null()).spawn().unwrap())
+    }
+
+    fn json(&self, args: &[&str]) -> Value {
+        let output = self.command(args).output().unwrap();
+        assert!(output.status.success(), "{args:?}: {output:?}");
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    /// Expects a failure that mentions all of `words`.
+    fn refused(&self, args: &[&str], words: &[&str]) {
+        let output = self.command(args).output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{args:?}: {said}");
+        assert!(words.iter().all(|word| said.contains(word)), "{words:?}: {said}");
+    }
+
+    async fn await_covered(&self, location: &str, time: Timestamp) {
+        let began = Instant::now();
+        loop {
+            let listed = self.json(&["backup", "list", location]);
+            let until = listed["restorable"][0]["until"].as_str();
+            if until.is_some_and(|until| until.parse::<Timestamp>().unwrap() >= time) {
+                return;
+            }
+            assert!(began.elapsed() < PATIENCE, "{time} is not archived: {listed}");
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}
+
+/// Returns a time that is after all that was acknowledged, and before all that follows, even if stamps are a little off.
+async fn quiet_moment() -> Timestamp {
+    tokio::time::sleep(POLL).await;
+    let moment = Timestamp::now();
+    tokio::time::sleep(POLL).await;
+    moment
+}
+
+type Sales = BTreeMap<BookingId, (Booking, Vec<Paper>)>;
+
+/// Returns all bookings with their buyers and receipts.
+async fn sales(data: &Path) -> Sales {
+    let (client, mut sales) = (client(data).await, Sales::new());
+    for (id, booking) in bookings(&client).await {
+        sales.insert(id, (booking, client.papers(id).await.unwrap().value));
+    }
+    sales
+}
+
+async fn keys(bucket: &AmazonS3, prefix: &str) -> Vec<Key> {
+    bucket.list(Some(&prefix.into())).map_ok(|it| it.location).try_collect().await.unwrap()
+}
+
+#[tokio::test]
+async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
+    let (operator, _server) = Operator::with_s3_server(&dir.path().join("s3"));
+    let (bucket, location) = (operator.bucket(), "s3://backups/shop");
+    let (old, new, key, other_key) = (path("old"), path("new"), path("key"), path("other-key"));
+    operator.json(&["backup", "keygen", &key]);
+    operator.json(&["backup", "keygen", &other_key]);
+    let to_bucket = [location, "--data", &old, "--recipient", &format!("{key}.pub")];
+
+    let running = Running(Path::new(&old));
+    let (grpc, http) = (free_ports().to_string(), free_ports());
+    let ports = ["--grpc-port", &grpc, "--http-port", &http.to_string()];
+    rowctl_json(&[&["playground", "--shards", "2", "--detach"], &ports[..]].concat(), running.0);
+    let organiser = Caller::new(running.0, "organiser", "organiser");
+    let (event, seats) = event(&organiser, http).await;
+    let sell = async |number: usize| {
+        let buyer = json!({"name": format!("Ada Buyer {number}"), "email": "ada@example.com"});
+        let wanted = json!({"eventId": event, "seatIds": seats[2 * number..][..2], "buyer": buyer});
+        let url = format!("http://127.0.0.1:{http}/api/v1/bookings");
+        let booked = crate::http_client().post(url).json(&wanted).send().await.unwrap();
+        let booked: Value = booked.json().await.unwrap();
+        let booking = text(&booked, "/bookingId");
+        let customer = Caller::with_token(text(&booked, "/orderToken").to_owned());
+        assert!(customer.pay(http, booking).await.unwrap().is_success());
+        customer
+            .done(Method::GET, http, &format!("/bookings/{booking}/receipts"), Value::Null)
+            .await;
+    };
+    sell(0).await;
+    let created = operator.json(&[&["backup", "create"], &to_bucket[..]].concat());
+    assert_eq!(created["format"], 2, "earlier versions refuse it");
+    operator.refused(&["backup", "create", location, "--data", &old], &["would add plain text"]);
+    let archiver = operator.spawn(&[&["backup", "archive"], &to_bucket[..]].concat());
+    sell(1).await;
+    operator.await_covered(location, Timestamp::now()).await;
+    sell(2).await;
+    let expected = sales(running.0).await;
+    assert_eq!(expected.len(), 3);
+    assert!(expected.values().all(|(it, papers)| it.extras.buyer.is_some() && !papers.is_empty()));
+    let slot = expected.keys().next().unwrap().slot();
+    let shard = client(running.0).await.shard_of(slot).0 as usize;
+    let at = quiet_moment().await;
+    sell(3).await;
+    // The archive is half a second behind, so a second has passed then.
+    operator.await_covered(location, at + SignedDuration::from_millis(500)).await;
+    organiser.done(Method::POST, http, &format!("/events/{event}/cancel"), Value::Null).await;
+    operator.await_covered(location, Timestamp::now()).await;
+
+    // The export for analytics writes to buckets in the same way.
+    let export = ["feed", "export", &path("export"), "--once", "--copy-to", "s3://backups/tables"];
+    operator.json(&[&export[..], &["--data", &old]].concat());
+    assert!(keys(&bucket, "tables").await.iter().any(|key| key.as_ref().contains("/day=")));
+    drop((archiver, running));
+    fs::remove_dir_all(&old).unwrap();
+
+    let stored = async |key: &Key| bucket.get(key).await.unwrap().bytes().await.unwrap();
+    let all = keys(&bucket, "shop").await;
+    for key in &all {
+        assert!(!stored(key).await.windows(9).any(|it| it == b"Ada Buyer"), "{key}");
+    }
+    let (at, grpc) = (at.to_string(), free_ports().to_string());
+    let start = ["playground", "--nodes", "1", "--apis", "0", "--grpc-port", &grpc, "--detach"];
+    let start = [&start[..], &["--data", &new, "--restore", location]].concat();
+    let restore = [&start[..], &["--at", &at, "--identity", &key, "--shards", "5"]].concat();
+    let merged = operator.command(&[&start[..], &["--shards", "1"]].concat()).output().unwrap();
+    let said = String::from_utf8_lossy(&merged.stderr);
+    assert!(merged.status.code() == Some(2) && said.contains("--shards 2 or more"), "{said}");
+    assert!(!Path::new(&new).exists());
+    let running = Running(Path::new(&new));
+    operator.refused(&[&start[..], &["--at", &at]].concat(), &["is encrypted", "--identity"]);
+    let wrong_key = [&start[..], &["--at", &at, "--identity", &other_key]].concat();
+    operator.refused(&wrong_key, &["wrong key", &other_key, "shard-0000.snapshot.age"]);
+    let too_late = [&start[..], &["--at", "2099-01-01T00:00:00Z"]].concat();
+    operator.refused(&too_late, &["can't be restored", "covers the times from"]);
+
+    // The first segment after the backup, of the shard with the event.
+    let cluster = text(&created, "/cluster");
+    let mut segments = keys(&bucket, &format!("shop/log-archive/{cluster}/{shard:04}")).await;
+    segments.sort();
+    let snapshot = all.iter().find(|key| key.as_ref().ends_with("0001.snapshot.age")).unwrap();
+    let verify = ["backup", "verify", location, "--files-only"];
+    for file in [&segments[0], snapshot] {
+        let (whole, name) = (stored(file).await, format!("{file} is damaged"));
+        let mut flipped = whole.to_vec();
+        flipped[whole.len() / 2] ^= 1;
+        bucket.put(file, flipped.into()).await.unwrap();
+        operator.refused(&restore, &[&name]);
+        operator.refused(&verify, &[&name]);
+        bucket.put(file, whole.into()).await.unwrap();
+    }
+    let whole = stored(&segments[0]).await;
+    bucket.delete(&segments[0]).await.unwrap();
+    let first = created["shards"][shard]["index"].as_u64().unwrap() + 1;
+    let gap =
+        [&*format!("has a gap: entries {first} to "), &*format!("of shard {shard} are missing")];
+    for command in [&restore[..], &verify, &["backup", "list", location]] {
+        operator.refused(command, &gap);
+    }
+    bucket.put(&segments[0], whole.into()).await.unwrap();
+
+    operator.json(&restore);
+    assert_eq!(sales(running.0).await, expected);
+    assert_eq!(rowctl_json(&["verify"], running.0)["ok"], true);
+
+    // The new cluster uses the same location, and the old one's files expire.
+    let to_bucket = [location, "--data", &new, "--recipient", &format!("{key}.pub")];
+    operator.json(&[&["backup", "create"], &to_bucket[..]].concat());
+    operator.json(&["backup", "prune", location, "--keep-last", "1"]);
+    assert_eq!(keys(&bucket, "shop").await.len(), 7, "five shards, the manifest and its hashes");
+}
+
+#[tokio::test]
+async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_interruption() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let (operator, _server) = Operator::with_s3_server(&dir.path().join("s3"));
+    let (bucket, location) = (operator.bucket(), "s3://backups/shop");
+    let (old, key) = (dir.path().join("old"), dir.path().join("key").display().to_string());
+    operator.json(&["backup", "keygen", &key]);
+    let (_running, grpc) = (Running(&old), free_ports().to_string());
+    let start = ["playground", "--nodes", "1", "--apis", "0", "--grpc-port", &grpc, "--detach"];
+    rowctl_json(&start, &old);
+    let to_bucket =
+        [location, "--data", old.to_str().unwrap(), "--recipient", &format!("{key}.pub")];
+    let at_old = |args: &[&'static str]| [&["backup"], args, &to_bucket[..]].concat();
+    let created = operator.json(&at_old(&["create"]));
+    rowctl_json(&["workload", "hotseats", "--clients", "4", "--seconds", "300"], &old);
+    let sold = bookings(&client(&old).await).await.len() as u64;
+    // Nobody follows this feed any more.
+    client(&old).await.register_consumer(ShardId(0), "gone", Some(0)).await.unwrap();
+    let seal = at_old(&["seal", "--no-standby", "--drain-seconds", "1"]);
+    operator.refused(&seal, &["gone lacks", "sells on"]);
+    let sealed = operator.json(&[&seal[..], &["--abandon", "gone"]].concat());
+    assert!(sealed["unhandled"]["gone"].as_u64().unwrap() > 250, "{sealed}");
+
+    let port = free_ports();
+    let (nodes, endpoint) = (restore::start(dir.path(), port), format!("127.0.0.1:{port}"));
+    let take_over = [
+        "backup",
+        "restore",
+        "--take-over",
+        location,
+        "--identity",
+        &key,
+        "--endpoints",
+        &endpoint,
+    ];
+    let archive = format!("shop/log-archive/{}", text(&created, "/cluster"));
+    let last = keys(&bucket, &format!("{archive}/0000")).await.into_iter().max().unwrap();
+    // Without `covered`, only the seal shows that the end is missing.
+    for lost in [last, format!("{archive}/covered").into()] {
+        bucket.delete(&lost).await.unwrap();
+    }
+    operator.refused(&take_over, &["of shard 0", "archive --once"]);
+    operator.json(&at_old(&["archive", "--once"]));
+    let taken = operator.json(&take_over);
+    assert_eq!(taken["old_shards"], sealed["shards"]);
+
+    // The nodes restart as if rowctl had been killed before it began the second shard.
+    drop(nodes);
+    fs::remove_dir_all(dir.path().join("node-1/store")).unwrap();
+    let nodes = restore::start(dir.path(), port);
+    operator.refused(&take_over, &["has taken over before"]);
+    let successor: Key = format!("{archive}/switch/successor-{}", text(&taken, "/cluster")).into();
+    let record = bucket.get(&successor).await.unwrap().bytes().await.unwrap();
+    let mut record: Value = serde_json::from_slice(&record).unwrap();
+    record["served"] = Value::Null;
+    bucket.put(&successor, record.to_string().into()).await.unwrap();
+    operator.json(&take_over);
+    let verified = operator.json(&["verify", "--endpoints", &endpoint]);
+    assert_eq!(sum(&verified, "bookings"), sold);
+
+    // The operator goes back before any API server has seen the successor.
+    let undo = at_old(&["seal", "--undo"]);
+    operator.refused(&undo, &["has taken over", "--discard"]);
+    let discard = [&undo[..], &["--discard", text(&taken, "/cluster")]].concat();
+    operator.refused(&discard, &["still listens"]);
+    drop(nodes);
+    assert_eq!(operator.json(&discard)["unsealed_nodes"], json!([1]));
+    client(&old).await.unregister_consumer(ShardId(0), "gone").await.unwrap();
+}
+
+#[tokio::test]
+async fn archive_outlives_killed_archivers_and_leaders() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let (operator, data, kept) =
+        (Operator::default(), dir.path().join("old"), dir.path().join("kept"));
+    let (name, location) = (data.to_str().unwrap(), kept.to_str().unwrap());
+    let _running = Running(&data);
+    let grpc = free_ports().to_string();
+    let start = ["playground", "--apis", "0", "--shards", "2", "--grpc-port", &grpc, "--detach"];
+    let started = rowctl_json(&start, &data);
+    let archive = ["backup", "archive", location, "--data", name];
+    operator.json(&["backup", "create", location, "--add", "--data", name]);
+    let (first, second) = (operator.spawn(&archive), operator.spawn(&archive));
+    let sell = || rowctl_json(&["workload", "besta", "--clients", "2", "--seconds", "1"], &data);
+    sell();
+    drop(first);
+    // Not node 1, which `client` asks first.
+    let leader = rowctl_json(&["status"], &data)["shards"][1]["leader"].as_u64().unwrap().max(2);
+    let node = started["nodes"].as_array().unwrap().iter().find(|node| node["id"] == leader);
+    let pid = i32::try_from(node.unwrap()["pid"].as_i64().unwrap()).unwrap();
+    kill(Pid::from_raw(pid), Signal::SIGKILL).unwrap();
+    sell();
+    let at = quiet_moment().await;
+    let count = bookings(&client(&data).await).await.len() as u64;
+    operator.await_covered(location, at).await;
+    let verified = |at: &str| operator.json(&["backup", "verify", location, "--at", at]);
+    let before = verified(&at.to_string());
+    assert_eq!(sum(&before, "bookings"), count);
+
+    // Nobody archives while the node returns, and while more is sold.
+    drop(second);
+    rowctl_json(&["playground", "restart-node", "--node", &leader.to_string()], &data);
+    sell();
+    let end = Timestamp::now();
+    operator.json(&[&archive[..], &["--once"]].concat());
+    let listed = operator.json(&["backup", "list", location]);
+    assert!(text(&listed, "/restorable/0/until").parse::<Timestamp>().unwrap() >= end, "{listed}");
+    assert!(before["shards"][0]["sha256"].is_string());
+    assert_eq!(verified(&at.to_string()), before, "a longer archive changes no byte");
+    let count = bookings(&client(&data).await).await.len() as u64;
+    assert_eq!(sum(&verified("latest"), "bookings"), count);
+
+    operator.json(&[&archive[..], &["--forget"]].concat());
+    operator.refused(&[&archive[..], &["--forget"]].concat(), &["no node keeps its log"]);
+}

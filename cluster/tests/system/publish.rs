@@ -1,0 +1,329 @@
+//! Events at third-party message brokers, read by third-party clients.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use indicatif::ProgressBar;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use rowlock_client::types::{EventId, ShardId};
+use rowlock_client::{CLUSTER, Client, key, subject};
+use rowlock_cluster::workload::setup;
+use serde_json::{Value, json};
+
+use crate::support::playground::{PATIENCE, Running, client, json};
+use crate::{ports, require_servers, rowctl};
+
+mod kafka;
+mod nats;
+
+const START_TIME_MAX: Duration = Duration::from_secs(120);
+
+/// A process that is killed however its test ends.
+struct Process(Child);
+
+impl Process {
+    fn start(command: &mut Command) -> Self {
+        Self(command.stdin(Stdio::null()).spawn().unwrap())
+    }
+
+    /// Starts a message broker, and waits until it listens at `port`.
+    fn broker(args: &[&str], port: u16, log: &Path) -> Self {
+        let mut command = Command::new("../.ci/message-broker");
+        command.args(args).stdout(Stdio::null()).stderr(std::fs::File::create(log).unwrap());
+        let (mut broker, began) = (Self::start(&mut command), Instant::now());
+        let log = || std::fs::read_to_string(log).unwrap();
+        while TcpStream::connect(("127.0.0.1", port)).is_err() {
+            let is_running = broker.0.try_wait().unwrap().is_none();
+            assert!(is_running, "{command:?} ended: {}", log());
+            assert!(began.elapsed() < START_TIME_MAX, "no broker listens at {port}: {}", log());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        broker
+    }
+
+    fn signal(&self, signal: Signal) {
+        kill(Pid::from_raw(self.0.id().try_into().unwrap()), signal).unwrap();
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
+
+/// A broker that keeps its data when it is killed.
+struct Nats {
+    dir: PathBuf,
+    port: u16,
+}
+
+impl Nats {
+    fn url(&self) -> String {
+        format!("nats://127.0.0.1:{}", self.port)
+    }
+
+    /// Starts a broker that accepts messages of up to `max_payload` bytes.
+    fn start(&self, max_payload: u32) -> Process {
+        let config = self.dir.join("nats.conf");
+        let (port, store) = (self.port, self.dir.join("jetstream"));
+        let text = format!(
+            "listen: \"127.0.0.1:{port}\"\nmax_payload: {max_payload}\njetstream {{ store_dir: {store:?} }}\n"
+        );
+        std::fs::write(&config, text).unwrap();
+        Process::broker(&["nats", "-c", config.to_str().unwrap()], port, &self.dir.join("nats.log"))
+    }
+
+    /// All messages in the order of the stream.
+    fn read(&self) -> Vec<Value> {
+        read_back(&["nats", &self.url(), "rowlock"])
+    }
+}
+
+fn read_back(args: &[&str]) -> Vec<Value> {
+    let output = Command::new("../.ci/message-consumer").args(args).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Files for `rowctl feed republish`, which needs no cluster: events, secrets and certificates.
+struct Files(tempfile::TempDir);
+
+impl Files {
+    /// Makes a CA, and `server` and `client` certificates from it, as `NAME.crt` and `NAME.key`.
+    fn new() -> Self {
+        let files = Self(tempfile::tempdir().unwrap());
+        let mut ca = rcgen::CertificateParams::default();
+        ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        ca.distinguished_name.push(rcgen::DnType::CommonName, "Brokers");
+        let key = rcgen::KeyPair::generate().unwrap();
+        files.write("ca.crt", &pem("CERTIFICATE", ca.self_signed(&key).unwrap().der()));
+        let issuer = rcgen::Issuer::new(ca, key);
+        for name in ["server", "client"] {
+            let key = rcgen::KeyPair::generate().unwrap();
+            let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+            let cert = params.signed_by(&key, &issuer).unwrap();
+            files.write(&format!("{name}.crt"), &pem("CERTIFICATE", cert.der()));
+            files.write(&format!("{name}.key"), &pem("PRIVATE KEY", &key.serialize_der()));
+        }
+        files
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path(name), text).unwrap();
+    }
+
+    /// Publishes a `booking.confirmed` and a `seats.released` of a cluster, and returns the error if that fails. Files
+    /// in `options` are named relative to this folder.
+    fn publish(&self, cluster: &str, options: &str) -> Result<(), String> {
+        let letter = |(revision, kind): (u64, &str)| {
+            let event = json!({"specversion": "1.0", "id": format!("msg_0_{revision}"),
+                "source": format!("/rowlock/{cluster}/0"), "type": kind, "subject": "bkg-1",
+                "time": "2026-12-17T10:15:01Z", "datacontenttype": "application/json",
+                "sequence": format!("{revision:020}"),
+                "data": {"bookingId": "bkg-1", "eventId": "evt-1", "areas": [{"areaId": "a"}]}});
+            format!("{}\n", json!({"reason": "", "event": event}))
+        };
+        self.write(
+            "events",
+            &[(1, "booking.confirmed"), (2, "seats.released")].map(letter).concat(),
+        );
+        let output = Command::new(env!("CARGO_BIN_EXE_rowctl"))
+            .args(["feed", "republish", "--dead-letters", "events"])
+            .args(options.split_whitespace())
+            .current_dir(self.0.path())
+            .output()
+            .unwrap();
+        if !output.status.success() {
+            return Err(String::from_utf8(output.stderr).unwrap());
+        }
+        assert_eq!(output.stdout, b"2 events published again, 0 refused\n");
+        Ok(())
+    }
+
+    #[track_caller]
+    fn assert_refused(&self, options: &str, reason: &str) {
+        let error = self.publish("refused", options).unwrap_err();
+        assert!(error.contains(reason), "{options}: {error}");
+    }
+}
+
+fn pem(label: &str, der: &[u8]) -> String {
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+}
+
+#[test]
+fn unusable_options_and_files_are_refused_before_connecting() {
+    let files = Files::new();
+    files.write("words", "two words");
+    let closed = format!("127.0.0.1:{}", ports::reserve(1));
+    for (broker, options, reason) in [
+        ("nats", "--token-file words --nkey-file words", "cannot be used with"),
+        ("nats", "--topic-per-type", "cannot be used with"),
+        ("kafka", "--credentials-file words", "cannot be used with"),
+        ("kafka", "--topic x --topic-per-type", "cannot be used with"),
+        ("kafka", "--broker-cert client.crt", "--broker-key"),
+        ("nats", "--token-file missing", "read missing"),
+        ("nats", "--token-file words", "words must contain the token"),
+        ("nats", "--nkey-file words", "words has no user's seed"),
+        ("nats", "--credentials-file words", "read words as a credentials file"),
+        ("kafka", "--broker-ca client.key", "client.key has no PEM certificate"),
+        ("kafka", "--broker-cert client.crt --broker-key server.key", "with the key server.key"),
+    ] {
+        files.assert_refused(&format!("--{broker} {closed} {options}"), reason);
+    }
+}
+
+/// Starts a process that publishes until it is stopped.
+fn publish(data: &Path, target: &[&str], more: &[&str]) -> Process {
+    let data = data.to_str().unwrap();
+    let args = [&["feed", "publish", "--data", data][..], target, more].concat();
+    let mut rowctl = Command::new(env!("CARGO_BIN_EXE_rowctl"));
+    // The output is dropped: it has a line for each attempt to reach a broker that is down.
+    Process::start(rowctl.args(args).stdout(Stdio::null()).stderr(Stdio::null()))
+}
+
+/// Waits until the consumer `name` has processed everything that has happened so far.
+async fn caught_up(client: &Client, name: &str) {
+    let began = Instant::now();
+    for shard in (0..client.shard_count()).map(ShardId) {
+        let newest = client.consumers(shard).await.unwrap().at.revision;
+        loop {
+            let all = client.consumers(shard).await.unwrap().value;
+            let found = all.iter().find(|it| it.name == name);
+            if found.is_some_and(|it| it.position >= newest) {
+                break;
+            }
+            assert!(began.elapsed() < PATIENCE, "{name} is behind: {found:?} of {newest}");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+}
+
+/// Sells one seat, and releases another.
+async fn trade(client: &Client, event: EventId, seat: u32) {
+    let user = subject::user_id("alice");
+    let given_up = client.hold(event, &[seat + 1], user, key::request_key()).await.unwrap().value;
+    let sold = client.hold(event, &[seat], user, key::request_key()).await.unwrap().value;
+    client.release(given_up.id, user, key::request_key()).await.unwrap();
+    let key = key::request_key;
+    let begun = client.begin_payment(sold.id, sold.total, user, key()).await.unwrap().value;
+    client.attach_intent(sold.id, begun.attempt, "test", CLUSTER, key()).await.unwrap();
+    client.confirm_payment(sold.id, begun.attempt, "test", CLUSTER, key()).await.unwrap();
+}
+
+/// Checks that each booking's events are in order, without repeats. Returns the number of events of each kind.
+fn in_order(messages: &[Value]) -> BTreeMap<String, usize> {
+    let mut seen = BTreeSet::new();
+    let mut last: BTreeMap<&str, &str> = BTreeMap::new();
+    let mut kinds = BTreeMap::new();
+    for message in messages {
+        let event = &message["event"];
+        let text = |name: &str| event[name].as_str().unwrap();
+        assert_eq!((text("specversion"), event["data"].get("userName")), ("1.0", None));
+        if !seen.insert(text("id")) {
+            continue;
+        }
+        let before = last.insert(text("subject"), text("sequence"));
+        assert!(before < Some(text("sequence")), "{event} came after {before:?}");
+        *kinds.entry(text("type").to_owned()).or_default() += 1;
+    }
+    kinds
+}
+
+#[tokio::test]
+async fn events_survive_broker_downtime_and_oversized_ones_are_dead_lettered() {
+    require_servers();
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("cluster");
+    let _running = Running(&data);
+    let port = ports::reserve(4);
+    let grpc = port.to_string();
+    let start =
+        ["playground", "--nodes", "1", "--apis", "0", "--shards", "2", "--grpc-port", &grpc];
+    json(&[&start[..], &["--detach"]].concat(), &data);
+    let client = client(&data).await;
+    let event = setup::events(&client, 1, 500, &ProgressBar::hidden()).await.unwrap()[0];
+
+    let nats = Nats { dir: dir.path().to_owned(), port: port + 1 };
+    let (url, letters) = (nats.url(), dir.path().join("letters.jsonl"));
+    let (letters, metrics) = (letters.to_str().unwrap(), format!("127.0.0.1:{}", port + 2));
+    let target = ["--nats", &url];
+    let more = ["--dead-letters", letters, "--metrics-listen", &metrics];
+    let publisher = publish(&data, &target, &more);
+    let kafka = format!("127.0.0.1:{}", port + 3);
+    let _kafka_publisher = publish(&data, &["--kafka", &kafka], &["--dead-letters", letters]);
+    // The consumers begin with the changes after their registration.
+    caught_up(&client, "events-nats").await;
+    caught_up(&client, "events-kafka").await;
+    // No broker is running yet to take these.
+    trade(&client, event, 0).await;
+    let broker = nats.start(1_000);
+    caught_up(&client, "events-nats").await;
+    drop(broker);
+    trade(&client, event, 2).await;
+    let seats: Vec<u32> = (100..130).collect();
+    client.hold(event, &seats, subject::user_id("bert"), key::request_key()).await.unwrap();
+    let broker = nats.start(1_000);
+    caught_up(&client, "events-nats").await;
+
+    let counted =
+        crate::http_client().get(format!("http://{metrics}/metrics")).send().await.unwrap();
+    let counted = counted.text().await.unwrap();
+    for line in ["rowlock_published_events_total 8\n", "rowlock_dead_letters_total 1\n"] {
+        assert!(counted.contains(line), "{line} is not in {counted}");
+    }
+    publisher.signal(Signal::SIGTERM);
+    let mut publisher = publisher;
+    assert!(publisher.0.wait().unwrap().success());
+
+    // The event that was too long is taken once there is room, and only once.
+    let data_dir = data.to_str().unwrap();
+    let again =
+        ["feed", "republish", "--nats", &url, "--dead-letters", letters, "--data", data_dir];
+    let refused = rowctl(&again);
+    assert_eq!(refused.status.code(), Some(1), "{refused:?}");
+    assert_eq!(refused.stdout, b"0 events published again, 1 refused\n");
+    drop(broker);
+    let _broker = nats.start(1_000_000);
+    let again =
+        |args: &[&str]| json(&[&["feed", "republish", "--nats", &url], args].concat(), &data);
+    assert_eq!(again(&["--dead-letters", letters])["published"], 1);
+    assert_eq!(again(&["--dead-letters", letters])["published"], 0);
+    // An event that is published again keeps its id, by which the broker recognises it.
+    let before = nats.read();
+    let shard = client.event(event).await.unwrap().at.shard.to_string();
+    let newest = client.consumers(ShardId(shard.parse().unwrap())).await.unwrap().at.revision;
+    let range = ["--shard", &shard, "--from", "1", "--to", &newest.to_string()];
+    assert!(again(&range)["published"].as_u64().unwrap() > 9);
+    let after = nats.read();
+    let ids = |all: &[Value]| {
+        all.iter().map(|it| it["event"]["id"].as_str().unwrap().to_owned()).collect::<BTreeSet<_>>()
+    };
+    assert!(ids(&before).is_subset(&ids(&after)));
+    let kinds = in_order(&before);
+    let expected = [("booking.confirmed", 2), ("seats.held", 5), ("seats.released", 2)];
+    assert_eq!(kinds, expected.map(|(kind, count)| (kind.to_owned(), count)).into());
+    let key = before[0]["key"].as_str().unwrap();
+    assert_eq!(key, format!("rowlock.seats.held.{event}"));
+
+    // Kafka gets the same events, although its broker starts only now.
+    let log = dir.path().join("kafka.log");
+    let _broker = Process::broker(&["kafka", &(port + 3).to_string()], port + 3, &log);
+    caught_up(&client, "events-kafka").await;
+    let kafka = read_back(&["kafka", &kafka, "rowlock"]);
+    assert_eq!((in_order(&kafka), ids(&kafka)), (kinds, ids(&before)));
+    assert_eq!(kafka[0]["key"], kafka[0]["event"]["subject"]);
+}

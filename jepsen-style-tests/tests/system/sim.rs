@@ -1,0 +1,59 @@
+//! Simulated clusters keep their promises over many seeds.
+
+use rowlock_jepsen::sim::parts::Part;
+use rowlock_jepsen::sim::{Plan, Sweep, simulate, sweep};
+
+use crate::machine;
+
+/// Enough seeds for every kind of fault. `make jepsen` sweeps more.
+const SEEDS: u64 = 30;
+const OFFICE_SEEDS: u64 = 12;
+const TINY_CACHE_SEEDS: u64 = 6;
+
+/// The general sweep runs each part in some seeds only.
+#[test]
+fn what_staff_and_customers_of_a_box_office_change_stays_so() {
+    for seed in 1..=OFFICE_SEEDS {
+        let plan = Plan { parts: vec![Part::Office], ..Plan::of(seed) };
+        assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
+    }
+}
+
+#[test]
+fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
+    let _machine = machine::beside_others();
+    let folder = tempfile::tempdir().unwrap();
+    let (dir, keeps_all, seeds) = (folder.path().to_owned(), false, TINY_CACHE_SEEDS);
+    let tiny =
+        Sweep { first: 1, seeds, jobs: 1, steps: None, tiny_user_cache: true, dir, keeps_all };
+    let verdict = sweep(&tiny).unwrap().verdict;
+    assert_eq!(verdict.failures, []);
+    let counts = verdict.user_cache.unwrap();
+    assert!(counts.loads.min(counts.evictions) > 100 * seeds, "{counts:?}");
+}
+
+#[test]
+fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
+    let _machine = machine::beside_others();
+    let folder = tempfile::tempdir().unwrap();
+    let (dir, keeps_all) = (folder.path().to_owned(), false);
+    let seeds = Sweep {
+        first: 1,
+        seeds: SEEDS,
+        jobs: 2,
+        steps: None,
+        tiny_user_cache: false,
+        dir,
+        keeps_all,
+    };
+    let swept = sweep(&seeds).unwrap();
+    assert_eq!(swept.verdict.failures, []);
+    assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
+    assert!(swept.verdict.faults.contains_key("rolling-upgrade"));
+    let count = usize::try_from(SEEDS).unwrap();
+    assert_eq!(swept.traces.len(), count);
+    let operations = swept.verdict.operations;
+    assert!(operations > 500 * count, "{operations} operations");
+    assert!(swept.charges > 5 * SEEDS / 2, "{} charges", swept.charges);
+    assert!(swept.undecided < count / 10, "{} events not decided", swept.undecided);
+}

@@ -1,0 +1,99 @@
+//! Runs the random histories.
+
+use super::*;
+
+pub(super) type Histories = BoxedStrategy<Vec<(i64, Op)>>;
+
+pub(super) fn runner(cases: u32, seed: u64) -> TestRunner {
+    TestRunner::new(ProptestConfig {
+        cases,
+        failure_persistence: None,
+        rng_seed: RngSeed::Fixed(seed),
+        ..ProptestConfig::default()
+    })
+}
+
+/// Runs histories until `commands_min` commands were compared, or a fifth of them without `LONG=1`. A seed always gives
+/// the same histories, of which the short run takes the first.
+pub(super) fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
+    let divisor = if std::env::var_os("LONG").is_some() { 1 } else { 5 };
+    let (cases, commands_min) = (CASES / divisor, commands_min / u64::from(divisor));
+    let mut commands = 0;
+    for round in 0.. {
+        let counted = Cell::new(0);
+        let outcome = runner(cases, seed + round).run(&history(), |history| {
+            counted.set(counted.get() + run(history, None).0);
+            Ok(())
+        });
+        if let Err(error) = outcome {
+            panic!("seed {}: {error}", seed + round);
+        }
+        commands += counted.get();
+        if commands >= commands_min {
+            return;
+        }
+    }
+}
+
+/// Number of histories for each seed.
+const CASES: u32 = 500;
+/// Minimum number of commands in each of the two long tests. There are two so that they run in parallel.
+const COMMANDS_MIN: u64 = 500_000;
+
+#[test]
+fn p1_p2_p4_p5_p6_p7_random_commands_match_the_model() {
+    compare_histories(0x5eed, COMMANDS_MIN, history);
+}
+
+#[test]
+fn p1_p2_p4_p5_p6_p7_more_random_commands_match_the_model() {
+    compare_histories(0xfeed_0000, COMMANDS_MIN, history);
+}
+
+#[test]
+fn p8_random_waiting_rooms_match_the_model() {
+    compare_histories(0x11ee, 100_000, waiting_rooms::waiting_room_history);
+}
+
+#[test]
+fn random_consumers_match_the_model() {
+    compare_histories(0xc0_5e, 50_000, consumers::consumer_history);
+}
+
+#[test]
+fn random_user_lists_match_the_model() {
+    compare_histories(0x115_7ed, 50_000, user_lists::user_list_history);
+}
+
+#[test]
+fn random_accounts_match_the_model() {
+    compare_histories(0xacc_0047, 50_000, accounts::account_history);
+}
+
+#[test]
+fn random_organisations_match_the_model() {
+    compare_histories(0x0f_f1ce, 50_000, organisations::organisation_history);
+}
+
+#[test]
+fn random_waitlists_match_the_model() {
+    compare_histories(0x3a17, 100_000, waitlists::waitlist_history);
+}
+
+#[test]
+fn p1_p4_p6_random_terms_match_the_model() {
+    compare_histories(0x7e45, 100_000, terms::terms_history);
+    compare_histories(0x9a47, 50_000, terms::group_promotion_history);
+    compare_histories(0x9e5a, 50_000, terms::presale_history);
+    compare_histories(0xda45, 50_000, terms::multi_day_history);
+}
+
+#[test]
+fn p4_random_idempotent_requests_match_the_model() {
+    compare_histories(0x0_4de4, 50_000, idempotency::idempotency_history);
+}
+
+#[test]
+fn p4_p6_random_garbage_collections_match_the_model() {
+    compare_histories(0x0dd_ba11, 100_000, retention::retention_history);
+}
