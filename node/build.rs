@@ -1,8 +1,9 @@
 //! Build script of the programs that link RocksDB.
 
-#[path = "../cluster/build.rs"]
+// These are symbolic links, because a package has only the files of its own folder.
+#[path = "build/commit.rs"]
 mod commit;
-#[path = "../raft-store/build.rs"]
+#[path = "build/rocksdb.rs"]
 mod rocksdb;
 
 fn main() {

@@ -88,8 +88,9 @@ mod sales;
 pub mod trace;
 pub mod transport;
 
+#[cfg(feature = "plan")]
 #[doc(inline)]
-pub use rowlock_plan as plan;
+pub use {self::sales::imports, rowlock_plan as plan};
 
 #[doc(inline)]
 pub use self::directory::{
@@ -107,7 +108,7 @@ pub use self::model::types::{Answered, Position};
 pub use self::model::{key, load_test, subject, types};
 #[doc(inline)]
 pub use self::sales::{
-    buyers, doors, exchange, imports, ledger, money, moves, queue, refunds, returns, risk, waitlist,
+    buyers, doors, exchange, ledger, money, moves, queue, refunds, returns, risk, waitlist,
 };
 pub use self::transport::client::{Client, Config};
 pub use self::transport::feed_message::SharedBatch;

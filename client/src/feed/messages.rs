@@ -89,7 +89,7 @@ pub fn of_sale(change: &Change) -> Option<Message> {
         ChangeKind::SeatsSold { booking, user, .. } if !exchanged => {
             let mut data = json!({"bookingId": booking.to_string(), "userId": user.to_string()});
             // Receivers that write to buyers must be able to skip orders that another system has confirmed.
-            if change.command == crate::sales::imports::COMMAND {
+            if change.command == crate::sales::IMPORT_COMMAND {
                 data["imported"] = json!(true);
             }
             ("booking.confirmed", About::Booking(*booking), data)

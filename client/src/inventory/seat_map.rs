@@ -30,6 +30,7 @@ pub fn index_of(map: &SeatMap, section: &str, row: &str, number: &str) -> Option
 }
 
 #[cfg(test)]
+#[cfg(feature = "plan")]
 mod tests {
     use super::*;
     use rowlock_plan::csv;

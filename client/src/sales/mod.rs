@@ -6,6 +6,7 @@ mod bookings;
 pub mod buyers;
 pub mod doors;
 pub mod exchange;
+#[cfg(feature = "plan")]
 pub mod imports;
 pub mod ledger;
 pub mod money;
@@ -16,3 +17,6 @@ pub mod refunds;
 pub mod returns;
 pub mod risk;
 pub mod waitlist;
+
+/// The change feed needs this name even where `imports` is left out.
+pub(crate) const IMPORT_COMMAND: &str = "import-orders";

@@ -11,7 +11,6 @@ use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
-use tonic::transport::server::Connected;
 
 use crate::certificate::Identity;
 use crate::explain::explain;
@@ -137,7 +136,8 @@ impl Connection {
     }
 }
 
-impl Connected for Connection {
+#[cfg(feature = "server")]
+impl tonic::transport::server::Connected for Connection {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {

@@ -133,7 +133,7 @@ impl UserLists {
                 (clerk.buyer, clerk.total, clerk.tickets) = (false, 0, Vec::new());
             }
             // Nobody can sign in as the user of imported orders.
-            for listing in told.into_iter().filter(|it| it.user != crate::sales::imports::IMPORTED)
+            for listing in told.into_iter().filter(|it| it.user != rowlock_types::imports::IMPORTED)
             {
                 by_shard
                     .entry(self.client.shard_of(listing.user.slot()))

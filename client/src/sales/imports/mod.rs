@@ -41,7 +41,7 @@ use rowlock_plan::orders::{self, Order, OrderList, Ticket};
 use rowlock_plan::table::Mapping;
 
 /// Name of the command in the changes that an import makes.
-pub const COMMAND: &str = "import-orders";
+pub const COMMAND: &str = super::IMPORT_COMMAND;
 
 /// Returns the hash under which an event keeps an old barcode. White space around the barcode is ignored.
 pub fn barcode_hash(event: EventId, barcode: &str) -> BarcodeHash {
