@@ -27,7 +27,7 @@ const COUNT: &str = "qty|qté|quanti|cantidad|aantal|antal|anzahl|anz|menge|stü
 const WHEN: &str = "date|dates|datum|day|days|time|zeit|uhrzeit|when|termin|session|slot|performance|showing|showtime|night|\
     evening|vorstellung|spieltag|until|fecha|jour|séance";
 const AMOUNT: &str = "total|totaal|sum|summe|gesamt|amount|betrag|gross|brutto|paid|bezahlt|balance|due|outstanding|\
-    discount|rabatt|fee|fees|gebühr|montant|importe";
+    discount|rabatt|fee|fees|gebühr|montant|importe|addonsquantity";
 const EVENT: &str = "eventid|eventslug|eventcode|subevent|production|show|venue|veranstaltung";
 /// Values that set a line apart in any column.
 const EXCEPTIONS: &str = "cancelled|canceled|refund|refunded|void|voided|unpaid|blocked|killed|removed|postponed|transferred|\

@@ -25,7 +25,9 @@ impl Gala {
         let server = Server::new().without_search();
         let venue = changed(venue_with_floor(), &json!({"timeZone": "Europe/Berlin"}));
         let venue = http!(server, "organiser" POST "/venues" with venue => 201);
-        let event = server.event_with(venue.text_at("/id"), json!({})).await;
+        let event = server
+            .event_with(venue.text_at("/id"), json!({"prices": {"Balcony": 80, "Floor": 40}}))
+            .await;
         http!(server, "organiser" PUT "/events/{event}/ticket-types" {"ticketTypes": [{"name": "Adult"}, {"name": "Child"}]} => 200);
         Self { server, event }
     }

@@ -1,14 +1,14 @@
 //! Turns the amounts of an order list into the prices of its tickets.
 //!
-//! An amount is for one ticket, one line or one order. The mapping or the header says which. Where neither does and it
-//! matters, the line is refused or gets a warning. Totals are divided so that they add up exactly.
+//! An amount is for one ticket, one line or one order. The mapping or the header says which. Where neither does, the
+//! amounts decide for the whole file, with a warning, or its lines of several tickets are refused. Totals are divided so that they add up exactly.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use csv::StringRecord;
 use rowlock_proto::ErrorCode;
 
-use super::{Column, OrderList, Target, Ticket};
+use super::{Column, Order, OrderList, Target, Ticket};
 use crate::money;
 use crate::table::{Mapping, shown};
 use crate::unread::mentions;
@@ -28,6 +28,8 @@ pub(super) enum Basis {
     TicketOrLine,
     /// A header such as `Total`.
     LineOrOrder,
+    /// A header such as `Amount paid`.
+    Any,
 }
 
 impl Basis {
@@ -48,9 +50,11 @@ impl Basis {
         } else if has("line|linetotal|item|position") || is_by_attendee {
             if is_price && !is_total && !has("line") { Self::Ticket } else { Self::Line }
         } else if has("order|booking|bestell|auftrag|invoice|rechnung|grand") {
-            if is_price && !is_total { Self::LineOrOrder } else { Self::Order }
-        } else if is_total || (!is_price && has("paid|amountpaid|bezahlt|gezahlt")) {
+            if is_price && !is_total { Self::Any } else { Self::Order }
+        } else if is_total {
             Self::LineOrOrder
+        } else if !is_price && has("paid|amountpaid|bezahlt|gezahlt") {
+            Self::Any
         } else if is_price && !has("paid|pricepaid") {
             Self::Ticket
         } else {
@@ -89,11 +93,12 @@ impl Amounts<'_> {
     pub(super) fn apply(&self, list: &mut OrderList) {
         let mut orders = std::mem::take(&mut list.orders);
         let mut assumptions = BTreeSet::new();
+        let is_total = self.has_line_totals(&orders);
         for (at, order) in orders.iter_mut().enumerate().filter(|(_, it)| !it.tickets.is_empty()) {
             let priced = if self.basis == Basis::Order {
                 self.price_order(&mut order.tickets, self.partial.contains(&at))
             } else {
-                self.price_lines(&mut order.tickets, &mut assumptions)
+                self.price_lines(&mut order.tickets, is_total, &mut assumptions)
             };
             if let Err((line, reason)) = priced {
                 list.refuse(line, "price", ErrorCode::Invalid, reason);
@@ -121,6 +126,54 @@ impl Amounts<'_> {
         }
     }
 
+    /// Returns true if a line's amount is for all its tickets together, and `None` if the file leaves that open.
+    ///
+    /// Earlier releases took every amount for the price of one ticket. Under an unclear header that reading stays, unless
+    /// the amounts speak against it, or are unlike the event's prices and nothing in the file explains them.
+    fn has_line_totals(&self, orders: &[Order]) -> Option<bool> {
+        if !matches!(self.basis, Basis::TicketOrLine | Basis::Any) {
+            return Some(self.basis.is_total());
+        }
+        let lines = orders.iter().flat_map(|it| it.tickets.chunk_by(|a, b| a.line == b.line));
+        let lines = lines.map(|it| (&it[0], it.len() as u64)).filter(|it| it.0.price > 0);
+        // The price of one ticket under a reading. The right one gives the same prices for lines of different sizes.
+        let unit = |it: &Ticket, count: u64, is_total: bool| {
+            let price = if is_total { it.price / count } else { it.price };
+            (is_total, it.place.category, price)
+        };
+        let mut counts: BTreeMap<_, BTreeSet<u64>> = BTreeMap::new();
+        for (ticket, count) in lines.clone() {
+            for is_total in [false, true] {
+                counts.entry(unit(ticket, count, is_total)).or_default().insert(count);
+            }
+        }
+        let is_called_price = mentions(&self.column.header, PRICE)
+            || (self.is_mapped && self.basis == Basis::TicketOrLine);
+        let [mut for_each, mut for_total, mut is_above_list, mut is_near_list] = [false; 4];
+        for (ticket, count) in lines.filter(|it| it.1 > 1) {
+            let listed = self.list_price(ticket);
+            let [fits_each, fits_total] = [false, true].map(|is_total| {
+                let key @ (.., price) = unit(ticket, count, is_total);
+                listed == Some(price) || (counts[&key].len() > 1 && !(is_total && is_called_price))
+            });
+            // Fees and taxes don't add half to a price.
+            let is_too_high =
+                listed.is_some_and(|it| it > 0 && ticket.price >= it.saturating_add(it / 2));
+            for_each |= fits_each && !fits_total;
+            for_total |= !fits_each && (fits_total || (is_too_high && !is_called_price));
+            is_above_list |= listed.is_some_and(|it| ticket.price > it);
+            is_near_list |= listed.is_none_or(|it| ticket.price >= it / 2);
+        }
+        match (for_each, for_total) {
+            (false, true) => Some(true),
+            (true, false) => Some(false),
+            (false, false) => {
+                (is_called_price || (is_near_list && !is_above_list)).then_some(false)
+            }
+            (true, true) => is_called_price.then_some(false),
+        }
+    }
+
     fn price_order(&self, tickets: &mut [Ticket], is_partial: bool) -> Result<(), Refusal> {
         // The total is repeated on each line, or stands on only one.
         let mut filled = tickets.iter().filter(|it| it.price > 0);
@@ -144,13 +197,14 @@ impl Amounts<'_> {
     fn price_lines(
         &self,
         tickets: &mut [Ticket],
+        is_total: Option<bool>,
         assumptions: &mut BTreeSet<(&'static str, &'static str, &'static str)>,
     ) -> Result<(), Refusal> {
         const EACH: &str = "the price of one ticket";
         const LINE: &str = "the total of its line";
         let (header, amount) = (shown(&self.column.header), |it| money::format(it, self.currency));
         if let [first, .., last] = &*tickets
-            && self.basis == Basis::LineOrOrder
+            && matches!(self.basis, Basis::LineOrOrder | Basis::Any)
             && first.line != last.line
             && tickets.iter().all(|it| it.price == first.price && it.price > 0)
         {
@@ -163,28 +217,20 @@ impl Amounts<'_> {
                     ),
                 ));
             }
-            assumptions.insert((LINE, "the order's total, repeated on each line", "ordertotal"));
+            let read_as = if is_total == Some(true) { LINE } else { EACH };
+            assumptions.insert((read_as, "the order's total, repeated on each line", "ordertotal"));
         }
         for line in tickets
             .chunk_by_mut(|a, b| a.line == b.line)
             .filter(|it| it.len() > 1 && it[0].price > 0)
         {
-            let (price, count, listed) =
-                (line[0].price, line.len() as u64, self.list_price(&line[0]));
-            let is_total = match self.basis {
-                basis if basis != Basis::TicketOrLine => basis.is_total(),
-                _ if self.is_mapped || listed == Some(price) => false,
-                _ if listed.map(|it| it.saturating_mul(count)) == Some(price) => true,
-                _ if mentions(&header, PRICE) => false,
-                _ => {
-                    return Err((
-                        line[0].line,
-                        format!(
-                            "{} may be for each of the {count} tickets or for all together; map unitprice={header} or total={header}",
-                            amount(price)
-                        ),
-                    ));
-                }
+            let (price, count) = (line[0].price, line.len());
+            let Some(is_total) = is_total else {
+                let reason = format!(
+                    "{} may be for each of the {count} tickets or for all together; map unitprice={header} or total={header}",
+                    amount(price)
+                );
+                return Err((line[0].line, reason));
             };
             if is_total {
                 divide(price, line);

@@ -82,7 +82,7 @@ pub struct OrderList {
     pub problem_count: usize,
     /// Things to look at that don't prevent an import.
     pub notes: Vec<String>,
-    /// Those of the notes that may mean wrong tickets or money. Each is about one column.
+    /// The notes that may mean wrong tickets or money. Each is about one column.
     pub warnings: Vec<String>,
 }
 

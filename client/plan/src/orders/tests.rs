@@ -266,6 +266,7 @@ fn column_that_says_how_many_is_obeyed_or_named() {
     check_columns(&[
         ["No. of tickets", "1", "2.0", "1 2 2"],
         ["Tickets", "1 x Adult", "2 x Adult", "1 2 warned:Tickets"],
+        ["Add-ons quantity", "0", "1", "1 2 warned:Add-ons quantity"],
         ["Party size", "1", "4", "1 2 warned:Party size"],
         ["Qty;Total paid", "1;1", "2;3.50", "1 2 2 warned:Total paid"],
     ]);
@@ -283,7 +284,6 @@ fn amount_is_for_a_ticket_a_line_or_an_order() {
         ("Price paid", "2,10", "", "10 10 warned:Price paid"),
         ("Booking price", "1,30 1,30", ",price=#4", "30 30 warned:Booking price"),
         ("Amount", "1,10", "", "10"),
-        ("Amount", "2,10", "", "refused:Amount"),
         ("Amount", "2,40", "", "40 40 warned:Amount"),
         ("Amount", "2,80", "", "40 40 warned:Amount"),
         ("Amount", "2,10", ",total=Amount", "5 5"),
@@ -298,6 +298,31 @@ fn amount_is_for_a_ticket_a_line_or_an_order() {
     ] {
         let text = format!("Order,Area,Qty,{header}\n1,Pit,{}", lines.replace(' ', "\n1,Pit,"));
         assert_eq!(outcome(&text, &format!("barcode=-{mapping}")), expected, "{text}");
+    }
+}
+
+#[test]
+fn unclear_amount_is_read_one_way_for_the_whole_file() {
+    for (lines, expected) in [
+        ("2,40", "40 40 warned"),
+        ("2,25", "25 25 warned"),
+        ("2,44 1,44", "44 44 44 warned"),
+        ("2,90 3,90", "90 90 90 90 90 warned"),
+        ("2,40 1,20 2,20", "40 40 20 20 20 warned"),
+        ("4,100", "25 25 25 25 warned"),
+        ("2,80 2,30", "40 40 15 15 warned"),
+        ("2,20 3,30", "10 10 10 10 10 warned"),
+        ("1,20 2,40 2,80", "20 20 20 40 40 warned"),
+        ("3,45", "refused"),
+        ("2,10", "refused"),
+        ("2,40 4,100", "refused"),
+    ] {
+        for header in ["Amount paid", "Amount", "Betrag", "Paid"] {
+            let lines = lines.replace(' ', "\n1,Pit,");
+            let text = format!("Order,Area,Qty,{header}\n1,Pit,{lines}");
+            let found = outcome(&text, "barcode=-");
+            assert!(found.starts_with(&format!("{expected}:{header}")), "{text}: {found}");
+        }
     }
 }
 
