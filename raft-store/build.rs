@@ -13,6 +13,15 @@ const LIBRARY: &str = "librocksdb.so.11.8.1";
 pub(crate) fn main() {
     println!("cargo::rerun-if-env-changed=ROCKSDB_COMPILE");
     println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
+    // The test kit builds these two without RocksDB, perhaps in a project that has another version of it.
+    let is_linked = match env!("CARGO_PKG_NAME") {
+        "rowlock-raft-store" => env::var_os("CARGO_FEATURE_ROCKSDB").is_some(),
+        "rowlock-node" => env::var_os("CARGO_FEATURE_PROGRAM").is_some(),
+        _ => true,
+    };
+    if !is_linked {
+        return;
+    }
     // The values that `librocksdb-sys` accepts.
     let compiled = env::var("ROCKSDB_COMPILE")
         .is_ok_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));

@@ -18,8 +18,7 @@ use tokio::sync::watch;
 use crate::engine::fault::{Disk, Fault};
 use crate::engine::keys::{self, KeyRange, Space};
 use crate::engine::reserve::{self, Reserve};
-use crate::engine::rocks::{OPEN_FILES_MAX, RocksEngine, Setup};
-use crate::engine::{self, Batch, Engine, checksum};
+use crate::engine::{self, Batch, Engine, OPEN_FILES_MAX, checksum};
 use crate::feed::Retention;
 use crate::feed::audit::ChangeBytes;
 use crate::log::log_writer::{LogWriter, Rounds, Totals};
@@ -134,12 +133,13 @@ pub enum Error {
     InUse(ShardId),
 }
 
-impl From<reserve::Error> for Error {
-    fn from(error: reserve::Error) -> Self {
+#[cfg(feature = "rocksdb")]
+impl From<reserve::monitor::Error> for Error {
+    fn from(error: reserve::monitor::Error) -> Self {
         match error {
-            reserve::Error::Engine(error) => Self::Engine(error),
-            reserve::Error::Reserve(error) => Self::Reserve(error),
-            reserve::Error::Thread(error) => Self::Thread(error),
+            reserve::monitor::Error::Engine(error) => Self::Engine(error),
+            reserve::monitor::Error::Reserve(error) => Self::Reserve(error),
+            reserve::monitor::Error::Thread(error) => Self::Thread(error),
         }
     }
 }
@@ -259,7 +259,10 @@ fn write_or_check_identity(
 
 impl Store {
     /// Opens the store in `config.dir`, or creates it.
+    #[cfg(feature = "rocksdb")]
     pub fn open(config: Config) -> Result<Self, Error> {
+        use crate::engine::rocks::{RocksEngine, Setup};
+
         std::fs::create_dir_all(&config.dir).map_err(Error::Dir)?;
         let setup = Setup { open_files_max: config.tuning.open_files_max, ..Setup::default() };
         let (engine, reserve) = match config.tuning.reserve {
@@ -270,6 +273,12 @@ impl Store {
             None => (Arc::new(RocksEngine::open_as(&config.dir, setup)?), None),
         };
         Ok(Self { reserve, ..Self::open_on(engine, config.identity, config.tuning)? })
+    }
+
+    /// Fails, since a directory needs RocksDB. It spares callers conditional compilation of their own.
+    #[cfg(not(feature = "rocksdb"))]
+    pub fn open(_: Config) -> Result<Self, Error> {
+        Err(Error::Dir(std::io::Error::other("this build lacks the feature `rocksdb`")))
     }
 
     /// Opens the store on any engine.

@@ -36,7 +36,8 @@ use crate::support::transcript::Call;
 
 pub(crate) const TOKEN_SEED: [u8; 32] = [1; 32];
 pub(crate) const TICKET_SEED: [u8; 32] = [2; 32];
-pub(crate) const IDENTITY: Identity = Identity { cluster: [9; 16], shards: 1 };
+pub(crate) const IDENTITY: Identity =
+    Identity { cluster: rowlock_testkit::node::CLUSTER_ID, shards: 1 };
 const WEBHOOK_SEED: [u8; 32] = [3; 32];
 const LEDGER: &str = "ledger.jsonl";
 /// Timeout for everything that must happen. It is only reached if something is broken, even on a slow and busy

@@ -24,6 +24,7 @@ const ARROWS: &[(&str, &str)] = &[
 ("node", "proto tls process types core raft-store"),
 ("plan", "proto"),
 ("client", "proto tls plan types"),
+("testkit", "proto raft-store node client"),
 ("api-domain", "proto types client"),
 ("api-base", "proto client api-domain"),
 ("api-payments", "api-base"),
@@ -199,6 +200,18 @@ fn those_outside_the_store_do_not_link_rocksdb() {
         let linked =
             seen.iter().map(|id| metadata[id].name.as_str()).find(|name| name.contains("rocksdb"));
         assert_eq!(linked, None, "{} links it", package.name);
+    }
+}
+
+#[test]
+fn test_kit_brings_no_cpp_and_keeps_the_order_of_json_fields() {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["tree", "--package", "rowlock-testkit", "--locked", "--offline"]);
+    cargo.args(["--edges", "normal,build", "--format", "{p} {f}"]);
+    let tree = String::from_utf8(cargo.current_dir(root()).output().unwrap().stdout).unwrap();
+    assert!(tree.contains("rowlock-node"), "{tree}");
+    for banned in ["rocksdb", "bindgen", "mimalloc", "object_store", "calamine", "preserve_order"] {
+        assert!(!tree.contains(banned), "the test kit brings {banned}");
     }
 }
 

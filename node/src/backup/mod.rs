@@ -4,6 +4,7 @@
 //! backups, log archives and restores. Must not: serve calls, or change a running replica.
 
 pub mod audit;
+#[cfg(feature = "program")]
 pub mod divide;
 pub(crate) mod last_backup;
 pub(crate) mod log_archive;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt as _};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use rowlock_raft_store::engine::rocks::OPEN_FILES_MAX;
+use rowlock_raft_store::engine::OPEN_FILES_MAX;
 
 /// With a lower limit, many clients could use up the descriptors that RocksDB needs for its log, which stops the node.
 const WANTED_MIN: u64 = 10_000;

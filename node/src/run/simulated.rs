@@ -475,7 +475,14 @@ impl Node {
     /// single-node cluster whose clock the test sets.
     pub async fn catch_up(&self) {
         let alone = OffsetEstimate { offset_us: 0, error_us: 0 };
-        self.clock.adopt(self.clock.now(), self.clock.wall_us(), alone);
+        // Another thread may move the clock between the two readings, which would count that time twice.
+        let (at, wall_us) = loop {
+            let (at, wall_us) = (self.clock.now(), self.clock.wall_us());
+            if self.clock.now() == at {
+                break (at, wall_us);
+            }
+        };
+        self.clock.adopt(at, wall_us, alone);
         let sweeper = Sweeper { groups: Arc::clone(&self.groups), clock: Arc::clone(&self.clock) };
         for group in self.groups.iter() {
             let mut applied = group.state().watch();

@@ -15,7 +15,9 @@ pub mod fault;
 pub mod keys;
 pub mod memory;
 pub mod reserve;
+#[cfg(feature = "rocksdb")]
 pub mod rocks;
+#[cfg(feature = "rocksdb")]
 mod scrub;
 pub mod wal;
 
@@ -27,9 +29,13 @@ pub use batch::{Batch, Op};
 
 use crate::engine::keys::{KeyRange, Space};
 
+/// Default limit of the files that an engine keeps open.
+pub const OPEN_FILES_MAX: u32 = 5_000;
+
 /// Error of a storage engine. Every one is a fault.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    #[cfg(feature = "rocksdb")]
     #[error("storage engine")]
     Rocks(#[from] rocksdb::Error),
     #[error(transparent)]
@@ -51,6 +57,7 @@ impl Error {
     /// Returns true if stored data is wrong or missing. Other errors, such as a full disk, may pass.
     pub fn is_damage(&self) -> bool {
         match self {
+            #[cfg(feature = "rocksdb")]
             Self::Rocks(error) => {
                 let is_missing = error.as_ref().contains("No such file or directory");
                 error.kind() == rocksdb::ErrorKind::Corruption || is_missing
@@ -64,6 +71,7 @@ impl Error {
     /// Like [`Self::is_damage`], for an error of a read: there an I/O error means a bad sector.
     pub fn is_unreadable(&self) -> bool {
         let is_eio = match self {
+            #[cfg(feature = "rocksdb")]
             Self::Rocks(error) => error.as_ref().contains("Input/output error"),
             Self::Log(wal::Error::Read { source, .. }) => {
                 source.raw_os_error() == Some(nix::libc::EIO)

@@ -16,7 +16,7 @@ use rocksdb::{
     Env, Options, ReadOptions, WriteBatch,
 };
 
-use super::{Batch, Engine, Error, Op, Pace, Rows, View, scrub, wal};
+use super::{Batch, Engine, Error, OPEN_FILES_MAX, Op, Pace, Rows, View, scrub, wal};
 use crate::engine::keys::{KeyRange, Space};
 
 /// Total size of write-ahead logs at which RocksDB flushes the idle column families. Otherwise one vote that is never
@@ -61,7 +61,6 @@ const LOG_FILES_KEPT: usize = 4;
 /// RocksDB's default.
 const LEVELS: usize = 7;
 const UPPER_LEVELS: usize = 2;
-pub const OPEN_FILES_MAX: u32 = 5_000;
 const LIVE_BYTES: &str = "rocksdb.live-sst-files-size";
 /// Turns off preallocation. A new log file would otherwise reserve more than a write buffer of space at its first
 /// write, and stall all groups: on tmpfs for up to 100 ms. RocksDB takes this setting only as text.

@@ -197,7 +197,7 @@ pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> 
 }
 
 /// Checks every log in `dir`, and truncates unwritten pages at their ends.
-pub(super) fn check(dir: &Path) -> Result<(), Error> {
+pub fn check(dir: &Path) -> Result<(), Error> {
     let read_error = |source| Error::Read { path: dir.to_owned(), source };
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,

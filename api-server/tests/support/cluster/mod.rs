@@ -1,6 +1,6 @@
 //! The real inventory in this process: one node with one shard, on a disk in memory and by a clock that tests move.
 //!
-//! Owns: the node (`node`), and the transport to it, with the faults that tests inject (`transport`). Must not: know a rule
+//! Owns: the transport to the test kit's node, with the faults that tests inject (`transport`). Must not: know a rule
 //! of the inventory.
 //!
 //! ```text
@@ -11,7 +11,6 @@
 //! - Its tasks run on the runtime of the test, and end with the last handle.
 //! - Everything that is due by the clock is done before a call is served, and after each command.
 
-mod node;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,8 +25,8 @@ use rowlock_client::{CLUSTER, Client, Config, key, subject};
 use rowlock_core::rows::{Family, Scan};
 use rowlock_core::{RecordKey, State};
 use rowlock_proto::version::ClusterVersion;
+use rowlock_testkit::node::{ADDRESS, LocalNode};
 
-use self::node::{ADDRESS, LocalNode};
 pub(crate) use self::transport::{BEHIND_MS, Faults, PANIC};
 use self::transport::{FaultyTransport, RETRY_MAX};
 use crate::crash_points::CrashPoint;

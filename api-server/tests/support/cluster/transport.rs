@@ -14,10 +14,10 @@ use rowlock_proto::v1::call::Body;
 use rowlock_proto::v1::command::Kind as Command;
 use rowlock_proto::v1::money_command::Kind as Money;
 use rowlock_proto::v1::query::Kind as Query;
+use rowlock_testkit::node::map;
 use tokio::sync::oneshot;
 
 use super::Cluster;
-use super::node::map;
 use crate::crash_points::CrashPoint;
 
 /// Message of a panic: words such as only a user knows.

@@ -1,6 +1,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
+use crate::engine::reserve::is_no_space;
 use crate::engine::{Batch, Engine as _};
 
 const TOTAL_BYTES: u64 = 64 * MIB;

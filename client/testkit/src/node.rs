@@ -1,10 +1,12 @@
 //! The node itself, opened when it is first asked, and its clock.
+//!
+//! Rowlock's own tests use it directly, to copy, restore and upgrade a node. It is not part of the public API.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use axum::body::Bytes;
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
@@ -21,9 +23,8 @@ use rowlock_raft_store::state_machine::StateHandle;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 
-use crate::harness::IDENTITY;
-
-pub(super) const ADDRESS: &str = "node-1:1";
+pub const ADDRESS: &str = "node-1:1";
+pub const CLUSTER_ID: [u8; 16] = [9; 16];
 const NODE: NodeId = NodeId(1);
 const SHARD: ShardId = ShardId(0);
 /// Call timeout at the node. The client may give up earlier; the node works on.
@@ -73,21 +74,21 @@ struct Running {
     _log_writer: JoinSet<()>,
 }
 
-/// See the module documentation.
+/// One node with one shard. Everything that is due by its clock is done before a call is served, and after each command.
 #[derive(Debug)]
-pub(super) struct LocalNode {
+pub struct LocalNode {
     engine: MemEngine,
     time: Arc<ManualClock>,
     initial_version: ClusterVersion,
     /// The chunks of the backup that the node begins with; empty if it begins without data.
     backup: Vec<Bytes>,
-    /// Clock time of the last command that was sent to advance the log's time.
+    /// Clock time of the last command that advanced the log's time.
     ticked_ms: AtomicU64,
     running: OnceCell<Running>,
 }
 
 impl LocalNode {
-    pub(super) fn new(now_ms: u64, version: ClusterVersion) -> Self {
+    pub fn new(now_ms: u64, version: ClusterVersion) -> Self {
         Self::on(MemEngine::new(), now_ms, version)
     }
 
@@ -104,26 +105,27 @@ impl LocalNode {
     }
 
     /// Creates another node, on a copy of the disk.
-    pub(super) fn copy(&self) -> Self {
+    pub fn copy(&self) -> Self {
         if let Some(running) = self.running.get() {
             // Flushed, so that the copy has less to replay from the log.
-            running.node.flush().unwrap();
+            running.node.flush().expect("memory does not fail");
         }
         Self::on(self.engine.copy(), self.clock_ms(), self.initial_version)
     }
 
     /// Creates the node of a new cluster, which begins with a backup of this one as it is now.
-    pub(super) async fn restored(&self) -> Self {
-        let (_, mut reader) = self.state().await.save().unwrap();
-        let backup = std::iter::from_fn(|| reader.next_chunk().unwrap()).collect();
+    pub async fn restored(&self) -> Self {
+        let (_, mut reader) = self.state().await.save().expect("memory does not fail");
+        let backup =
+            std::iter::from_fn(|| reader.next_chunk().expect("memory does not fail")).collect();
         Self { backup, ..Self::new(self.clock_ms(), self.initial_version) }
     }
 
-    pub(super) fn clock_ms(&self) -> u64 {
+    pub fn clock_ms(&self) -> u64 {
         self.time.ms()
     }
 
-    pub(super) fn advance(&self, ms: u64) {
+    pub fn advance(&self, ms: u64) {
         self.time.passed_ms.fetch_add(ms, Ordering::SeqCst);
     }
 
@@ -138,7 +140,7 @@ impl LocalNode {
             required: RequiredVersion::default(),
         };
         let config = Config { bootstrap: self.backup.is_empty(), ..config(self.initial_version) };
-        let node = Node::open(&config, given).await.unwrap();
+        let node = Node::open(&config, given).await.expect("the configuration is valid");
         let (rounds, mut log_writer) = (node.rounds(), JoinSet::new());
         log_writer.spawn(async move {
             loop {
@@ -146,41 +148,53 @@ impl LocalNode {
             }
         });
         if !config.bootstrap {
-            node.restore(SHARD, &self.backup, self.time.start_ms).await.unwrap();
+            node.restore(SHARD, &self.backup, self.time.start_ms)
+                .await
+                .expect("this build made the backup");
         }
-        node.lead().await.unwrap();
+        node.lead().await.expect("a single node wins its election");
         Running { node, _log_writer: log_writer }
     }
 
     /// Returns the node once everything that is due by now is done. Reads go by the time of the log, which any command
     /// advances: the one that is sent here does nothing else.
     async fn node(&self) -> &Node {
-        let node = &self.running.get_or_init(|| self.open()).await.node;
-        node.catch_up().await;
+        let node = &self.running.get_or_init(|| Box::pin(self.open())).await.node;
         let now_ms = self.clock_ms();
-        if self.ticked_ms.swap(now_ms, Ordering::SeqCst) != now_ms {
+        node.catch_up().await;
+        if self.ticked_ms.load(Ordering::SeqCst) < now_ms {
             drop(node.serve(Request::Call(Box::new(tick()))).await);
             node.catch_up().await;
+            // Only now, or a concurrent call would read by the old time.
+            self.ticked_ms.fetch_max(now_ms, Ordering::SeqCst);
         }
         node
     }
 
-    pub(super) async fn finalize(&self) {
-        self.node().await.raise_version(SHARD, ClusterVersion::NEWEST).await.unwrap();
+    pub(crate) async fn catch_up(&self) {
+        Box::pin(self.node()).await;
     }
 
-    pub(super) async fn collect_accounts(&self) {
+    pub async fn finalize(&self) {
+        self.node()
+            .await
+            .raise_version(SHARD, ClusterVersion::NEWEST)
+            .await
+            .expect("no other node has to agree");
+    }
+
+    pub async fn collect_accounts(&self) {
         let node = self.node().await;
-        node.flush().unwrap();
+        node.flush().expect("memory does not fail");
         node.collect_accounts().await;
     }
 
     /// Returns the state, with everything done that is due by now.
-    pub(super) async fn state(&self) -> StateHandle {
-        self.node().await.state(SHARD).unwrap()
+    pub async fn state(&self) -> StateHandle {
+        self.node().await.state(SHARD).expect("the node has the shard")
     }
 
-    pub(super) async fn serve(&self, mut call: v1::Call) -> Result<v1::Answer, Broken> {
+    pub async fn serve(&self, mut call: v1::Call) -> Result<v1::Answer, Broken> {
         call.timeout_ms = CALL_TIMEOUT_MS;
         let changes = matches!(call.body, Some(v1::call::Body::Command(_)));
         let node = self.node().await;
@@ -195,7 +209,7 @@ impl LocalNode {
     }
 
     /// The change feed, as the node gives it.
-    pub(super) async fn follow(
+    pub async fn follow(
         &self,
         request: v1::WatchRequest,
     ) -> Result<BoxStream<'static, Result<v1::WatchBatch, Status>>, Status> {
@@ -235,10 +249,10 @@ fn tick() -> v1::Call {
 }
 
 /// Returns the node's cluster map, for callers that ask before the node is open.
-pub(super) fn map() -> v1::ClusterMap {
+pub fn map() -> v1::ClusterMap {
     let replicas = vec![v1::ReplicaEntry { replica: NODE.0, node: NODE.0 }];
     v1::ClusterMap {
-        cluster: IDENTITY.cluster.to_vec().into(),
+        cluster: CLUSTER_ID.to_vec().into(),
         epoch: 1,
         nodes: vec![v1::NodeEntry {
             node: NODE.0,
@@ -254,11 +268,11 @@ fn config(initial_version: ClusterVersion) -> Config {
     Config {
         data: "memory".into(),
         node: NODE,
-        cluster: ClusterId(IDENTITY.cluster),
+        cluster: ClusterId(CLUSTER_ID),
         listen: ([127, 0, 0, 1], 1).into(),
         metrics_listen: ([127, 0, 0, 1], 2).into(),
         peers: Peers([(NODE, ADDRESS.to_owned())].into()),
-        shards: IDENTITY.shards,
+        shards: 1,
         replicas: 1,
         bootstrap: true,
         initial_version,

@@ -1,0 +1,2 @@
+//! The test kit as its users meet it.
+#![cfg(test)]
