@@ -105,16 +105,21 @@ fn name(body: &v1::call::Body) -> String {
     // Writing ends with an error as soon as the name is complete.
     let (Ok(()) | Err(std::fmt::Error)) = match body {
         v1::call::Body::Command(v1::Command { kind: Some(kind), .. }) => {
-            let inner = match kind {
-                v1::command::Kind::RequestStep(step) => step.command.as_deref(),
-                _ => None,
-            };
-            write!(head, "{:?}", inner.and_then(|it| it.kind.as_ref()).unwrap_or(kind))
+            write!(head, "{:?}", innermost(kind))
         }
         v1::call::Body::Query(v1::Query { kind: Some(kind), .. }) => write!(head, "{kind:?}"),
         v1::call::Body::Command(_) | v1::call::Body::Query(_) => Ok(()),
     };
     head.0
+}
+
+fn innermost(kind: &v1::command::Kind) -> &v1::command::Kind {
+    let inner = match kind {
+        v1::command::Kind::RequestStep(step) => step.command.as_deref(),
+        v1::command::Kind::IfHeld(condition) => condition.command.as_deref(),
+        _ => None,
+    };
+    inner.and_then(|it| it.kind.as_ref()).map_or(kind, innermost)
 }
 
 /// Writer that keeps the text up to the first bracket, and no more.

@@ -22,15 +22,18 @@ impl Client {
         /// places of a sold booking are cheaper, the difference is owed; dearer places are refused with
         /// `exchange-dearer` and the difference, unless that was paid at the desk.
         pub async fn exchange_places(id: BookingId, event: EventId, order: ExchangeOrder) -> Exchanged {
-            let ExchangeOrder { give, give_seats, take, paid } = order;
-            let take = Some(take.in_event(event));
-            let exchange = v1::ExchangePlaces { give, give_seats, take, paid: paid.into_wire() };
-            money(id, Deed::Exchange(exchange))
+            exchange(id, event, order)
         } => exchanged;
     }
 }
 
-fn exchanged(reply: Reply) -> Result<Exchanged, Unreadable> {
+pub(super) fn exchange(id: BookingId, event: EventId, order: ExchangeOrder) -> v1::command::Kind {
+    let ExchangeOrder { give, give_seats, take, paid } = order;
+    let take = Some(take.in_event(event));
+    money(id, Deed::Exchange(v1::ExchangePlaces { give, give_seats, take, paid: paid.into_wire() }))
+}
+
+pub(super) fn exchanged(reply: Reply) -> Result<Exchanged, Unreadable> {
     match reply {
         Reply::Booking(booking) => Ok(Exchanged { booking: decode(booking)?, refund: None }),
         Reply::Refund(v1::RefundDecided { booking, refund }) => {

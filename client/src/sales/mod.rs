@@ -6,6 +6,7 @@ mod bookings;
 pub mod buyers;
 pub mod doors;
 pub mod exchange;
+mod if_held;
 #[cfg(feature = "plan")]
 pub mod imports;
 pub mod ledger;

@@ -95,6 +95,15 @@ impl Buyer {
     }
 }
 
+/// The contents of a hold, as a caller has read them.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = HoldContents)]
+pub struct HoldContents {
+    /// Numbers of the places that were given up. Every change of places or ticket types adds to them.
+    pub gone: Vec<u32>,
+    pub buyer: Option<Box<Buyer>>,
+}
+
 /// Restrictions on the online buyers of an event. API servers enforce them, since only they know the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Encode, Decode, FromWire, IntoWire)]
 #[wire(message = BuyerRules, or_default)]

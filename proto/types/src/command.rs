@@ -13,11 +13,11 @@ use rowlock_proto::version::ClusterVersion;
 
 use crate::access::{Correction, UserKind};
 use crate::attributes::{AttributePatch, Holder};
-use crate::booking::{Buyer, BuyerRules};
+use crate::booking::{Buyer, BuyerRules, HoldContents};
 use crate::cart::{
     Cart, check_cart, check_places, check_places_and_seats, check_seat_list, check_seats,
 };
-use crate::command_code::{CommandCode, Growth, Raw, STEP_TAG, commands, since};
+use crate::command_code::{CommandCode, Growth, IF_HELD_TAG, Raw, STEP_TAG, commands, since};
 use crate::consumers::ConsumerCommand;
 use crate::directory::accounts::AccountCommand;
 use crate::directory::email_queue::EmailCommand;
@@ -288,6 +288,12 @@ pub enum CommandKind {
         origin: StepOrigin,
         kind: Box<Self>,
     },
+    /// Applies `kind` only to a live hold that is not in payment, and has these `contents` if they are given.
+    #[wire(from = if_held_from_wire)]
+    IfHeld {
+        contents: Option<Box<HoldContents>>,
+        kind: Box<Self>,
+    },
     /// Stores the outcome of a request, and refuses its further steps.
     FinishRequest {
         request: RequestId,
@@ -318,6 +324,34 @@ fn step_from_wire(
     let rowlock_proto::v1::RequestStep { request, attempt, is_replay, command } = *step;
     let origin = StepOrigin { request: field("request", request)?, attempt, is_replay };
     Ok(CommandKind::RequestStep { origin, kind: field("command", command.and_then(|it| it.kind))? })
+}
+
+#[cfg(feature = "grpc")]
+#[allow(clippy::allow_attributes, clippy::boxed_local, reason = "prost boxes a recursive message")]
+fn if_held_from_wire(
+    wire: Box<rowlock_proto::v1::IfHeld>,
+) -> Result<CommandKind, crate::wire::Error> {
+    use crate::wire::field;
+    let rowlock_proto::v1::IfHeld { contents, command } = *wire;
+    let kind = field("command", command.and_then(|it| it.kind))?;
+    Ok(CommandKind::IfHeld { contents: field("contents", contents)?, kind })
+}
+
+fn check_if_held(contents: Option<&HoldContents>, kind: &CommandKind) -> Result<(), Refusal> {
+    use MoneyCommand::{ConfirmDirect, Exchange};
+    /// A ticket's id has eight bits for the number of its place.
+    const GONE_MAX: usize = 256;
+    if !matches!(
+        kind,
+        CommandKind::SetBuyer { .. } | CommandKind::Money(ConfirmDirect { .. } | Exchange { .. })
+    ) {
+        return Err(invalid("if_held takes only set-buyer, confirm-direct and exchange-places"));
+    }
+    if contents.is_some_and(|it| it.gone.len() > GONE_MAX) {
+        return Err(invalid(format!("gone must have at most {GONE_MAX} places")));
+    }
+    contents.and_then(|it| it.buyer.as_deref()).map_or(Ok(()), Buyer::check)?;
+    kind.check()
 }
 
 fn check_cluster_record(bytes: &[u8]) -> Result<(), Refusal> {
@@ -627,6 +661,7 @@ impl CommandKind {
                 Err(invalid("a step must not contain another step"))
             }
             Self::RequestStep { kind, .. } => kind.check(),
+            Self::IfHeld { contents, kind } => check_if_held(contents.as_deref(), kind),
             Self::FinishRequest { outcome, .. } => check_outcome(outcome),
             Self::HoldSeats { seats, .. } => check_seats(seats),
             Self::AttachIntent { intent, .. } | Self::ConfirmPayment { intent, .. } => {

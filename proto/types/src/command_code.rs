@@ -17,7 +17,7 @@
 //! The log has the tag, then the fields. A command of a group has the group's tag first. Codes, names, tags and the
 //! order of fields are formats: they never change, and no number is used twice.
 //!
-//! `RequestStep` has no line, since it takes its columns from the command inside it.
+//! `RequestStep` and `IfHeld` have no line, since they take their columns from the command inside them.
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
@@ -41,6 +41,8 @@ pub enum Growth {
 
 /// Tag of a step, which its origin and the command inside it follow.
 pub(crate) const STEP_TAG: u32 = 81;
+/// Tag of `IfHeld`, which the contents and the command inside it follow. A step may contain it.
+pub(crate) const IF_HELD_TAG: u32 = 83;
 
 macro_rules! since {
     () => {
@@ -85,7 +87,7 @@ macro_rules! commands {
                     $(Self::$variant { .. } => $code,)*
                     $($(Self::$group($enum::$g_variant { .. }) => $g_code,)*)*
                     $($l_variant => $l_code,)*
-                    Self::RequestStep { kind, .. } => kind.code().0,
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => kind.code().0,
                 })
             }
 
@@ -95,7 +97,7 @@ macro_rules! commands {
                     $(Self::$variant { .. } => since!($($since)?),)*
                     $($(Self::$group($enum::$g_variant { .. }) => since!($($g_since)?),)*)*
                     $($l_variant => ClusterVersion::V1,)*
-                    Self::RequestStep { kind, .. } => match kind.since() {
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => match kind.since() {
                         later if later.number() > ClusterVersion::V3.number() => later,
                         _ => ClusterVersion::V3,
                     },
@@ -107,7 +109,7 @@ macro_rules! commands {
                     $(Self::$variant { .. } => Growth::$growth,)*
                     $($(Self::$group($enum::$g_variant { .. }) => Growth::$g_growth,)*)*
                     $($l_variant => Growth::$l_growth,)*
-                    Self::RequestStep { kind, .. } => kind.growth(),
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => kind.growth(),
                 }
             }
 
@@ -118,7 +120,7 @@ macro_rules! commands {
                     $(Self::$variant { $($field),* } => $subject,)*
                     $($(Self::$group($enum::$g_variant { $($g_field),* }) => $g_subject,)*)*
                     $($l_variant => $l_subject,)*
-                    Self::RequestStep { kind, .. } => kind.subject(),
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => kind.subject(),
                 }
             }
 
@@ -132,6 +134,7 @@ macro_rules! commands {
                         want(Wanted::Journal(origin.request));
                         kind.for_each_row(want);
                     }
+                    Self::IfHeld { kind, .. } => kind.for_each_row(want),
                 }
             }
 
@@ -153,6 +156,10 @@ macro_rules! commands {
                     $($l_variant => legacy(self, encoder)?,)*
                     Self::RequestStep { origin, kind } => {
                         (STEP_TAG, origin).encode(encoder)?;
+                        kind.encode_with(encoder, legacy)?;
+                    }
+                    Self::IfHeld { contents, kind } => {
+                        (IF_HELD_TAG, contents).encode(encoder)?;
                         kind.encode_with(encoder, legacy)?;
                     }
                 }
@@ -184,6 +191,12 @@ macro_rules! commands {
                 // A tag that is used twice makes an arm unreachable, which the compiler reports.
                 match tags {
                     (STEP_TAG, _) => Err(DecodeError::Other("a step contains another step")),
+                    (IF_HELD_TAG, _) => match Decode::decode(decoder)? {
+                        (_, IF_HELD_TAG) => Err(DecodeError::Other("a condition contains another condition")),
+                        (contents, tag) => {
+                            Ok(Self::IfHeld { contents, kind: Box::new(Self::decode_after(tag, decoder, legacy)?) })
+                        }
+                    },
                     $($l_tags)|* => legacy(tags, decoder),
                     $(($tag, _) => {
                         $(let $($form)?($field) = Decode::decode(decoder)?;)*

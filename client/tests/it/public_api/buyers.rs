@@ -3,6 +3,8 @@
 use rowlock_client::buyers::{
     self, BookingAccess, BuyerRules, Correction, Order, Replacement, ReplacementCause,
 };
+use rowlock_client::exchange::{ExchangeOrder, Exchanged};
+use rowlock_client::money::DirectSale;
 use rowlock_client::organisations::{Grant, GrantKind};
 use rowlock_client::people::{Person, UserKind};
 
@@ -56,6 +58,9 @@ functions! { Client:
         it: &Client, id: BookingId, buyer: Buyer, correction: Correction, principal: impl Into<Principal> + Send,
         key: RequestKey,
     ) -> Answer<()>;
+    async confirm_unchanged(it: &Client, hold: &Booking, sale: DirectSale, key: RequestKey) -> Answer<Booking>;
+    async exchange_if_held(it: &Client, hold: &Booking, order: ExchangeOrder, key: RequestKey) -> Answer<Exchanged>;
+    async set_buyer_if_held(it: &Client, hold: &Booking, buyer: Option<Buyer>) -> Answer<Booking>;
     async list_again_for(it: &Client, id: BookingId, former_holders: &[UserId]) -> Result<(), Error>;
     async person(it: &Client, user: UserId) -> Answer<Person>;
     async add_friend(it: &Client, ticket: TicketId, version: u32, sender: UserId, address: &str) -> Result<UserId, Error>;

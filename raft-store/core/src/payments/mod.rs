@@ -19,6 +19,7 @@ pub(crate) mod chargeback;
 pub(crate) mod direct;
 pub(crate) mod exchange;
 pub(crate) mod fence;
+mod if_held;
 pub(crate) mod imports;
 pub(crate) mod lost_refunds;
 pub(crate) mod moves;

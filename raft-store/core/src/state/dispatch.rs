@@ -100,6 +100,11 @@ impl State {
             CommandKind::RequestStep { origin, kind } => {
                 self.apply_step(found, command, *origin, kind)
             }
+            CommandKind::IfHeld { contents, kind } => {
+                let inner = Command { principal, by: command.by, key, kind: (**kind).clone() };
+                self.booking_context(found)?.check_held_for(&inner, contents.as_deref())?;
+                self.dispatch(found, &inner)
+            }
             CommandKind::FinishRequest { request, outcome } => {
                 self.finish_request(command, *request, outcome)
             }

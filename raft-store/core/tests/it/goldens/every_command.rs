@@ -114,7 +114,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         UnredeemTicket { booking: f.at(1), place: f.at(2) },
         CorrectBuyer { booking: f.at(1), buyer: Box::new(buyer.clone()), correction } for correction in corrections,
         AddUser { user: f.at(1), name: f.at(2), kind: Box::new(kind) } for kind in user_kinds,
-        SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer)) },
+        SetBuyer { booking: f.at(1), buyer: f.some(Box::new(buyer.clone())) },
         SetBuyerRules { event: f.at(1), rules },
         NoteAccountAddress { booking: f.at(1), email: f.at(2) },
         ImportOrders { event: f.at(1), orders: crate::goldens::payments::imports::sample(f) },
@@ -123,6 +123,10 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         "step" => RequestStep {
             origin: StepOrigin { request: RequestId([1; 16]), attempt: f.at(2), is_replay: true },
             kind: Box::new(CommandKind::ExtendHold { booking: f.at(3) }),
+        },
+        "if held" => IfHeld {
+            contents: Some(Box::new(rowlock_types::HoldContents { gone: vec![1, 2], buyer: Some(Box::new(buyer)) })),
+            kind: Box::new(CommandKind::SetBuyer { booking: f.at(3), buyer: None }),
         },
         CollectAccounts { users: f.list([f.at(1), f.at(2)]) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },

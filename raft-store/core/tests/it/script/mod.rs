@@ -553,6 +553,17 @@ fn booking_command(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind
             rest,
         ) => money::command(verb, booking, rest),
         ("applies", rest) => terms::apply_promotion(booking, rest),
+        ("if-held", [verb, rest @ ..]) => CommandKind::IfHeld {
+            contents: None,
+            kind: Box::new(booking_command(verb, booking, rest)),
+        },
+        // The hold was read without a buyer, when its first `gone` places were given up.
+        ("if-gone", [gone, verb, rest @ ..]) => {
+            let contents =
+                rowlock_types::HoldContents { gone: (0..small(gone)).collect(), buyer: None };
+            let kind = Box::new(booking_command(verb, booking, rest));
+            CommandKind::IfHeld { contents: Some(Box::new(contents)), kind }
+        }
         ("names" | "forgets", rest) => buyers::command(booking, rest),
         ("checks-out", [place, seen @ ..]) => {
             let (place, seen_ms) = (small(place), seen.first().map_or(0, |seen| seconds(seen)));
