@@ -5,7 +5,7 @@ use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, BookingLocator, EventId, UserId, v1};
+use rowlock_proto::{BookingId, BookingLocator, EventId, RequestKey, UserId, v1};
 
 use crate::model::error::Error;
 use crate::model::types::{Answered, Booking, Confirmed, Page, PaymentBegun};
@@ -55,6 +55,18 @@ impl Client {
             let reason = reason.to_owned();
             Kind::FailPayment(v1::FailPayment { booking: id.into_wire(), attempt, reason })
         } => booking;
+    }
+
+    /// Returns true if `user` was granted a hold under `key`. Nodes of earlier releases refuse this as `malformed`.
+    pub async fn has_hold(
+        &self,
+        event: EventId,
+        user: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<bool>, Error> {
+        let query =
+            v1::HasHold { event: event.into_wire(), user: user.into_wire(), key: key.into_wire() };
+        self.read(event.slot(), Query::HasHold(query), case!(Found::Flag(flag) => flag.value)).await
     }
 
     /// Returns a booking, also one that has ended.

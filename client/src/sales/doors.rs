@@ -4,8 +4,8 @@ use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, ErrorCode, EventId, UserId, v1};
-pub use rowlock_types::doors::{Attendance, DoorAttendance, Scan, TicketVisit};
+use rowlock_proto::{BookingId, ErrorCode, EventId, RequestKey, UserId, v1};
+pub use rowlock_types::doors::{Attendance, DoorAttendance, RecordedScan, Scan, TicketVisit};
 pub use rowlock_types::{DoorCounts, ScanOutcome};
 
 use crate::model::error::Error;
@@ -69,6 +69,18 @@ impl Client {
             })),
             answer => answer,
         }
+    }
+
+    /// Returns the booking's tickets that were redeemed or checked out under `key`, even if they are void by now. Nodes of
+    /// earlier releases refuse this as `malformed`.
+    pub async fn recorded_scans(
+        &self,
+        id: BookingId,
+        key: RequestKey,
+    ) -> Result<Answered<Vec<RecordedScan>>, Error> {
+        let query =
+            Query::FindScans(v1::FindScans { booking: id.into_wire(), key: key.into_wire() });
+        self.read(id.slot(), query, case!(Found::Scans(all) => all.scans)).await
     }
 
     /// Returns the last finished visit of each ticket of these bookings, which must be of `event`.

@@ -27,7 +27,8 @@ use rowlock_proto::ErrorCode::{
 };
 use rowlock_proto::wire::{FromWire, IntoWire};
 use rowlock_proto::{
-    BookingId, BookingLocator, EventId, OrganisationId, SeatMapHash, UserId, VenueId, v1,
+    BookingId, BookingLocator, EventId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId,
+    v1,
 };
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::StateHandle;
@@ -163,6 +164,8 @@ queries! {
     /// Only bookings of events that are in memory.
     ListUserBookings => UserBookings(user: UserId, limit: usize = page(wire.limit)), Memory,
         state(|it| Ok((it.user_bookings(user, limit), false))) => Bookings(BookingList { bookings, more });
+    HasHold => HasHold(event: EventId, user: UserId, key: RequestKey), Event(*event),
+        state(|it| it.has_hold(event, user, key).ok_or(EventNotFound)) => Flag(Flag { value });
     QuoteReturn => ReturnQuote(booking: BookingId, places: Vec<u32> = list("places", wire.places, PAGE_MAX)?),
         Booking(booking.locator()),
         state(|it| it.quote_return(booking, &places)) => ReturnQuote(ReturnQuote { amount, fee });
@@ -185,6 +188,8 @@ queries! {
     ListVisits => Visits(event: EventId, ids: Vec<BookingId> = list("bookings", wire.bookings, PAGE_MAX)?),
         Event(*event),
         state(|it| it.visits(event, &ids).ok_or(EventNotFound)) => Visits(TicketVisits { visits });
+    FindScans => Scans(booking: BookingId, key: RequestKey), Booking(booking.locator()),
+        state(|it| it.scans(booking, key).ok_or(BookingNotFound)) => Scans(RecordedScans { scans });
 
     // Imported orders.
     ListImportedOrders => ImportedOrders(event: EventId, after_seq: u32, until_seq: u32), Event(*event),

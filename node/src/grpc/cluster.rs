@@ -21,7 +21,7 @@ use crate::base::meta::CurrentMap;
 use crate::base::version::Versions;
 use crate::group::{Group, Groups};
 use crate::health::Health;
-use crate::health::audit::audit;
+use crate::health::audit::{audit, shares};
 use crate::health::integrity::Integrity;
 use crate::membership::upgrade;
 use crate::net::{Peers, Transports};
@@ -107,6 +107,15 @@ impl Cluster for Service {
     ) -> Result<Response<v1::AuditReply>, Status> {
         let state = replica(&self.groups, request.into_inner().shard)?.state().clone();
         let reply = blocking(move || audit(&state)).await?.map_err(|error| unreadable(&error))?;
+        Ok(Response::new(reply))
+    }
+
+    async fn list_shares(
+        &self,
+        request: Request<v1::SharesRequest>,
+    ) -> Result<Response<v1::SharesReply>, Status> {
+        let state = replica(&self.groups, request.into_inner().shard)?.state().clone();
+        let reply = blocking(move || shares(&state)).await?.map_err(|error| unreadable(&error))?;
         Ok(Response::new(reply))
     }
 

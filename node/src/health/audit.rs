@@ -1,7 +1,9 @@
 //! Checks the invariants of a replica's state, for `rowctl verify` and for backups.
 
 use rowlock_core::State;
+use rowlock_core::payments::shares::{Share, Shares};
 use rowlock_proto::v1;
+use rowlock_proto::wire::IntoWire as _;
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::StateHandle;
 
@@ -23,6 +25,23 @@ pub(crate) fn audit(handle: &StateHandle) -> Result<v1::AuditReply, residency::E
             seats_sold,
         }
     })
+}
+
+/// Lists a state's shares of charges, which only a reader of all shards can check.
+pub(crate) fn shares(handle: &StateHandle) -> Result<v1::SharesReply, residency::Error> {
+    let revision = handle.read_of(None, State::revision)?;
+    let Shares { given, received } = handle.shares()?;
+    let encode = |it: Share| v1::ChargeShare {
+        from: it.from.into_wire(),
+        to: it.to.into_wire(),
+        total: it.total,
+        provider: it.provider,
+        charged_for: it.charged_for.into_wire(),
+        is_pending: it.is_pending,
+        is_refunded: it.is_refunded,
+    };
+    let [given, received] = [given, received].map(|all| all.into_iter().map(encode).collect());
+    Ok(v1::SharesReply { revision, given, received })
 }
 
 /// Held and sold seats of all events, due holds left out.

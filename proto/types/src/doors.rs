@@ -144,3 +144,18 @@ impl Attendance {
         }
     }
 }
+
+/// A ticket that was redeemed or checked out under a given key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = RecordedScan)]
+#[non_exhaustive]
+pub struct RecordedScan {
+    pub place: u32,
+    pub is_seat: bool,
+    /// Index of the seat, or of the area.
+    pub index: u32,
+    pub ticket_type: String,
+    /// Door and time of the admission. Empty and 0 if it has ended, and for a check-out.
+    pub door: String,
+    pub at_ms: u64,
+}

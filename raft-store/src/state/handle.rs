@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rowlock_core::State;
+use rowlock_core::payments::shares::Shares;
 use rowlock_core::rows::{Missing, Wanted};
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_proto::version::ClusterVersion;
@@ -79,6 +80,16 @@ impl StateHandle {
     /// Checks every invariant in full, and returns the violations. Flushes.
     pub fn audit(&self) -> Result<Vec<String>, residency::Error> {
         self.group.audit()
+    }
+
+    /// Returns the money that bookings gave to other bookings, or got from them. Reads all cold events from disk.
+    pub fn shares(&self) -> Result<Shares, residency::Error> {
+        // Earlier versions have no shares.
+        if self.version() < ClusterVersion::V3 {
+            Ok(Shares::default())
+        } else {
+            self.group.shares()
+        }
     }
 
     /// Returns the digest by which replicas are compared. Flushes, and reads the whole state from disk.

@@ -22,6 +22,7 @@ use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, Tag, event_prefixes};
 use rowlock_core::codec::{self, EventRecord, RetentionRecord, ShardRecord};
 use rowlock_core::events::event::Event;
 use rowlock_core::events::eviction::Left;
+use rowlock_core::payments::shares::Shares;
 use rowlock_core::rows::{CACHED_TAGS, Wanted, audit_rows};
 use rowlock_core::{ColdEventReader, RecordKey, State};
 use rowlock_proto::shard::ShardId;
@@ -408,6 +409,27 @@ impl Group {
         let live = self.read();
         // A command may have loaded and changed it meanwhile.
         Ok(if live.state.is_cold(no) { live.state.audit_cold(event) } else { Vec::new() })
+    }
+
+    /// Lists the shares of all events, one by one. Cold events are read without loading them into the state.
+    pub(crate) fn shares(&self) -> Result<Shares, Error> {
+        let mut shares = Shares::default();
+        for no in self.read_of(None, |state| Vec::from_iter(state.created_events()))? {
+            // A cold event's rows don't change while this lock is held.
+            let disk_state = self.disk_state();
+            if disk_state.installing {
+                return Err(Error::Installing);
+            }
+            let live = self.read();
+            if let Some(event) = live.state.resident_event(no) {
+                shares.add(event);
+                continue;
+            }
+            let (generation, reader) = (live.generation, live.state.cold_event_reader(no));
+            drop(live);
+            shares.add(&read_event(&self.disk, self.id, generation, reader, no)?);
+        }
+        Ok(shares)
     }
 
     /// Loads the cold events whose sale begins soon. If memory is full, events whose sale does not begin soon are

@@ -22,3 +22,16 @@ functions! { requests::Attempt:
     fn is_replay(it: &requests::Attempt) -> bool;
     async finish(it: &requests::Attempt, client: &Client, outcome: Vec<u8>) -> Result<(), Error>;
 }
+
+implements! {
+    doors::RecordedScan: [Clone, Debug, Default, PartialEq, Eq, Send, Sync, Unpin];
+}
+
+functions! { Client:
+    async has_hold(it: &Client, event: EventId, user: UserId, key: RequestKey) -> Result<Answered<bool>, Error>;
+    async recorded_scans(it: &Client, id: BookingId, key: RequestKey) -> Result<Answered<Vec<doors::RecordedScan>>, Error>;
+}
+
+public_fields! {
+    doors::RecordedScan { place: u32, is_seat: bool, index: u32, ticket_type: String, door: String, at_ms: u64 }
+}

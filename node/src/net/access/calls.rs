@@ -23,6 +23,7 @@ pub(super) const CALLS: &[Call] = &[
     unaudited("Cluster/Status", &[Node, Operator, ReadOnly]),
     unaudited("Cluster/ReplicaDigest", &[Operator, ReadOnly]),
     unaudited("Cluster/Audit", &[Operator, ReadOnly]),
+    unaudited("Cluster/ListShares", &[Operator, ReadOnly]),
     unaudited("Cluster/Clock", &[Node, Operator, ReadOnly]),
     audited::<v1::TransferLeaderRequest>("Cluster/TransferLeader", &[Node, Operator]),
     audited::<v1::AcceptTimeRequest>("Cluster/AcceptTime", &[Operator]),

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use rowlock_proto::ids::RequestKey;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::{Visit, Void};
 
 use crate::record_key::BOOKINGS_PER_BLOCK;
@@ -14,7 +15,9 @@ use crate::seats::bookings::Bookings;
 /// Limit of stored conflicts of one ticket; the oldest are dropped.
 const CONFLICTS_MAX: usize = 8;
 /// Limit of stored undone redemptions of one ticket; the oldest are dropped.
-const UNDONE_MAX: usize = 8;
+const UNDONE_MAX: usize = 64;
+/// The limit before cluster version 3. A visitor can leave that often within a day, and a dropped scan acts again.
+const UNDONE_V2_MAX: usize = 8;
 
 /// Door record of one ticket, besides the ticket itself.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -52,8 +55,9 @@ impl Note {
         self.conflicts.push(key);
     }
 
-    pub(crate) fn add_undone(&mut self, undone: Undone) {
-        if self.undone.len() >= UNDONE_MAX {
+    pub(crate) fn add_undone(&mut self, undone: Undone, version: ClusterVersion) {
+        let max = if version >= ClusterVersion::V3 { UNDONE_MAX } else { UNDONE_V2_MAX };
+        if self.undone.len() >= max {
             self.undone.remove(0);
         }
         self.undone.push(undone);

@@ -27,6 +27,7 @@ pub(crate) mod organiser_refunds;
 pub(crate) mod receipts;
 pub(crate) mod refunds;
 pub(crate) mod returns;
+pub mod shares;
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey};
 use rowlock_proto::version::ClusterVersion;
@@ -197,6 +198,9 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
         sums.add(&Revenue::of(booking, total));
         if !booking.is_balanced(total) {
             found.push(format!("booking {}: its payments and refunds do not balance", booking.id));
+        }
+        if booking.shares_given() > booking.charged_by_provider(total) {
+            found.push(format!("booking {}: its shares exceed its charge", booking.id));
         }
         if !exchange::is_consistent(booking) {
             found.push(format!("booking {}: its exchanges and its places disagree", booking.id));

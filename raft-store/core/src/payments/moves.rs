@@ -331,9 +331,14 @@ impl Context<'_> {
             Some(known) if known.funds.total() > 0 => known.funds.total(),
             Some(_) | None => return refuse(ErrorCode::BookingStateConflict),
         };
-        let mut details = booking.links().into_iter().flat_map(|links| &links.refunds);
-        let credit =
-            details.rfind(|it| it.kind == RefundKind::Move && it.counterpart == Some(plan.new));
+        // After a restore, the booking may have moved other places to the same hold.
+        let details = booking.links().into_iter().flat_map(|links| &links.refunds);
+        let is_credit = |it: &Refund| {
+            it.amount == price && it.reference == legacy::credit_reference(plan.new.reference())
+        };
+        let credit = details
+            .filter(|it| it.kind == RefundKind::Move && it.counterpart == Some(plan.new))
+            .rfind(|it| booking.refunds().get(it.refund as usize).is_some_and(is_credit));
         let (seq, credit) = (booking.seq(), credit.map_or(u32::MAX, |it| it.refund));
         let (before, mut taxes) = (self.revenue_of(seq), Vec::new());
         self.change_extras(seq, |extras| {

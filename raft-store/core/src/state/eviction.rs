@@ -56,10 +56,19 @@ impl State {
         self.events.numbered(no).map_or_else(|| self.exists(no), |event| event.residency.is_cold())
     }
 
-    pub fn cold_events(&self) -> Vec<EventNo> {
+    /// Returns the numbers of all events, cold and archived ones included.
+    pub fn created_events(&self) -> impl Iterator<Item = EventNo> {
         let slots = self.events_created.iter();
-        let all = slots.flat_map(|(&slot, &created)| (1..=created).map(move |no| (slot, no)));
-        all.filter(|&no| self.is_cold(no)).collect()
+        slots.flat_map(|(&slot, &created)| (1..=created).map(move |no| (slot, no)))
+    }
+
+    /// Returns an event, unless it is cold.
+    pub fn resident_event(&self, no: EventNo) -> Option<&Event> {
+        self.events.numbered(no).filter(|event| !event.residency.is_cold())
+    }
+
+    pub fn cold_events(&self) -> Vec<EventNo> {
+        self.created_events().filter(|&no| self.is_cold(no)).collect()
     }
 
     pub fn cold_event_count(&self) -> u64 {

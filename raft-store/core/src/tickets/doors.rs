@@ -153,7 +153,8 @@ impl Context<'_> {
 
     /// Remembers that a scan's admission was ended, so that a retry of the scan changes nothing.
     pub(crate) fn note_undone(&mut self, seq: u32, place: u32, undone: Undone) {
-        self.change_door_note(seq, place, |note| note.add_undone(undone));
+        let version = self.outbox.version;
+        self.change_door_note(seq, place, |note| note.add_undone(undone, version));
     }
 
     /// Counts an admission at a door.

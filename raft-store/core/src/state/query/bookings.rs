@@ -3,17 +3,18 @@
 use std::cmp::Reverse;
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, BookingLocator, EventId, UserId};
-use rowlock_types::doors::{Attendance, TicketVisit};
+use rowlock_proto::ids::{BookingId, BookingLocator, EventId, RequestKey, UserId};
+use rowlock_types::doors::{Attendance, RecordedScan, TicketVisit};
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
 use rowlock_types::{BookingView, BuyerRules, DoorCounts};
 
 use crate::events::event::Event;
+use crate::events::keys::KeyOwner;
 use crate::events::revenue::Revenue;
 use crate::payments::cancellation::{RefundLine, refund_lines};
 use crate::request::PAGE_MAX;
-use crate::seats::booking::Booking;
+use crate::seats::booking::{Booking, Place};
 use crate::state::{State, event_no_of};
 
 /// Limit of one user's bookings in one answer.
@@ -152,6 +153,34 @@ impl State {
             visits.map(|(place, visit)| TicketVisit::new(booking.id, place, visit.clone()))
         });
         Some(visits.collect())
+    }
+
+    /// Returns the booking's tickets that were redeemed or checked out under `key`, even if they are void by now.
+    pub fn scans(&self, id: BookingId, key: RequestKey) -> Option<Vec<RecordedScan>> {
+        let event = self.whole_event_at(event_no_of(id.locator()))?;
+        let booking = event.find_booking(id).ok()?;
+        let found = booking.all_places().filter_map(|(number, place, _)| {
+            let ticket = booking.extras.as_ref().and_then(|it| it.tickets.get(&number));
+            let mut ended = event.doors.undone(booking.seq(), number).iter();
+            let mut scan = RecordedScan::default();
+            match ticket.and_then(|it| it.redeemed.as_ref()).filter(|it| it.key == key) {
+                Some(entry) => (scan.door, scan.at_ms) = (entry.door.clone(), entry.at_ms),
+                None if ended.any(|it| it.scan == key || it.by == key) => {}
+                None => return None,
+            }
+            (scan.place, scan.ticket_type) = (number, event.type_name(booking.type_of(number)));
+            (scan.is_seat, scan.index) = match place {
+                Place::Seat(seat) => (true, seat),
+                Place::Area(area) => (false, area.into()),
+            };
+            Some(scan)
+        });
+        Some(found.collect())
+    }
+
+    /// Returns true if `user` was granted a hold under `key`.
+    pub fn has_hold(&self, id: EventId, user: UserId, key: RequestKey) -> Option<bool> {
+        Some(matches!(self.whole_event(id)?.key_owner((user, key)), Some(KeyOwner::Booking(_))))
     }
 
     /// Returns how many tickets are redeemed, in all and at each door.
