@@ -17,6 +17,7 @@ use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rowlock_client::life::LATE_REFUND;
+use rowlock_client::retry::Retry;
 use rowlock_client::tls::{Files, Tls};
 use rowlock_client::types::{
     Best, Booking, BookingState, Cart, Confirmed, ErrorCode, Event, EventState, RequestKey, UserId,
@@ -25,8 +26,8 @@ use rowlock_client::{Client, Config, Error, key, seat_map, subject};
 
 type Failure = Box<dyn std::error::Error>;
 
-/// Largest number of tries of a command. Each takes as long as a call may: ten seconds.
-const TRIES_MAX: usize = 6;
+/// Time for which a command is repeated.
+const RETRY_LIMIT: Duration = Duration::from_secs(60);
 const QUANTITY: u32 = 2;
 
 #[tokio::main(flavor = "current_thread")]
@@ -67,7 +68,7 @@ async fn main() -> Result<(), Failure> {
         cart.best = Some(Best { quantity: QUANTITY, ..Best::default() });
     }
 
-    let user = subject::user_id("alice");
+    let user = subject::customer_id("my-shop", "alice");
     let held = match decided(|key| client.hold_cart(event.id, cart.clone(), user, key)).await {
         Ok(held) => held.value,
         Err(Error::Refused(refusal)) if refusal.code == ErrorCode::SeatTaken => {
@@ -93,7 +94,7 @@ async fn connect_to_playground(directory: &Path) -> Result<Client, Failure> {
     let file = |name| state["tls"][name].as_str().unwrap_or_default().into();
     let files = Files { ca: file("ca"), cert: file("cert"), key: file("key") };
     let tls = state.get("tls").map(|_| Tls::open(files)).transpose()?;
-    let client = Client::connect_with(Config { endpoints, ..Config::default() }, tls).await;
+    let client = Client::connect_checked(Config { endpoints, ..Config::default() }, tls).await;
     Ok(client.map_err(|error| format!("{error}; {HINT}"))?)
 }
 
@@ -134,33 +135,23 @@ async fn pay(client: &Client, held: &Booking, user: UserId) -> Result<Booking, F
     }
 }
 
-/// Repeats a command under one key while its outcome is unknown.
+/// Repeats a command under one key until it is done or refused.
 async fn decided<T, F>(command: impl Fn(RequestKey) -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
     let key = key::request_key();
-    let mut in_doubt = false;
-    for _ in 0..TRIES_MAX {
-        match command(key).await {
-            Err(Error::Unknown) => in_doubt = true,
-            // This try did nothing, but an earlier one may still take effect.
-            Err(Error::Unavailable { .. }) if in_doubt => {}
-            known => return known,
-        }
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
-    Err(Error::Unknown)
+    Retry::new().run(RETRY_LIMIT, || command(key)).await
 }
 
 /// Stands for your payment provider. It accepts every card and charges nothing.
 mod provider {
-    use rowlock_client::types::Booking;
+    use rowlock_client::types::{Booking, EXTERNAL_INTENT_PREFIX};
 
     /// Prepares a payment and returns its id. Nothing is charged yet.
     pub(super) fn create(held: &Booking, attempt: u32) -> String {
-        // The prefix keeps API servers from taking the payment for one of PayPal's.
-        format!("ext:{}-{attempt}", held.id)
+        // The prefix tells API servers that the payment is the shop's own.
+        format!("{EXTERNAL_INTENT_PREFIX}{}-{attempt}", held.id)
     }
 
     /// An error means that nothing was charged, and nothing will be. A timeout is not such an error.

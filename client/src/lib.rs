@@ -101,7 +101,7 @@ pub use self::feed::watch::{Watch, WatchError};
 pub use self::feed::{audit, consume, consumers, messages, restores, user_lists};
 #[doc(inline)]
 pub use self::inventory::{attributes, blocked, life, seat_map, terms};
-pub use self::model::error::{Error, Refusal, UnavailableCode};
+pub use self::model::error::{ConnectError, Error, Refusal, UnavailableCode};
 pub use self::model::principal::{CLUSTER, Principal};
 pub use self::model::types::{Answered, Position};
 #[doc(inline)]
@@ -112,6 +112,8 @@ pub use self::sales::{
 };
 pub use self::transport::client::{Client, Config};
 pub use self::transport::feed_message::SharedBatch;
+#[doc(inline)]
+pub use self::transport::retry;
 
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/build/rust-client.md")]

@@ -133,6 +133,8 @@ impl Client {
         principal: impl Into<Principal>;
 
         /// `owner` is its first member. The same id with another name is refused.
+        ///
+        /// Rights: the cluster accepts only the new owner and `CLUSTER`.
         pub async fn create_organisation(organisation: OrganisationId, name: &str, owner: UserId) -> () {
             let owner = owner.into_wire();
             let name = name.to_owned();
@@ -142,6 +144,8 @@ impl Client {
 
         /// Owners and the cluster itself may ask for any change; other users can only accept their invitations, and
         /// leave.
+        ///
+        /// Rights: the cluster accepts `CLUSTER`, owners for most orders, and users who join or leave.
         pub async fn change_organisation(organisation: OrganisationId, order: OrganisationOrder) -> () {
             command(organisation, order.into_wire())
         } => done;

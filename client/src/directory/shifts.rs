@@ -63,6 +63,8 @@ impl Client {
 
     /// Opens a shift with this amount of cash in the drawer. `key` becomes its id. Refused with `shift-open` if the
     /// clerk has one already.
+    ///
+    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn open_shift(
         &self,
         seller: OrganisationId,
@@ -90,6 +92,8 @@ impl Client {
 
     /// Closes a shift with this amount of cash in the drawer. Refused with `shift-not-open` if another request closed
     /// it.
+    ///
+    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn close_shift(
         &self,
         seller: OrganisationId,

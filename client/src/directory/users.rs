@@ -17,6 +17,8 @@ impl Client {
         principal: UserId;
 
         /// `user` is made by [`crate::key::user_id_for_email`], so that one shard decides who has an address.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn register_user(user: UserId, doc: User) -> () {
             let doc = User { email: key::normal_email(&doc.email), ..doc };
             let doc = doc.into_wire();
@@ -24,6 +26,8 @@ impl Client {
         } => done;
 
         /// Changes what `patch` sets.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn update_user(user: UserId, patch: UserPatch) -> () {
             Kind::UpdateUser(v1::UpdateUser { user: user.into_wire(), ..patch.into_wire() })
         } => done;

@@ -112,6 +112,8 @@ impl Client {
 
     /// Records a refund of these places that the provider paid and a restore lost. It is owed until it is settled.
     /// Under a refund policy, the part of the price above `amount` is a return fee. Needs cluster version 2.
+    ///
+    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn record_lost_refund(
         &self,
         id: BookingId,

@@ -26,10 +26,11 @@ const ABSENCE_MAX: Duration = Duration::from_secs(20);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WatchError {
     /// The changes after the revision are no longer kept: read the state, then go on from there.
-    #[error("the feed is compacted; it begins at revision {oldest:?}")]
+    #[error("the feed is compacted{}", oldest.map(|it| format!("; it begins at revision {it}")).unwrap_or_default())]
     Compacted { oldest: Option<u64> },
     #[error("there is no shard {0}")]
     NoShard(u32),
+    /// A change can't be decoded, or the nodes refuse this client's certificate.
     #[error("{0}")]
     Unreadable(String),
 }
@@ -189,7 +190,9 @@ impl Watch {
             Err(_) => {}
         }
         self.elsewhere().await;
-        Ok(())
+        let denial = usize::try_from(self.shard.0).ok().and_then(|shard| map.denial(shard));
+        denial
+            .map_or(Ok(()), |cause| Err(WatchError::Unreadable(format!("access denied: {cause}"))))
     }
 
     /// Notes that some replica has the next change.

@@ -16,10 +16,12 @@ impl Client {
     commands! {
         principal: impl Into<Principal>;
 
-        /// Changes a holder's attributes. The cluster checks no rights. Needs cluster version 2.
+        /// Changes a holder's attributes. Needs cluster version 2.
         ///
         /// A key has 1 to 64 bytes of `a-z 0-9 . - _`, and a value at most 8,192 bytes. A holder has at most 64 keys,
         /// and 32,768 bytes in all; a booking has 1,024 bytes.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_attributes(holder: Holder, patch: AttributePatch) -> () {
             let set = v1::SetAttributes { holder: holder.into_wire(), patch: patch.into_wire() };
             Kind::SetAttributes(set)

@@ -42,6 +42,8 @@ impl Client {
         principal: UserId;
 
         /// Takes free seats out of sale, all or none.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn block_seats(event: EventId, seats: &[u32], reason: &str) -> () {
             let seats = seats.to_vec();
             let reason = reason.to_owned();
@@ -49,12 +51,16 @@ impl Client {
         } => done;
 
         /// Puts blocked seats back on sale.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn unblock_seats(event: EventId, seats: &[u32]) -> () {
             let seats = seats.to_vec();
             Kind::UnblockSeats(v1::UnblockSeats { event: event.into_wire(), seats })
         } => done;
 
         /// Sets how many places of an area are out of sale for this reason; 0 puts them back.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn block_places(event: EventId, area: u32, count: u32, reason: &str) -> () {
             let reason = reason.to_owned();
             Kind::BlockPlaces(v1::BlockPlaces { event: event.into_wire(), area, count, reason })

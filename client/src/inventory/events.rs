@@ -15,23 +15,35 @@ impl Client {
     commands! {
         principal: UserId;
 
-        /// The map must be in the event's slot ([`Client::put_seat_map`]).
+        /// Creates a draft. The map must be in the event's slot ([`Client::put_seat_map`]).
+        ///
+        /// The cluster does not check that the venue exists, that the time zone is an IANA name,
+        /// or that the date is in milliseconds and after the start of the sale. The `engine` module does.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn create_event(event: EventId, spec: EventSpec) -> () {
             let spec = spec.into_wire();
             Kind::CreateEvent(v1::CreateEvent { event: event.into_wire(), spec })
         } => done;
 
-        /// Changes what `patch` sets. New prices are refused while seats are held or sold.
+        /// Changes what `patch` sets. New prices are refused while seats are held or sold. Dates are no more
+        /// checked than by [`Client::create_event`].
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn update_event(event: EventId, patch: EventPatch) -> () {
             Kind::UpdateEvent(v1::UpdateEvent { event: event.into_wire(), ..patch.into_wire() })
         } => done;
 
         /// Makes a draft public. It is sold from `sale_start_ms` on.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn publish_event(event: EventId) -> () {
             Kind::PublishEvent(v1::PublishEvent { event: event.into_wire() })
         } => done;
 
         /// Cancels an event for good. Everybody who paid is owed a refund.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn cancel_event(event: EventId) -> () {
             Kind::CancelEvent(v1::CancelEvent { event: event.into_wire() })
         } => done;

@@ -54,29 +54,39 @@ impl Client {
         principal: UserId;
 
         /// Refuses new holds until the sale is resumed; existing holds can still be paid.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn pause_sales(event: EventId, reason: &str) -> () {
             let reason = reason.to_owned();
             Kind::PauseSales(v1::PauseSales { event: event.into_wire(), reason })
         } => done;
 
         /// Ends a pause.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn resume_sales(event: EventId) -> () {
             Kind::ResumeSales(v1::ResumeSales { event: event.into_wire() })
         } => done;
 
         /// Ends the sale for good; payments that were begun may finish.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn end_sales(event: EventId) -> () {
             Kind::EndSales(v1::EndSales { event: event.into_wire() })
         } => done;
 
         /// Sets the time at which the sale ends by itself; 0: at no set time. From cluster version 2 on, the desk goes
         /// on selling after it, and a later time reopens a sale that the clock has ended.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_sale_end(event: EventId, ends_ms: u64) -> () {
             let end = v1::SetSaleEnd { event: event.into_wire(), ends_ms };
             Kind::SetSaleEnd(end)
         } => done;
 
         /// Sets the time at which the desk stops selling; 0: when the event is over. Needs cluster version 2.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_desk_sale_end(event: EventId, ends_ms: u64) -> () {
             let end = v1::SetDeskSaleEnd { event: event.into_wire(), ends_ms };
             Kind::SetDeskSaleEnd(end)
@@ -86,6 +96,8 @@ impl Client {
         /// days by multiples of 24 hours instead, which is an hour off across a change of daylight saving time. Refused
         /// with `event-state-conflict` if the event no longer has the date `from_ms`, or has other days. Needs cluster
         /// version 2.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn reschedule_event(event: EventId, (from_ms, to_ms): (u64, u64), days: Vec<DayMove>) -> () {
             let days = days.into_wire();
             let moved = v1::RescheduleEvent { event: event.into_wire(), from_ms, to_ms, days };
@@ -94,6 +106,8 @@ impl Client {
 
         /// Sets how long before the beginning doors open, and how long the event lasts; 0: not set. Both move with its
         /// date.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_event_times(event: EventId, (doors_before_ms, lasts_ms): (u64, u64)) -> () {
             let times = v1::SetEventTimes { event: event.into_wire(), doors_before_ms, lasts_ms };
             Kind::SetEventTimes(times)
@@ -102,12 +116,16 @@ impl Client {
         /// Stops all sales now, and cancels the event after `grace_ms`, which is at most [`CANCELLATION_GRACE_MS_MAX`].
         /// Meanwhile a published event reads as paused, and [`Self::cancel_event`] cancels it at once. Needs cluster
         /// version 2.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn schedule_cancellation(event: EventId, grace_ms: u64) -> () {
             let schedule = v1::ScheduleCancellation { event: event.into_wire(), grace_ms };
             Kind::ScheduleCancellation(schedule)
         } => done;
 
         /// Takes a scheduled cancellation back. Once the event is cancelled, it is refused with `cancellation-final`.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn revoke_cancellation(event: EventId) -> () {
             Kind::RevokeCancellation(v1::RevokeCancellation { event: event.into_wire() })
         } => done;
@@ -116,6 +134,8 @@ impl Client {
     /// Marks the cluster as upgraded from version 1, whose programs know only one end of sale. API servers then move
     /// the desk's end with the online one while they are equal; [`Self::set_sale_end`] never does. `rowctl upgrade
     /// finalize` calls this. Needs cluster version 2.
+    ///
+    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn link_sale_ends(&self) -> Result<Answered<()>, Error> {
         let patch = AttributePatch::default().set(LINKED_ENDS, "true");
         self.set_attributes(

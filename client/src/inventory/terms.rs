@@ -159,12 +159,16 @@ impl Client {
         principal: UserId;
 
         /// Replaces the limits per order and user, for holds from now on.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_limits(event: EventId, limits: Limits) -> () {
             let ask = v1::SetLimits { event: event.into_wire(), limits: limits.into_wire() };
             terms_command(Ask::SetLimits(ask))
         } => done;
 
         /// Sets the fees from now on; existing bookings keep theirs.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_fees(event: EventId, fees: Vec<Fee>) -> () {
             let fees = fees.into_wire();
             let ask = v1::SetFees { event: event.into_wire(), fees };
@@ -172,12 +176,16 @@ impl Client {
         } => done;
 
         /// Sets a price for each category of the map. Places that are held or sold keep their price.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn reprice(event: EventId, prices: Vec<u64>) -> () {
             let ask = v1::Reprice { event: event.into_wire(), prices };
             terms_command(Ask::Reprice(ask))
         } => done;
 
         /// Adds a channel, or moves the times of one.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn put_channel(event: EventId, channel: Channel) -> () {
             let channel = channel.into_wire();
             let ask = v1::PutChannel { event: event.into_wire(), channel };
@@ -185,6 +193,8 @@ impl Client {
         } => done;
 
         /// Keeps free seats for a channel, all or none.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn keep_seats(event: EventId, channel: &str, seats: &[u32]) -> () {
             let channel = channel.to_owned();
             let seats = seats.to_vec();
@@ -193,12 +203,16 @@ impl Client {
         } => done;
 
         /// Returns kept seats to general sale.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn free_seats(event: EventId, seats: &[u32]) -> () {
             let ask = v1::FreeSeats { event: event.into_wire(), seats: seats.to_vec() };
             terms_command(Ask::FreeSeats(ask))
         } => done;
 
         /// Closes a channel for good, and returns everything allocated to it to general sale.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn release_channel(event: EventId, channel: &str) -> () {
             let channel = channel.to_owned();
             let ask = v1::ReleaseChannel { event: event.into_wire(), channel };
@@ -206,6 +220,8 @@ impl Client {
         } => done;
 
         /// Adds access codes for a channel, each for this number of live bookings; 0: any number.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn add_codes(event: EventId, channel: &str, uses_max: u32, codes: Vec<String>) -> () {
             let channel = channel.to_owned();
             let ask = v1::AddCodes { event: event.into_wire(), channel, uses_max, codes };
@@ -213,12 +229,16 @@ impl Client {
         } => done;
 
         /// Revokes access codes: they can't be used for further holds. Existing holds and sales stay.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn revoke_codes(event: EventId, codes: Vec<String>) -> () {
             let ask = v1::RevokeCodes { event: event.into_wire(), codes };
             terms_command(Ask::RevokeCodes(ask))
         } => done;
 
         /// Adds a promotion code. It can be closed, but not changed.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn add_promotion(event: EventId, promotion: Promotion) -> () {
             let promotion = promotion.into_wire();
             let ask = v1::AddPromotion { event: event.into_wire(), promotion };
@@ -226,18 +246,24 @@ impl Client {
         } => done;
 
         /// Closes a promotion: no more bookings get it; those that have it keep it.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn close_promotion(event: EventId, code: &str) -> () {
             let ask = v1::ClosePromotion { event: event.into_wire(), code: code.to_owned() };
             terms_command(Ask::ClosePromotion(ask))
         } => done;
 
         /// Applies a promotion to a live hold, in place of an earlier one. An empty code removes it.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn apply_promotion(id: BookingId, code: &str) -> Booking {
             let ask = v1::ApplyPromotion { booking: id.into_wire(), code: code.to_owned() };
             terms_command(Ask::ApplyPromotion(ask))
         } => booking;
 
         /// Holds several kinds of places, all or none, for somebody with an access code.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn hold_with_code(event: EventId, cart: Cart, code: &str) -> Booking {
             let cart = Some(cart.in_event(event));
             let ask = Ask::Hold(v1::HoldWithCode { cart, code: code.to_owned() });
@@ -245,6 +271,8 @@ impl Client {
         } => booking;
 
         /// Sets the taxes from now on; existing bookings keep theirs.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_taxes(event: EventId, taxes: Vec<Tax>) -> () {
             let taxes = taxes.into_wire();
             let ask = v1::SetTaxes { event: event.into_wire(), taxes };
@@ -253,6 +281,8 @@ impl Client {
 
         /// Sets the ticket types on sale from now on, in this order; places for which no type is named are of the
         /// first. Places that are held or sold keep their type.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_ticket_types(event: EventId, types: Vec<TicketType>) -> () {
             let types = types.into_wire();
             let ask = v1::SetTicketTypes { event: event.into_wire(), types };
@@ -260,6 +290,8 @@ impl Client {
         } => done;
 
         /// Limits how many tickets of some types may be held or sold together from now on. Refused if more already are.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_capacities(event: EventId, capacities: Vec<Capacity>) -> () {
             let capacities = capacities.into_wire();
             let ask = v1::SetCapacities { event: event.into_wire(), capacities };
@@ -280,6 +312,8 @@ impl Client {
 
     /// Like [`Client::set_taxes`]. The taxes at the ascending indexes `additional` are charged besides the first other
     /// tax that fits. Needs cluster version 2, unless there are none.
+    ///
+    /// Rights: the cluster checks none; the caller must.
     pub async fn set_additional_taxes(
         &self,
         event: EventId,
@@ -299,6 +333,8 @@ impl Client {
 
     /// Like [`Client::set_fees`]. The fees at the ascending indexes `waived` are not charged for places that cost
     /// nothing. Needs cluster version 2, unless there are none.
+    ///
+    /// Rights: the cluster checks none; the caller must.
     pub async fn set_waivable_fees(
         &self,
         event: EventId,
@@ -317,6 +353,8 @@ impl Client {
 
     /// Takes all fees off a live hold that was made at the desk; its taxes stay. The caller must have checked that
     /// `seller` may sell. Safe to repeat. Needs cluster version 2.
+    ///
+    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn waive_fees(
         &self,
         id: BookingId,

@@ -22,6 +22,8 @@ impl Client {
         principal: UserId;
 
         /// The map must be in the venue's slot ([`Client::put_seat_map`]).
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn put_venue(venue: VenueId, doc: Venue) -> () {
             let doc = doc.into_wire();
             Kind::PutVenue(v1::PutVenue { venue: venue.into_wire(), doc })
@@ -30,6 +32,8 @@ impl Client {
 
     /// Uploads a seat map to the shard of `slot`, unless it has the map already. `slot` is that of the venue or event
     /// that is going to refer to the map.
+    ///
+    /// Rights: the cluster checks none; the caller must.
     pub async fn put_seat_map(
         &self,
         slot: Slot,

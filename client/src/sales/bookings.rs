@@ -18,32 +18,53 @@ impl Client {
         principal: UserId;
 
         /// Holds all of `seats` or none.
+        ///
+        /// A repeat under the same key answers with the booking as it was granted: `Held`, even if it has ended since.
+        /// [`Client::booking`] reads its present state.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn hold(event: EventId, seats: &[u32]) -> Booking {
             let hold = v1::HoldSeats { event: event.into_wire(), seats: seats.to_vec() };
             Kind::HoldSeats(hold)
         } => booking;
 
         /// Gives a whole hold back. Releasing it again changes nothing.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn release(id: BookingId) -> () {
             Kind::ReleaseHold(v1::ReleaseHold { booking: id.into_wire() })
         } => done;
 
         /// First step of a payment: from here on the seats are kept until the attempt is confirmed or failed. `amount`
         /// must equal the booking's total. While another attempt runs it is refused with `payment-in-progress`.
+        ///
+        /// Charge only if the booking is `Paying`. It is `Confirmed` if it was paid for already, and `Held` if the key
+        /// is that of a failed attempt: a new attempt needs a new key. API servers fail an attempt that has no intent
+        /// after 30 seconds.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn begin_payment(id: BookingId, amount: u64) -> PaymentBegun {
             Kind::BeginPayment(v1::BeginPayment { booking: id.into_wire(), amount })
         } => begun;
 
         /// Second step: records the provider's id of the payment, before anything is charged. Needed: `confirm_payment`
         /// refuses an id that was not attached. If this is refused with `payment-fenced`, another attempt has taken
-        /// over: don't charge.
+        /// over: don't charge. Begin the id with [`EXTERNAL_INTENT_PREFIX`](crate::types::EXTERNAL_INTENT_PREFIX).
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn attach_intent(id: BookingId, attempt: u32, intent: &str) -> () {
             let intent = intent.to_owned();
             Kind::AttachIntent(v1::AttachIntent { booking: id.into_wire(), attempt, intent })
         } => done;
 
         /// Last step after a charge: sells the seats. If they are gone by now, the answer is [`Confirmed::RefundDue`],
-        /// and the money must go back. Repeat it until it is answered.
+        /// and the money must go back: refund it, and call [`Client::settle_refund`]. Repeat it until it is done or
+        /// refused, and never refund because of another error.
+        ///
+        /// A repeat answers [`Confirmed::Sold`] even after a full refund, and [`Confirmed::RefundDue`] even after the
+        /// refund was settled. The booking in the answer is current.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn confirm_payment(id: BookingId, attempt: u32, intent: &str) -> Confirmed {
             let intent = intent.to_owned();
             Kind::ConfirmPayment(v1::ConfirmPayment { booking: id.into_wire(), attempt, intent })
@@ -51,6 +72,8 @@ impl Client {
 
         /// Last step if nothing was charged and nothing will be. The hold goes on for the rest of its time, so another
         /// card can be tried.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn fail_payment(id: BookingId, attempt: u32, reason: &str) -> Booking {
             let reason = reason.to_owned();
             Kind::FailPayment(v1::FailPayment { booking: id.into_wire(), attempt, reason })

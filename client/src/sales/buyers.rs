@@ -55,12 +55,16 @@ impl Client {
         principal: impl Into<Principal>;
 
         /// Sets the restrictions on an event's online buyers. Needs cluster version 2.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_buyer_rules(event: EventId, rules: BuyerRules) -> () {
             let set = v1::SetBuyerRules { event: event.into_wire(), rules: rules.into_wire() };
             Kind::SetBuyerRules(set)
         } => done;
 
         /// Like [`Self::set_buyer`], for sellers, with a choice for the tickets. Needs cluster version 3.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn correct_buyer(id: BookingId, buyer: Buyer, correction: Correction) -> () {
             let (buyer, correction) = (buyer.into_wire(), correction.into_wire());
             Kind::CorrectBuyer(v1::CorrectBuyer { booking: id.into_wire(), buyer, correction })

@@ -27,6 +27,8 @@ impl Client {
         principal: UserId;
 
         /// Makes a ticket worthless for good. Its place stays sold, and can be refunded.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn void_ticket(id: BookingId, place: u32, reason: &str) -> Booking {
             let reason = reason.to_owned();
             Kind::VoidTicket(v1::VoidTicket { booking: id.into_wire(), place, reason })
@@ -36,6 +38,8 @@ impl Client {
         /// refunds, exchanges and transfers. `seen_ms` is the time by the clock of a door that was offline.
         ///
         /// Needs cluster version 2.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn check_out_ticket(id: BookingId, place: u32, seen_ms: Option<u64>) -> Booking {
             let booking_id = id.into_wire();
             let seen_ms = seen_ms.unwrap_or(0);
@@ -43,6 +47,8 @@ impl Client {
         } => booking;
 
         /// Takes in scans that a door made without a network, at most 1000. The outcomes are in the order of the scans.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn merge_scans(event: EventId, scans: Vec<Scan>) -> Vec<ScanOutcome> {
             let scans = scans.into_wire();
             Kind::MergeScans(v1::MergeScans { event: event.into_wire(), scans })

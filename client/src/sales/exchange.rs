@@ -21,6 +21,8 @@ impl Client {
         /// Exchanges some places of a live hold, or of a sold booking, for others: all of it or nothing. If the new
         /// places of a sold booking are cheaper, the difference is owed; dearer places are refused with
         /// `exchange-dearer` and the difference, unless that was paid at the desk.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`, and a payment only from `CLUSTER`.
         pub async fn exchange_places(id: BookingId, event: EventId, order: ExchangeOrder) -> Exchanged {
             exchange(id, event, order)
         } => exchanged;

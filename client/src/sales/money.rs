@@ -25,17 +25,23 @@ impl Client {
 
         /// Sells a live hold without a payment provider. The holder may do so if it costs nothing; all else needs the
         /// cluster's own principal, and the caller must have checked that a seller is asking.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`, and a payment only from `CLUSTER`.
         pub async fn confirm_direct(id: BookingId, sale: DirectSale) -> Booking {
             money(id, Deed::ConfirmDirect(sale.into_wire()))
         } => booking;
 
         /// Records that a bank took money back. Needs the cluster's own principal.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn mark_chargeback(id: BookingId, order: ChargebackOrder) -> Booking {
             money(id, Deed::MarkChargeback(order.into_wire()))
         } => booking;
 
         /// Records that the money of a chargeback came back; refunds that the chargeback had covered are owed now.
         /// Needs the cluster's own principal.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn reverse_chargeback(id: BookingId, reference: &str) -> Booking {
             money(id, Deed::ReverseChargeback(reference.to_owned()))
         } => booking;
@@ -46,15 +52,28 @@ impl Client {
 
         /// Records that the provider has authorised an attempt: its seats stay from here on, and it may be captured.
         /// Then `confirm_payment` says that it was, or `fail_payment` that it can't be.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn commit_authorized(id: BookingId, attempt: u32, intent: &str) -> Booking {
             let commit = v1::CommitAuthorized { attempt, intent: intent.to_owned() };
             money(id, Deed::CommitAuthorized(commit))
         } => booking;
+
+        /// Reports an open attempt that the caller can't finish. The feed has one
+        /// [`PaymentUnresolved`](crate::types::ChangeDetail::PaymentUnresolved) for it, whatever the keys. Refused with
+        /// `payment-fenced` if the attempt has ended or has no intent. Needs cluster version 3.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn report_unresolved_payment(id: BookingId, attempt: u32) -> () {
+            money(id, Deed::ReportUnresolved(attempt))
+        } => done;
     }
 
     /// Holds places for a customer at the desk, all or none: also while the sale is paused or before it has opened,
     /// without a pass of the waiting room, and without the limits per user. The booking is the seller's, and the
     /// caller must have checked that they may sell. `code` opens a channel; empty: none.
+    ///
+    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn hold_at_desk(
         &self,
         event: EventId,

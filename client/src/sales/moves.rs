@@ -64,31 +64,43 @@ impl Client {
         principal: impl Into<Principal>;
 
         /// Reserves a desk hold for a move, and returns it. If a move between the two bookings has begun, its plan stays.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn begin_move(id: BookingId, plan: MovePlan) -> Order {
             money(id, Deed::BeginMove(plan.into_wire()))
         } => case!(Reply::Booking);
 
         /// Commits a move: the old booking gives up its places and the carried money.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn move_out(id: BookingId, plan: MovePlan) -> Order {
             money(id, Deed::MoveOut(plan.into_wire()))
         } => case!(Reply::Booking);
 
         /// Makes the old booking refuse the move for good, unless it has committed it.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn abandon_move(id: BookingId, plan: MovePlan) -> Order {
             money(id, Deed::AbandonMove(plan.into_wire()))
         } => case!(Reply::Booking);
 
         /// Sells the hold of a committed move. Without a handover, it becomes an ordinary hold again.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn settle_move(id: BookingId, attempt: u32, handover: Option<Handover>) -> Order {
             money(id, Deed::SettleMove(v1::SettleMove { attempt, handover: handover.map(IntoWire::into_wire) }))
         } => case!(Reply::Booking);
 
         /// Refunds the money that the old booking carried to a booking which a restore has lost.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn refund_move(id: BookingId, plan: MovePlan) -> Order {
             money(id, Deed::RefundMove(plan.into_wire()))
         } => case!(Reply::Booking);
 
         /// Gives a desk sale to a customer. It adds no change to the feed.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn set_owner(id: BookingId, owner: UserId) -> Order {
             money(id, Deed::SetOwner(owner.into_wire()))
         } => case!(Reply::Booking);

@@ -16,23 +16,34 @@ impl Client {
         principal: UserId;
 
         /// Holds everything in the cart or nothing.
+        ///
+        /// A repeat under the same key answers with the booking as it was granted: `Held`, even if it has ended since.
+        /// [`Client::booking`] reads its present state.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn hold_cart(event: EventId, cart: Cart) -> Booking {
             Kind::HoldCart(cart.in_event(event))
         } => booking;
 
         /// Gives the hold its whole time again, once.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn extend_hold(id: BookingId) -> Booking {
             Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() })
         } => booking;
 
         /// Gives some places of a hold back, by their numbers in the booking; one at least must stay. The same key with
         /// other places is refused.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn release_places(id: BookingId, places: &[u32]) -> Booking {
             let places = places.to_vec();
             Kind::ReleasePlaces(v1::ReleasePlaces { booking: id.into_wire(), places })
         } => booking;
 
         /// Passes the ticket of a place on. `version` is that of the holder's ticket.
+        ///
+        /// Rights: the cluster accepts only the ticket's holder and `CLUSTER`.
         pub async fn transfer_ticket(id: BookingId, place: u32, version: u32, to: UserId) -> Booking {
             let to = to.into_wire();
             let ticket = v1::TransferTicket { booking: id.into_wire(), place, version, to };
@@ -40,6 +51,8 @@ impl Client {
         } => booking;
 
         /// Lets a ticket in. The same key again is the same scan.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn redeem_ticket(id: BookingId, place: u32, version: u32, door: &str) -> Booking {
             let door = door.to_owned();
             let ticket = v1::RedeemTicket { booking: id.into_wire(), place, version, door };
@@ -47,6 +60,8 @@ impl Client {
         } => booking;
 
         /// Undoes a redemption that was a mistake.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn unredeem_ticket(id: BookingId, place: u32) -> Booking {
             let ticket = v1::UnredeemTicket { booking: id.into_wire(), place };
             Kind::UnredeemTicket(ticket)
@@ -58,6 +73,8 @@ impl Client {
 
         /// Takes sold places back, and owes their price. With `block` the places don't go back on sale. The same key
         /// with another order is refused.
+        ///
+        /// Rights: the cluster accepts `CLUSTER` and also the booking's user, so check that a seller is asking.
         pub async fn refund_places(id: BookingId, named: Named<'_>, reason: &str, block: bool) -> RefundDecided {
             let places = named.places.to_vec();
             let seats = named.seats.to_vec();
@@ -68,6 +85,8 @@ impl Client {
 
         /// Records that the provider has paid a refund, with the provider's id of it. The refund for a payment that
         /// came when its seats were gone is [`LATE_REFUND`](crate::life::LATE_REFUND).
+        ///
+        /// Rights: the cluster accepts `CLUSTER` and also the booking's user, so check that a seller is asking.
         pub async fn settle_refund(id: BookingId, refund: u32, reference: &str) -> Booking {
             let reference = reference.to_owned();
             Kind::SettleRefund(v1::SettleRefund { booking: id.into_wire(), refund, reference })
@@ -76,6 +95,8 @@ impl Client {
 
     /// Sets the buyer of a booking that belongs to somebody else; `None` deletes the buyer. The buyer never appears in
     /// the feed. Safe to repeat.
+    ///
+    /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
     pub async fn set_buyer(
         &self,
         id: BookingId,

@@ -42,36 +42,50 @@ impl Client {
         principal: UserId;
 
         /// Opens the event's waiting room: from now on, holds need a pass.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn open_queue(event: EventId, rules: QueueRules) -> () {
             command(event, Ask::Open(rules.into_wire()))
         } => done;
 
         /// Changes how users are admitted, from now on; pauses and resumes it.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_queue_admission(event: EventId, admission: Admission) -> () {
             command(event, Ask::SetAdmission(admission.into_wire()))
         } => done;
 
         /// Enters `principal` in the waiting room. A repeated call returns the same place.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn join_queue(event: EventId) -> QueuePlace {
             command(event, Ask::Join(v1::Done {}))
         } => case!(Reply::QueuePlace);
 
         /// Gives up the place or the pass of `principal`.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn leave_queue(event: EventId) -> QueuePlace {
             command(event, Ask::Leave(v1::Done {}))
         } => case!(Reply::QueuePlace);
 
         /// Fixes the public value of the draw, once, after entries have closed.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn fix_public_value(event: EventId, value: &[u8]) -> () {
             command(event, Ask::FixPublicValue(Bytes::copy_from_slice(value)))
         } => done;
 
         /// Reveals the secret of the draw, after the public value was fixed. This settles the order.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn reveal_secret(event: EventId, secret: [u8; 32]) -> () {
             command(event, Ask::Reveal(secret.into_wire()))
         } => done;
 
         /// Closes the event's waiting room: holds no longer need a pass.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn close_queue(event: EventId) -> () {
             command(event, Ask::Close(v1::Done {}))
         } => done;

@@ -39,6 +39,8 @@ impl Client {
         principal: impl Into<Principal>;
 
         /// Refunds places or an amount. An amount is refused with `refund-too-much` if less is left of the payment.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn refund_booking(id: BookingId, order: BookingRefund) -> RefundDecided {
             let BookingRefund { places, seats, reason, block, include_used, amount, paid } = order;
             let paid = paid.map(desk_payment);
@@ -47,6 +49,8 @@ impl Client {
         } => case!(Reply::Refund);
 
         /// Records that a refund was paid at the desk, with this tender and reference.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn settle_at_desk(id: BookingId, refund: u32, paid: (Tender, String)) -> Booking {
             let settle = v1::SettleAtDesk { refund, paid: Some(desk_payment(paid)) };
             money(id, Deed::SettleAtDesk(settle))

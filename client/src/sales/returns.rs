@@ -31,6 +31,8 @@ impl Client {
         principal: UserId;
 
         /// Sets the policy for holds from now on; `None`: places can't be given back.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_refund_policy(event: EventId, policy: Option<RefundPolicy>) -> () {
             let policy = policy.into_wire();
             let ask = v1::SetRefundPolicy { event: event.into_wire(), policy };
@@ -39,6 +41,8 @@ impl Client {
 
         /// Gives sold places back under the refund policy that they were sold with. For the owner of the booking. The
         /// same key with another order is refused.
+        ///
+        /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn return_places(id: BookingId, named: Named<'_>, reason: &str) -> RefundDecided {
             let places = named.places.to_vec();
             let seats = named.seats.to_vec();

@@ -33,6 +33,8 @@ impl Client {
         principal: impl Into<Principal>;
 
         /// Sets which orders of an event are reviewed, and which are refused. Like all calls here, only for sellers.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn set_risk_limits(event: EventId, limits: RiskLimits) -> () {
             let limits = limits.into_wire();
             let set = v1::SetRiskLimits { event: event.into_wire(), limits };
@@ -40,6 +42,8 @@ impl Client {
         } => done;
 
         /// Records the verdict on an order. Safe to repeat, and can be reversed.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn judge_order(id: BookingId, fine: bool) -> Booking {
             let judge = v1::JudgeOrder { booking: id.into_wire(), fine };
             command(Risk::Judge(judge))
@@ -48,6 +52,8 @@ impl Client {
 
     /// Records the reasons to suspect a hold that is about to be paid for or was just paid, in place of earlier ones.
     /// With `look`, its tickets are valid only after a review.
+    ///
+    /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
     pub async fn note_risk(
         &self,
         id: BookingId,

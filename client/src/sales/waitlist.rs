@@ -71,22 +71,30 @@ impl Client {
         principal: UserId;
 
         /// Says how long offers last from now on, and whether entries are taken.
+        ///
+        /// Rights: the cluster checks none; the caller must.
         pub async fn set_waitlist(event: EventId, rules: WaitlistRules) -> () {
             command(event, Ask::Set(rules.into_wire()))
         } => done;
 
         /// Puts `principal` on the waitlist for places of which too few are free. A repeated call returns the same
         /// entry.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn join_waitlist(event: EventId, wish: Wish) -> Waiter {
             command(event, Ask::Join(wish.into_wire()))
         } => case!(Reply::Waiter);
 
         /// Gives up an entry of `principal`, or declines what it was offered.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn leave_waitlist(event: EventId, entry: u32) -> Waiter {
             command(event, Ask::Leave(entry))
         } => case!(Reply::Waiter);
 
         /// Accepts an offer, which extends it once to the duration of a hold, counted from now.
+        ///
+        /// Rights: acts for `principal`, whom the caller must have authenticated.
         pub async fn accept_offer(event: EventId, entry: u32) -> Booking {
             command(event, Ask::Accept(entry))
         } => booking;

@@ -10,10 +10,12 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{NodeId, Slot, v1};
-use rowlock_tls::{Expiry, Files, Tls};
+use rowlock_tls::{Expiry, Files, Role, Tls};
 use tokio::time::Instant;
+use tonic::Code;
+use tonic::transport::Endpoint;
 
-use crate::model::error::Error;
+use crate::model::error::{ConnectError, Error};
 use crate::model::types::{ClusterMap, NodeEntry, Position, ReplicaId, ShardEntry, ShardId};
 use crate::trace::{Called, followed};
 use crate::transport::connection::{Attempt, Connection, endpoint};
@@ -97,6 +99,10 @@ struct Inner {
 }
 
 /// A connected client. Cloning is cheap; all clones share their streams.
+///
+/// Nodes trust it. Queries check no rights, and each command says which it checks of its `principal`.
+///
+/// A command goes on when its future is dropped. [`Retry`](crate::retry::Retry) learns its outcome.
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -111,16 +117,35 @@ impl Client {
     ///
     /// It uses TLS if the environment variables `ROWLOCK_TLS_CA`, `ROWLOCK_TLS_CERT` and `ROWLOCK_TLS_KEY` name
     /// the files of [`tls::Files`](crate::tls::Files).
+    ///
+    /// A missing or refused certificate fails at once. One with the wrong role connects, and each call then fails
+    /// [permanently](Error::is_permanent); [`Self::connect_checked`] refuses it.
     pub async fn connect(config: Config) -> Result<Self, Error> {
         let files = Files::from_env(|name| std::env::var_os(name));
         let tls = files.and_then(|files| files.map(Tls::open).transpose());
-        let tls = tls.map_err(|error| Error::unavailable(cause(&error)))?;
+        let tls = tls.map_err(|error| ConnectError::Files(error).into_error())?;
         Self::connect_with(config, tls).await
     }
 
     /// Like [`Self::connect`], with these certificates or without TLS.
     pub async fn connect_with(config: Config, tls: Option<Tls>) -> Result<Self, Error> {
-        Self::reach(config, Way::Streams(tls), rand::random()).await
+        Self::reach(config, Way::Streams(tls), rand::random())
+            .await
+            .map_err(ConnectError::into_error)
+    }
+
+    /// Like [`Self::connect_with`], but also checks the certificate's role, and tells mistakes from outages.
+    ///
+    /// # Errors
+    ///
+    /// [`ConnectError::Unreachable`] after [`Config::connect_timeout`], and the others at once.
+    pub async fn connect_checked(config: Config, tls: Option<Tls>) -> Result<Self, ConnectError> {
+        match tls.as_ref().map(|tls| tls.identity().role()) {
+            Some(role @ (Role::Node | Role::ReadOnly)) => Err(ConnectError::Role(role)),
+            Some(Role::Api | Role::Operator) | None => {
+                Self::reach(config, Way::Streams(tls), rand::random()).await
+            }
+        }
     }
 
     /// Reaches nodes by `transport`. All random choices of the client follow from `seed`.
@@ -129,19 +154,18 @@ impl Client {
         config: Config,
         seed: u32,
     ) -> Result<Self, Error> {
-        Self::reach(config, Way::Carried(transport), seed).await
+        Self::reach(config, Way::Carried(transport), seed).await.map_err(ConnectError::into_error)
     }
 
-    async fn reach(config: Config, way: Way, seed: u32) -> Result<Self, Error> {
-        if config.endpoints.is_empty() {
-            return Err(Error::unavailable("no endpoints were given"));
-        }
+    async fn reach(config: Config, way: Way, seed: u32) -> Result<Self, ConnectError> {
         let deadline = Instant::now() + config.connect_timeout;
         let map = loop {
             match fetch(&config.endpoints, &way, None).await {
                 Ok(map) => break map,
-                Err(error) if Instant::now() + CONNECT_PAUSE >= deadline => return Err(error),
-                Err(_) => tokio::time::sleep(CONNECT_PAUSE).await,
+                Err(ConnectError::Unreachable(_)) if Instant::now() + CONNECT_PAUSE < deadline => {
+                    tokio::time::sleep(CONNECT_PAUSE).await;
+                }
+                Err(error) => return Err(error),
             }
         };
         let inner = Inner {
@@ -331,7 +355,11 @@ impl Client {
             if let Some(follower) = follower {
                 follower.rest();
             }
-            let pause = match route.next(&outcome, self.jitter()) {
+            let step = route.next(&outcome, self.jitter());
+            if let Some(cause) = map.denial(shard) {
+                return Err(route.end_denied(&cause));
+            }
+            let pause = match step {
                 Step::Leader { node: leader, pause } => {
                     if !map.learn(shard, leader) {
                         self.refetch_by(&map, deadline).await;
@@ -393,48 +421,73 @@ fn outcome(retry: &v1::Retry) -> Outcome {
 
 /// The map, from the first endpoint that gives one. Connections of `old` are kept where the
 /// address is still in use.
-async fn fetch(endpoints: &[String], way: &Way, old: Option<&ShardMap>) -> Result<ShardMap, Error> {
-    let mut last = Error::unavailable("no endpoints were given");
+async fn fetch(
+    endpoints: &[String],
+    way: &Way,
+    old: Option<&ShardMap>,
+) -> Result<ShardMap, ConnectError> {
+    let (mut outages, mut mistakes) = (Vec::new(), Vec::new());
     for addr in endpoints {
         let map = async {
             match way {
                 Way::Streams(tls) => fetch_one(addr, tls.as_ref()).await,
                 Way::Carried(transport) => {
-                    transport.map(addr).await.ok_or_else(|| Error::unavailable("no answer"))
+                    transport.map(addr).await.ok_or_else(|| outage(addr, "no answer"))
                 }
             }
         };
         let map = tokio::time::timeout(MAP_TIMEOUT, map).await;
-        match map.unwrap_or_else(|_| Err(Error::unavailable("no answer in time"))) {
+        match map.unwrap_or_else(|_| Err(outage(addr, "no answer in time"))) {
             // A node that was removed or away may not know the latest map.
             Ok(map) if old.is_some_and(|old| is_older(&map, &old.wire)) => {
-                last = Error::unavailable(format!("{addr}: the node's cluster map is outdated"));
+                outages.push(outage(addr, "the node's cluster map is outdated"));
             }
-            Ok(map) => return build(map, way, old),
-            Err(Error::Unavailable { reason }) => {
-                last = Error::unavailable(format!("{addr}: {reason}"));
-            }
-            Err(error) => last = error,
+            Ok(map) => return build(map, way, old).map_err(ConnectError::Unreachable),
+            Err(error @ ConnectError::Unreachable(_)) => outages.push(error),
+            Err(error) => mistakes.push(error),
         }
     }
-    Err(last)
+    // One node with wrong files must not end the wait for the others.
+    Err(match (outages.pop(), mistakes.pop()) {
+        (Some(outage), Some(mistake)) if mistakes.len() <= outages.len() => {
+            ConnectError::Unreachable(format!("{outage}; {mistake}"))
+        }
+        (_, Some(error)) | (Some(error), None) => error,
+        (None, None) => ConnectError::Endpoint("no endpoints were given".to_owned()),
+    })
+}
+
+fn outage(addr: &str, why: &str) -> ConnectError {
+    ConnectError::Unreachable(format!("{addr}: {why}"))
 }
 
 fn is_older(map: &v1::ClusterMap, than: &v1::ClusterMap) -> bool {
     map.cluster == than.cluster && map.epoch < than.epoch
 }
 
-async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, Error> {
-    let endpoint =
-        endpoint(addr).map_err(|_| Error::unavailable("not an address of the form HOST:PORT"))?;
-    let channel = rowlock_tls::connect(&endpoint, tls).await;
-    let channel = channel.map_err(|error| Error::unavailable(cause(&error)))?;
-    let reply = InventoryClient::new(channel).get_map(v1::GetMapRequest {}).await;
-    let why = |status: tonic::Status| match std::error::Error::source(&status) {
-        Some(source) => cause(source),
-        None => status.message().to_owned(),
+async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, ConnectError> {
+    let malformed =
+        || ConnectError::Endpoint(format!("{addr}: not an address of the form HOST:PORT"));
+    // Without TLS, the port defaults to 80.
+    let has_port =
+        |it: &Endpoint| it.uri().port().is_some() || (tls.is_none() && !addr.contains(':'));
+    let endpoint = endpoint(addr).ok().filter(has_port).ok_or_else(malformed)?;
+    let denied = |why: &str| ConnectError::Tls(format!("{addr}: {why}"));
+    let failure = match rowlock_tls::connect(&endpoint, tls).await {
+        Err(error) => cause(&error),
+        Ok(channel) => match InventoryClient::new(channel).get_map(v1::GetMapRequest {}).await {
+            Ok(map) => return Ok(map.into_inner()),
+            Err(status) => match std::error::Error::source(&status) {
+                Some(source) => cause(source),
+                None if status.code() == Code::PermissionDenied => {
+                    return Err(denied(status.message()));
+                }
+                None => return Err(outage(addr, status.message())),
+            },
+        },
     };
-    Ok(reply.map_err(|status| Error::unavailable(why(status)))?.into_inner())
+    let mistake = Box::pin(rowlock_tls::diagnose(addr, tls)).await;
+    Err(mistake.map_or_else(|| outage(addr, &failure), |why| denied(&why)))
 }
 
 /// The innermost cause: "connection refused" says more than "transport error".
@@ -446,7 +499,7 @@ fn cause(error: &dyn std::error::Error) -> String {
     innermost.to_string()
 }
 
-fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<ShardMap, Error> {
+fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<ShardMap, String> {
     let kept = |addr: &str| {
         let node = old?.nodes.iter().find(|node| node.addr == addr)?;
         Some(Arc::clone(&node.connection))
@@ -460,13 +513,11 @@ fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<Shar
                 Way::Carried(transport) => Link::Carried(Arc::clone(transport), node.addr.clone()),
                 Way::Streams(tls) => {
                     let connection = Connection::open(&node.addr, tls.as_ref());
-                    Link::Stream(connection.map_err(|_| {
-                        Error::unavailable(format!("{}: not an address", node.addr))
-                    })?)
+                    Link::Stream(connection.map_err(|_| format!("{}: not an address", node.addr))?)
                 }
             }),
         };
         connections.push(connection);
     }
-    ShardMap::new(wire, connections).map_err(|error| Error::unavailable(error.to_string()))
+    ShardMap::new(wire, connections).map_err(|error| error.to_string())
 }

@@ -23,9 +23,9 @@ use rowlock_proto::{batch, v1};
 use rowlock_tls::Tls;
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use tonic::Status;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Status};
 
 pub(crate) use calls::Attempt;
 pub use calls::Broken;
@@ -48,6 +48,16 @@ const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// Largest message read: seat maps and lists travel in parts far below it.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
+/// Outcome of the last attempt to connect. Unless it is `Up`, calls fail at once instead of waiting.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Health {
+    #[default]
+    Up,
+    Down,
+    /// The node refuses this client, for this cause. Connecting goes on, since certificates are read again.
+    Denied(String),
+}
+
 #[derive(Debug, Default)]
 struct State {
     calls: Calls,
@@ -58,8 +68,7 @@ struct State {
     sender: Option<Waker>,
     /// Number of the current stream; an older one takes no more calls.
     epoch: u64,
-    /// The last attempt to connect failed: calls fail at once instead of waiting.
-    down: bool,
+    health: Health,
     closed: bool,
 }
 
@@ -79,7 +88,7 @@ impl Shared {
     /// Queues a call, which the stream sends when the tasks that are ready have run.
     fn push(&self, attempt: Attempt, deadline: Instant) -> Result<Pending<'_>, Broken> {
         let mut state = self.lock();
-        if state.down || state.closed || state.calls.queue_len() >= QUEUE_MAX {
+        if state.health != Health::Up || state.closed || state.calls.queue_len() >= QUEUE_MAX {
             return Err(Broken::Unsent);
         }
         let id = state.calls.push(attempt, deadline);
@@ -103,10 +112,23 @@ impl Shared {
         let callers = {
             let mut state = self.lock();
             state.epoch += 1;
-            state.down = true;
+            if state.health == Health::Up {
+                state.health = Health::Down;
+            }
             state.calls.break_off_all()
         };
         callers.into_iter().for_each(Waker::wake);
+    }
+
+    /// Fails all calls as unsent, since the node checks the caller's role before it reads any.
+    fn deny(&self, cause: &str) {
+        {
+            let mut state = self.lock();
+            state.epoch += 1;
+            state.health = Health::Denied(cause.to_owned());
+            state.calls.mark_unsent();
+        }
+        self.fail();
     }
 
     /// Ends calls at their deadlines. Never returns.
@@ -189,6 +211,10 @@ impl Connection {
         Ok(Self { open: Open(shared), channel })
     }
 
+    pub(crate) fn health(&self) -> Health {
+        self.open.0.lock().health.clone()
+    }
+
     /// Opens a feed, which has a stream of its own.
     pub(crate) async fn watch(
         &self,
@@ -245,15 +271,27 @@ async fn keep_stream(endpoint: &Endpoint, tls: Option<&Tls>, shared: &Arc<Shared
     let mut pause = RECONNECT_PAUSE_MIN;
     loop {
         let began = Instant::now();
-        match rowlock_tls::connect(endpoint, tls).await {
-            Ok(channel) => {
-                if let Err(status) = exchange(channel, shared).await {
+        match open_stream(endpoint, tls, shared).await {
+            Ok((_connection, batches)) => {
+                shared.lock().health = Health::Up;
+                if let Err(status) = read_answers(batches, shared).await {
                     tracing::debug!(uri = %endpoint.uri(), %status, "stream to node broke");
                 }
+                shared.fail();
             }
-            Err(error) => tracing::debug!(uri = %endpoint.uri(), %error, "node can't be reached"),
+            Err(status) if status.code() == Code::PermissionDenied => shared.deny(status.message()),
+            Err(status) => {
+                tracing::debug!(uri = %endpoint.uri(), %status, "node can't be reached");
+                shared.fail();
+                let addr = endpoint.uri().authority().map_or("", |it| it.as_str());
+                // A node that timed out would not answer the probe either.
+                let mistake = match began.elapsed() < CONNECT_TIMEOUT {
+                    true => Box::pin(rowlock_tls::diagnose(addr, tls)).await,
+                    false => None,
+                };
+                shared.lock().health = mistake.map_or(Health::Down, Health::Denied);
+            }
         }
-        shared.fail();
         // After a stream that lasted a while, the pauses start from the shortest again.
         pause = if began.elapsed() > RECONNECT_PAUSE_MAX { RECONNECT_PAUSE_MIN } else { pause * 2 };
         pause = pause.min(RECONNECT_PAUSE_MAX);
@@ -268,18 +306,34 @@ struct AnswerId {
     id: u64,
 }
 
-/// One stream, to its end.
-async fn exchange(channel: Channel, shared: &Arc<Shared>) -> Result<(), Status> {
+type Answers = tonic::Streaming<batch::Incoming>;
+
+/// Connects, and returns once the node has accepted the stream. The channel must outlive the stream.
+async fn open_stream(
+    endpoint: &Endpoint,
+    tls: Option<&Tls>,
+    shared: &Arc<Shared>,
+) -> Result<(Channel, Answers), Status> {
+    let channel = rowlock_tls::connect(endpoint, tls).await;
+    let channel = channel.map_err(|error| Status::from_error(error.into()))?;
     let epoch = {
         let mut state = shared.lock();
-        state.down = false;
+        // After a denial, calls wait for the node's consent: sending them would only put them in doubt.
+        if state.health == Health::Down {
+            state.health = Health::Up;
+        }
         state.epoch
     };
     let calls = tonic::Request::new(Outgoing { shared: Arc::clone(shared), epoch });
-    let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let mut grpc =
+        tonic::client::Grpc::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
     grpc.ready().await.map_err(|error| Status::from_error(error.into()))?;
     let path = PathAndQuery::from_static(batch::EXCHANGE);
-    let mut batches = grpc.streaming(calls, path, batch::Codec).await?.into_inner();
+    Ok((channel, grpc.streaming(calls, path, batch::Codec).await?.into_inner()))
+}
+
+/// Reads one stream to its end.
+async fn read_answers(mut batches: Answers, shared: &Shared) -> Result<(), Status> {
     let (mut ids, mut callers) = (Vec::new(), Vec::new());
     while let Some(batch::Incoming { messages }) = batches.message().await? {
         for answer in &messages {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 pub use tonic::Status;
 
 pub use crate::transport::connection::Broken;
-use crate::transport::connection::{Attempt, Connection};
+use crate::transport::connection::{Attempt, Connection, Health};
 use crate::transport::feed_codec::EncodedBatch;
 
 /// Future that a [`Transport`] returns.
@@ -73,6 +73,13 @@ pub(crate) enum Link {
 }
 
 impl Link {
+    pub(crate) fn health(&self) -> Health {
+        match self {
+            Self::Stream(connection) => connection.health(),
+            Self::Carried(..) => Health::Up,
+        }
+    }
+
     /// One attempt of a call.
     pub(crate) async fn call(
         &self,

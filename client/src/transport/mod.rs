@@ -11,6 +11,7 @@ pub(crate) mod feed_message;
 pub(crate) mod freshness;
 mod link;
 pub mod requests;
+pub mod retry;
 pub(crate) mod route;
 pub(crate) mod shard_map;
 pub(crate) mod shared_feed;

@@ -1,4 +1,4 @@
-//! Requests of several commands that have one effect, although their caller repeats them at any server.
+//! Idempotency for requests that consist of several commands. A repeat at any server has no second effect.
 //!
 //! Begin an [`Attempt`] for each arrival, do the work in its scope, and finish it before you report success. The shards
 //! skip a command that another attempt has applied with the same key or content, and remember a request for a day.
@@ -36,7 +36,7 @@ struct Inner {
     request: RequestKey,
     home: Slot,
     number: u64,
-    /// What the home slot knew when the attempt began. `None` before cluster version 3.
+    /// Progress of earlier attempts, read from the home slot when this one began. `None` before cluster version 3.
     earlier: Option<RequestProgress>,
     is_replay: AtomicBool,
     /// The slots to which steps were sent.

@@ -146,6 +146,11 @@ impl Route {
         }
     }
 
+    /// Returns the error of a call whose certificate the nodes refuse. That settles no earlier attempt.
+    pub(crate) fn end_denied(&self, cause: &str) -> Error {
+        if self.command && self.doubt { Error::Unknown } else { Error::denied(cause) }
+    }
+
     fn pause(&self, jitter: u8) -> Duration {
         let doublings = self.attempts.saturating_sub(1).min(10);
         let full = PAUSE_FIRST.saturating_mul(1 << doublings).min(PAUSE_MAX);

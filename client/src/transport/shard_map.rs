@@ -11,6 +11,7 @@ use rowlock_proto::shard::SLOTS;
 use rowlock_proto::{NodeId, Slot, v1};
 use tokio::time::Instant;
 
+use crate::transport::connection::Health;
 use crate::transport::link::Link;
 use crate::transport::wire::Unreadable;
 
@@ -117,6 +118,20 @@ impl ShardMap {
     pub(crate) fn replicas(&self, shard: u32) -> Option<Vec<&Node>> {
         let shard = self.shards.get(usize::try_from(shard).ok()?)?;
         Some(shard.replicas.iter().map(|&node| &self.nodes[node]).collect())
+    }
+
+    /// Returns the cause if most replicas of the shard refuse this client, and no other can be reached.
+    pub(crate) fn denial(&self, shard: usize) -> Option<String> {
+        let replicas = &self.shards.get(shard)?.replicas;
+        let mut causes = Vec::new();
+        for node in replicas.iter().map(|&node| &self.nodes[node]) {
+            match node.connection.health() {
+                Health::Up => return None,
+                Health::Down => {}
+                Health::Denied(cause) => causes.push(format!("{}: {cause}", node.addr)),
+            }
+        }
+        if 2 * causes.len() > replicas.len() { causes.pop() } else { None }
     }
 
     pub(crate) fn guess(&self, shard: usize) -> &Node {

@@ -227,3 +227,19 @@ async fn who_is_fenced_works_no_more() {
     let left = board.lock().unwrap().consumer.clone().unwrap();
     assert_eq!((left.lease, left.position), (99, 1), "the late one changed nothing");
 }
+
+#[tokio::test]
+async fn consumer_with_invalid_settings_is_refused_at_once() {
+    let client = fake::cluster(vec![scripts(&Arc::default())]).await;
+    for (shard, consumer, cause) in [
+        (0, Consumer { name: "Box Office".to_owned(), ..consumer("a") }, "name"),
+        (0, Consumer { lease: Duration::ZERO, ..consumer("a") }, "lease"),
+        (1, consumer("a"), "no shard 1"),
+    ] {
+        let stop = std::future::pending();
+        let error =
+            client.try_consume(ShardId(shard), &consumer, &mut News, stop).await.unwrap_err();
+        assert_eq!(error.code(), Some(ErrorCode::Invalid));
+        assert!(error.to_string().contains(cause), "{error}");
+    }
+}

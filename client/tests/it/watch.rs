@@ -239,3 +239,10 @@ async fn unreadable_change_is_an_error_after_the_changes_before_it() {
     let mut later = client.watch(ShardId(0), 2);
     assert_eq!(tokio::join!(biased; revisions(&mut later), say(2)).0, [3]);
 }
+
+#[test]
+fn compacted_feed_names_its_first_revision_if_known() {
+    let text = |oldest| WatchError::Compacted { oldest }.to_string();
+    assert_eq!(text(Some(12)), "the feed is compacted; it begins at revision 12");
+    assert_eq!(text(None), "the feed is compacted");
+}

@@ -15,6 +15,7 @@
 pub mod certificate;
 mod channel;
 mod connection;
+mod diagnose;
 mod explain;
 mod material;
 mod revoked_name;
@@ -25,6 +26,7 @@ mod verifier;
 pub use certificate::{Certificate, Identity, Role};
 pub use channel::{channel, connect};
 pub use connection::{Caller, Connection};
+pub use diagnose::diagnose;
 pub use material::{Error, Files};
 pub use revoked_name::RevokedName;
 pub use tls::{Expiry, Refused, Tls};

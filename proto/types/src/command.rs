@@ -461,6 +461,7 @@ commands! {
         393 "abandon-move" 163 => AbandonMove { booking, plan } since V3, Upkeep, of_booking(booking), [];
         394 "refund-move" 164 => RefundMove { booking, plan } since V3, Upkeep, of_booking(booking), [];
         395 "set-owner" 165 => SetOwner { booking, owner } since V3, Upkeep, of_booking(booking), [];
+        399 "report-unresolved-payment" 169 => ReportUnresolved { booking, attempt } since V3, Upkeep, of_booking(booking), [];
     }
 
     group 30 => Consumer(ConsumerCommand) {

@@ -20,6 +20,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use rowlock_proto::{ErrorCode, ShardId};
+use rowlock_types::consumers::ConsumerCommand;
 use tokio::time::Instant;
 
 use self::turn::{Pace, Step, Turn};
@@ -77,6 +78,8 @@ pub trait Handle: Send {
 impl Client {
     /// Follows the feed of `shard` as a named consumer until `stop`, whenever no other process does. A consumer that
     /// is not registered is registered first, and starts at [`Handle::BEGIN`].
+    ///
+    /// Every failure is logged and retried, even an invalid name. [`Self::try_consume`] returns those that won't pass.
     pub async fn consume<H: Handle>(
         &self,
         shard: ShardId,
@@ -84,6 +87,59 @@ impl Client {
         handler: &mut H,
         stop: impl Future<Output = ()> + Send,
     ) {
+        let mut holder = self.lease_holder::<H>(shard, consumer);
+        let endless = async {
+            loop {
+                run(&mut holder, handler).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = endless => {}
+            () = stop => {}
+        }
+        holder.leave().await;
+    }
+
+    /// Like [`Self::consume`], but ends at a failure that won't pass. Outages and the handler's errors are retried.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] for an invalid name, holder, lease or shard, or if the shard takes no more consumers. A
+    /// [permanent](Error::is_permanent) error if the nodes refuse this client's certificate.
+    pub async fn try_consume<H: Handle>(
+        &self,
+        shard: ShardId,
+        consumer: &Consumer,
+        handler: &mut H,
+        stop: impl Future<Output = ()> + Send,
+    ) -> Result<(), Error> {
+        if shard.0 >= self.shard_count() {
+            return Err(Error::refused(
+                ErrorCode::Invalid,
+                format!("there is no shard {}", shard.0),
+            ));
+        }
+        // Checked here, because a lease that is too short leaves no time to ask a node.
+        let Consumer { name, holder, lease } = consumer.clone();
+        let ttl_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
+        let checked = ConsumerCommand::Lease { name, holder, ttl_ms }.check();
+        checked.map_err(|it| Error::refused(it.code, it.detail))?;
+        let mut holder = self.lease_holder::<H>(shard, consumer);
+        tokio::select! {
+            biased;
+            error = run(&mut holder, handler) => return Err(error),
+            () = stop => {}
+        }
+        holder.leave().await;
+        Ok(())
+    }
+
+    fn lease_holder<'a, H: Handle>(
+        &self,
+        shard: ShardId,
+        consumer: &'a Consumer,
+    ) -> LeaseHolder<'a> {
         let pace = Pace {
             lease: consumer.lease,
             acknowledge_every: ACKNOWLEDGE_EVERY,
@@ -93,19 +149,17 @@ impl Client {
         // A call that takes longer than this could cost the lease that it should renew.
         let client = self.with_call_timeout(consumer.lease / 4);
         let turn = Turn::new(pace, Instant::now());
-        let mut holder = LeaseHolder { client, shard, consumer, begin: H::BEGIN, turn };
-        tokio::select! {
-            biased;
-            () = run(&mut holder, handler) => {}
-            () = stop => {}
-        }
-        holder.leave().await;
+        LeaseHolder { client, shard, consumer, begin: H::BEGIN, turn, permanent: None }
     }
 }
 
-async fn run<H: Handle>(holder: &mut LeaseHolder<'_>, handler: &mut H) {
+/// Works until a failure that won't pass.
+async fn run<H: Handle>(holder: &mut LeaseHolder<'_>, handler: &mut H) -> Error {
     let mut watch = None;
     loop {
+        if let Some(error) = holder.permanent.take() {
+            return error;
+        }
         match holder.turn.next(Instant::now()) {
             Step::Work(until) => work(holder, handler, &mut watch, until).await,
             step @ (Step::Wait(_) | Step::Lease | Step::Acknowledge(_)) => holder.step(step).await,
@@ -184,6 +238,8 @@ struct LeaseHolder<'a> {
     consumer: &'a Consumer,
     begin: Option<u64>,
     turn: Turn,
+    /// The last failure, if it won't pass.
+    permanent: Option<Error>,
 }
 
 impl LeaseHolder<'_> {
@@ -235,16 +291,14 @@ impl LeaseHolder<'_> {
                 // If changes are gone by then, the state is read anew.
                 let registered = self.client.register_consumer(self.shard, name, self.begin).await;
                 if let Err(error) = registered {
-                    self.say("failed to register a consumer", &error);
-                    self.turn.unanswered(Instant::now());
+                    self.call_failed("failed to register a consumer", error);
                 }
             }
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::ConsumerLeased => {
                 self.turn.lost(Instant::now());
             }
             Err(error) => {
-                self.say("failed to acquire a consumer's lease", &error);
-                self.turn.unanswered(Instant::now());
+                self.call_failed("failed to acquire a consumer's lease", error);
             }
         }
     }
@@ -260,8 +314,7 @@ impl LeaseHolder<'_> {
                 self.turn.lost(Instant::now());
             }
             Err(error) => {
-                self.say("failed to acknowledge changes", &error);
-                self.turn.unanswered(Instant::now());
+                self.call_failed("failed to acknowledge changes", error);
             }
         }
     }
@@ -277,6 +330,13 @@ impl LeaseHolder<'_> {
         if let Err(error) = back {
             self.say("failed to release a consumer's lease", &error);
         }
+    }
+
+    fn call_failed(&mut self, what: &str, error: Error) {
+        self.say(what, &error);
+        self.turn.unanswered(Instant::now());
+        let is_refused = error.code().is_some_and(|code| code != ErrorCode::Overloaded);
+        self.permanent = (is_refused || error.is_permanent()).then_some(error);
     }
 
     fn say(&self, what: &str, error: &dyn Display) {

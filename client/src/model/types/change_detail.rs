@@ -1,6 +1,6 @@
 //! Changes that are newer than [`ChangeKind`], which callers match without a wildcard, and which therefore never grows.
 
-use crate::model::types::{Change, ChangeKind, EventId};
+use crate::model::types::{BookingId, Change, ChangeKind, EventId};
 
 /// A change that its [`ChangeKind`] does not describe in full. Later releases add variants and fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,9 @@ pub enum ChangeDetail {
     /// A cancellation was taken back during its grace period.
     #[non_exhaustive]
     CancellationRevoked { event: EventId },
+    /// An attempt at a shop's own provider is still open, and keeps its seats until the shop confirms or fails it.
+    #[non_exhaustive]
+    PaymentUnresolved { booking: BookingId, attempt: u32 },
 }
 
 impl Change {
@@ -23,6 +26,9 @@ impl Change {
             }
             ("revoke-cancellation", &ChangeKind::EventChanged { event, .. }) => {
                 Some(ChangeDetail::CancellationRevoked { event })
+            }
+            ("report-unresolved-payment", &ChangeKind::IntentAttached { booking, attempt, .. }) => {
+                Some(ChangeDetail::PaymentUnresolved { booking, attempt })
             }
             _ => None,
         }

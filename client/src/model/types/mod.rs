@@ -28,6 +28,9 @@ pub use self::money::{
 };
 pub use self::places::{AreaCounts, ExchangeOrder, Exchanged, Named};
 
+/// Begins the intent of a payment at a shop's own provider. API servers never look up, fail or refund such a payment.
+pub const EXTERNAL_INTENT_PREFIX: &str = "ext:";
+
 /// Position in a shard's history at which an answer was made.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
 #[wire(message = Position, except(queued_us, applied_us), or_default)]
@@ -339,6 +342,7 @@ pub struct RefundDecided {
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(oneof = reply::Kind, partial)]
 pub enum Confirmed {
+    /// The payment bought the seats. In the answer to a repeat, the booking may be `Refunded` by now.
     #[wire(name = Booking)]
     Sold(Booking),
     /// The seats are gone: the money must go back.

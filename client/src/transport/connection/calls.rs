@@ -138,6 +138,15 @@ impl Calls {
         broken.into_iter().filter_map(|(id, broken)| self.end(id, Err(broken))).collect()
     }
 
+    /// Records that the node has refused the stream without reading a call.
+    pub(super) fn mark_unsent(&mut self) {
+        for id in self.open().map(|(id, ..)| id).collect::<Vec<_>>() {
+            if let Some(Call::Open { sent, .. }) = self.all.get_mut(id) {
+                *sent = false;
+            }
+        }
+    }
+
     /// Ends all open calls. Returns the callers to wake.
     pub(super) fn break_off_all(&mut self) -> Vec<Waker> {
         self.queue.clear();

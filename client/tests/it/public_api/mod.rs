@@ -33,6 +33,7 @@ mod ledgers;
 mod moves;
 mod plans;
 mod requests;
+mod retries;
 mod sales;
 mod traits;
 mod unavailable;

@@ -105,6 +105,12 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         owner: UserId,
     },
+    /// Reports in the feed that nobody has finished a payment attempt.
+    ReportUnresolved {
+        booking: BookingId,
+        #[wire(flatten)]
+        attempt: u32,
+    },
 }
 
 /// An organiser's refund: of places, or of an amount.
@@ -252,6 +258,7 @@ impl MoneyCommand {
                 handover.as_deref().map_or(Ok(()), Handover::check)
             }
             Self::SetOwner { owner, .. } => check_owner(*owner),
+            Self::ReportUnresolved { .. } => Ok(()),
             Self::RecordRefund { refund, .. } => {
                 text("reason", &refund.reason, NAME_BYTES_MAX)?;
                 check_places(&refund.places)

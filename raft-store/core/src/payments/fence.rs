@@ -14,6 +14,7 @@
 //! The code handles these failures:
 //! - The server crashes at any step: the booking stays `Paying` and keeps its seats. The reconciler asks the provider
 //!   about the intent in the log, and confirms or fails that attempt.
+//! - The provider is a shop's own, which no server can ask: `ReportUnresolved` tells the shop through the feed.
 //! - Two payments start at once: the second finds `Paying` and is refused. A retry of the first gets the same attempt.
 //! - A slow server comes back after its attempt was overtaken: its attempt number is refused.
 //! - A payment succeeds after its hold has ended: the booking takes its seats again if all are free. Otherwise a refund
@@ -27,12 +28,15 @@ use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply};
 use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
-use crate::request::{refuse, require};
+use crate::request::{check_seller, refuse, require};
 use crate::sales::buyers::Step;
-use crate::seats::booking::{Booking, Payment, Places, Request};
+use crate::seats::booking::{Booking, Payment, Places, Request, RequestFingerprint};
 
 /// How long a booking may stay in payment after its hold has expired, before the reconciler queries the provider.
 const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
+
+/// Plus an attempt's number, the key under which a booking remembers that it was reported. Part of the format.
+const REPORT_KEY_BASE: u128 = u128::from_be_bytes(*b"unresolved\0\0\0\0\0\0");
 
 /// P6: refuses every payment attempt but the booking's latest, and one that is a move.
 fn check_attempt(booking: &Booking, attempt: u32) -> Result<(), Refusal> {
@@ -159,6 +163,28 @@ impl Context<'_> {
         });
         let intent = intent.to_owned();
         self.outbox.note(ChangeKind::IntentAttached { booking: id, attempt, intent });
+        Ok(Reply::Done)
+    }
+
+    /// Repeats an open attempt's `IntentAttached` in the feed, once. Released auditors would stop at a new kind.
+    pub(crate) fn report_unresolved(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        attempt: u32,
+    ) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
+        check_seller(principal)?;
+        check_attempt(booking, attempt)?;
+        let intent = booking.payment.as_ref().map(|it| it.intent.clone()).unwrap_or_default();
+        require(is_in_payment(booking) && !intent.is_empty(), ErrorCode::PaymentFenced)?;
+        // Every API server reports the attempt, each under a key of its own.
+        let key = RequestKey(REPORT_KEY_BASE | u128::from(attempt));
+        let report = RequestFingerprint { key, fingerprint: 0 };
+        if booking.is_retry_of_stored_request(report).is_none() {
+            self.remember_fingerprint(booking.seq(), report);
+            self.outbox.note(ChangeKind::IntentAttached { booking: id, attempt, intent });
+        }
         Ok(Reply::Done)
     }
 

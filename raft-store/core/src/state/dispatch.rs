@@ -377,6 +377,9 @@ impl State {
             MoneyCommand::SetOwner { booking, owner } => {
                 context.set_owner(principal, *booking, *owner)
             }
+            MoneyCommand::ReportUnresolved { booking, attempt } => {
+                context.report_unresolved(principal, *booking, *attempt)
+            }
             MoneyCommand::KeepPaper { booking, paper } => {
                 context.store_document(principal, *booking, paper)
             }

@@ -23,6 +23,7 @@ const NOT_SENT: &[(&str, &[&str])] = &[
         "a move spans two shards, and has its own exhaustive model in the fault suite",
         &["begin-move", "move-out", "abandon-move", "settle-move", "refund-move", "set-owner"],
     ),
+    ("it only adds to the feed, and decides no seat or amount", &["report-unresolved-payment"]),
     ("the model has no daily budgets", &["spend-budget"]),
     (
         "the model's events have no duration, and their times don't follow their date",

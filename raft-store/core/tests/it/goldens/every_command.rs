@@ -359,6 +359,7 @@ fn money(f: Fill) -> Named<MoneyCommand> {
         AbandonMove { booking: plan.old, plan: plan.clone() },
         RefundMove { booking: plan.old, plan },
         SetOwner { booking: f.at(1), owner: f.at(2) },
+        ReportUnresolved { booking: f.at(1), attempt: f.at(2) },
     }
 }
 

@@ -575,6 +575,10 @@ fn booking_command(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind
             let intent = (*intent).to_owned();
             CommandKind::AttachIntent { booking, attempt: attempt(at), intent }
         }
+        ("escalates", [at]) => CommandKind::Money(rowlock_types::MoneyCommand::ReportUnresolved {
+            booking,
+            attempt: attempt(at),
+        }),
         ("confirms", [at, intent]) => {
             let intent = (*intent).to_owned();
             CommandKind::ConfirmPayment { booking, attempt: attempt(at), intent }
