@@ -54,8 +54,9 @@ codes! {
     RateLimited = 7, "rate-limited", 429, "Too many requests";
     /// Also the answer of a shard that can't tell its free seats yet, because thousands of holds have ended together.
     Overloaded = 8, "overloaded", 503, "The service is overloaded";
+    /// This try was not carried out. An earlier one with an unknown outcome still may be.
     Unavailable = 9, "unavailable", 503, "The cluster can't answer now";
-    /// The outcome of a command is not known. The same key may be sent again to learn it.
+    /// The outcome of a command is not known. Send the same key again until it succeeds or is refused.
     UnknownOutcome = 10, "unknown-outcome", 503, "The outcome is not known yet";
     IdempotencyKeyReused = 11, "idempotency-key-reused", 422, "The key was used for another request";
     MethodNotAllowed = 12, "method-not-allowed", 405, "The method is not allowed for this path";

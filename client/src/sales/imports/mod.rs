@@ -175,7 +175,7 @@ impl Client {
     /// Imports the next batch of a checked file, with at most `orders_max` orders. Returns false if nothing was left to
     /// send. Orders that the shard refuses are added to the file's problems.
     ///
-    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
+    /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
     pub async fn import_next(
         &self,
         import: &mut Import,
@@ -209,7 +209,7 @@ impl Client {
     /// Imports at most [`BATCH_ORDERS_MAX`] orders with [`BATCH_TICKETS_MAX`] tickets, each whole or not at all.
     /// Needs the cluster's own principal, and cluster version 2. Safe to repeat with any key.
     ///
-    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
+    /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
     pub async fn import_orders(
         &self,
         event: EventId,
