@@ -5,7 +5,7 @@
 //! codes ([`error_code`]), the states of a booking ([`BookingState`]), in which steps money is charged ([`currency`]),
 //! the bytes of a seat map ([`seat_map`]) and of a backup's files ([`backup`]), the names by which programs are told
 //! what to log ([`log`]), and the versions of clusters ([`version`]) and programs ([`build`]), and where replicas
-//! belong (`placement`), and the codes of a node's failures (`failure`).
+//! belong (`placement`), the codes of a node's failures (`failure`), and the order of a payment's steps ([`saga`]).
 //! Must not: depend on anything of ours but the derive macros, or open files and connections.
 //!
 //! Invariants:
@@ -27,6 +27,7 @@ pub mod log;
 pub mod loopback;
 #[cfg(feature = "grpc")]
 pub mod placement;
+pub mod saga;
 pub mod seat_map;
 pub mod shard;
 mod stored;

@@ -40,25 +40,14 @@ pub struct Intent {
     pub fingerprint: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum IntentState {
-    RequiresConfirmation,
-    /// The customer has to do something first, such as 3-D Secure.
-    RequiresAction(Action),
-    /// The customer has agreed: the intent can be confirmed.
-    Approved,
-    /// The bank has not answered yet.
-    Processing,
-    /// Not charged, for the given reason. Not final: until the intent is cancelled, it could be confirmed again.
-    Refused(String),
-    /// The money is authorised: it can be captured, or released by a cancellation.
-    Authorized,
-    /// Charged. Final, except for refunds.
-    Succeeded,
-    /// Not charged and never will be, for the given reason. Final.
-    Declined(String),
-    /// Not charged and never will be. Final.
-    Canceled,
+pub type IntentState = rowlock_proto::saga::IntentState<Action>;
+
+impl rowlock_proto::saga::Intent for Intent {
+    type Action = Action;
+
+    fn into_parts(self) -> (String, IntentState) {
+        (self.id, self.state)
+    }
 }
 
 /// Action that the customer has to take.

@@ -25,8 +25,7 @@
 
 use crate::provider::{Charge, Entry, Error, NewRefund, SharedCharge};
 
-/// Reference of a refund that needed no payment.
-pub const NOTHING_TO_PAY: &str = "nothing to pay";
+pub use rowlock_proto::saga::NOTHING_TO_PAY;
 /// Reference of a refund that was paid manually; also appended to the reference of one that was partly paid manually.
 const ELSEWHERE: &str = "refunded elsewhere";
 

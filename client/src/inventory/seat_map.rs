@@ -2,8 +2,7 @@
 //!
 //! Calls name a seat by its index: its place in the map. People name it by section, row and number.
 
-use rowlock_proto::seat_map;
-pub use rowlock_proto::seat_map::SeatMap;
+pub use rowlock_proto::seat_map::{Area, Category, Error as MapError, Row, Seat, SeatMap, Section, Shape, flag};
 
 use crate::model::error::Error;
 use crate::model::types::Event;
@@ -14,7 +13,7 @@ impl Client {
     pub async fn seat_map_of(&self, event: &Event) -> Result<SeatMap, Error> {
         let bytes = self.seat_map(event.id.slot(), event.spec.map).await?;
         let unreadable =
-            |error: seat_map::Error| Error::unavailable(format!("read the seat map: {error}"));
+            |error: MapError| Error::unavailable(format!("read the seat map: {error}"));
         SeatMap::decode(&bytes).map_err(unreadable)
     }
 }

@@ -7,6 +7,7 @@ pub mod buyers;
 pub mod doors;
 pub mod exchange;
 mod if_held;
+mod fence;
 #[cfg(feature = "plan")]
 pub mod imports;
 pub mod ledger;

@@ -17,4 +17,8 @@ pub(crate) mod shard_map;
 pub(crate) mod shared_feed;
 pub(crate) mod wire;
 
+/// The messages that a [`Transport`] carries.
+#[doc(no_inline)]
+pub use rowlock_proto::v1;
+
 pub use self::link::{Broken, Carried, Feed, Status, Transport};

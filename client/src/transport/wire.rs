@@ -13,7 +13,7 @@ use rowlock_proto::{ErrorCode, EventId, RequestKey, v1};
 
 use crate::model::error::Refusal;
 use crate::model::principal::Principal;
-use crate::model::types::{Booking, Cart, Page, Position};
+use crate::model::types::{Cart, Page, Position};
 
 /// A message with a missing field, or with a value that this client does not know.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,12 +95,12 @@ pub(crate) fn done(_reply: Reply) -> Result<(), Unreadable> {
 }
 
 /// Reads the booking of any reply that has one.
-pub(crate) fn booking(reply: Reply) -> Result<Booking, Unreadable> {
+pub(crate) fn booking<T: FromWire<v1::Booking>>(reply: Reply) -> Result<T, Unreadable> {
     match reply {
         Reply::Booking(booking) => decode(booking),
         Reply::PaymentBegun(v1::PaymentBegun { booking, .. })
         | Reply::RefundDue(v1::RefundDue { booking })
-        | Reply::Refund(v1::RefundDecided { booking, .. }) => decode(booking),
+        | Reply::Refund(v1::RefundDecided { booking, .. }) => decode(booking.ok_or(UNEXPECTED)?),
         _ => Err(UNEXPECTED),
     }
 }

@@ -13,7 +13,7 @@ const LAYERS: &[(&str, &str)] = &[
     ),
     ("raft-store", "engine raft < feed log < state < snapshot < state_machine < manual_driver store types"),
     ("node", "base < net < group < membership health < backup < monitoring < grpc < run"),
-    ("client", "model < trace < transport < directory inventory < sales < feed"),
+    ("client", "model < trace < transport < directory inventory < sales < feed < engine"),
     (
         "cluster",
         "error process reporter signals socket table version < context < admin feeds import < backup < playground

@@ -27,7 +27,7 @@ const ARROWS: &[(&str, &str)] = &[
 ("testkit", "proto raft-store node client"),
 ("api-domain", "proto types client"),
 ("api-base", "proto client api-domain"),
-("api-payments", "api-base"),
+("api-payments", "proto api-base"),
 ("api-search", "client api-domain api-base"),
 ("api-documents", "proto api-base"),
 ("api-app", "proto location types client api-domain api-base api-payments api-search api-documents"),

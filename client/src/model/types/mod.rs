@@ -9,6 +9,8 @@ pub(crate) mod money;
 pub(crate) mod places;
 
 use bytes::Bytes;
+pub use rowlock_proto::ids::ParseIdError;
+pub use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::wire::{Error as Malformed, FromWire, IntoWire};
 pub use rowlock_proto::{
     BookingId, BookingLocator, BookingReference, BookingState, ErrorCode, EventId, NodeId,

@@ -25,6 +25,7 @@ mod connections;
 mod decoded_changes;
 mod directory;
 mod email_queue;
+mod engine;
 mod events;
 mod feed;
 mod ids;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api_payments::provider::{Error, NewIntent, NewRefund, with_timeout};
 use api_payments::saga::{self, Outcome, Step, StepResult};
-use rowlock_client::types::{Booking, BookingState, Confirmed, RequestKey};
+use rowlock_client::types::{Booking, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
 
@@ -135,30 +135,6 @@ async fn execute_step(
     }
 }
 
-/// Attaches an intent to the attempt. If the response is lost, reads the booking to check whether the intent was
-/// attached.
-async fn attach_and_verify(
-    app: &App,
-    attempt: &Attempt,
-    intent: &str,
-    key: RequestKey,
-) -> Result<(), ClusterError> {
-    let (id, number, user) = (attempt.booking.id, attempt.number, attempt.booking.user);
-    match app.inventory.attach_intent(id, number, intent, user, key).await {
-        Err(ClusterError::Unknown) => {
-            let found = app.inventory.booking(id).await;
-            let found = found.map_err(|_| ClusterError::Unknown)?.value;
-            let has = (found.state, found.attempt, found.intent.as_str());
-            if has == (BookingState::Paying, number, intent) {
-                Ok(())
-            } else {
-                Err(ClusterError::Unknown)
-            }
-        }
-        attached => attached.map(|_| ()),
-    }
-}
-
 /// Carries out the steps that are commands to the cluster.
 async fn execute_on_cluster(
     app: &App,
@@ -168,46 +144,13 @@ async fn execute_on_cluster(
     last: &mut Option<Answered<Booking>>,
 ) -> StepResult {
     let (id, number, user) = (attempt.booking.id, attempt.number, attempt.booking.user);
-    let result = match step {
-        Step::Attach { intent } => {
-            attach_and_verify(app, attempt, intent, key).await.map(|()| StepResult::Attached)
+    let sent = app.inventory.send_payment_step((id, number), step, user, key).await;
+    let result = sent.map(|(step_result, order)| {
+        if let Some(order) = order {
+            *last = Some(order.map(|order| order.booking));
         }
-        Step::Close => attach_and_verify(app, attempt, saga::NO_INTENT, key)
-            .await
-            .map(|()| StepResult::Attached),
-        Step::Commit { intent } => {
-            let committed = app.inventory.commit_authorized(id, number, intent, user, key).await;
-            committed.map(|booking| {
-                *last = Some(booking);
-                StepResult::Committed
-            })
-        }
-        Step::Record { intent } => {
-            let confirmed = app.inventory.confirm_payment(id, number, intent, user, key).await;
-            confirmed.map(|answered| {
-                let at = answered.at;
-                let (step_result, value) = match answered.value {
-                    Confirmed::Sold(booking) => (StepResult::Sold, booking),
-                    Confirmed::RefundDue(booking) => (StepResult::SeatsGone, booking),
-                };
-                *last = Some(Answered { value, at });
-                step_result
-            })
-        }
-        Step::Fail { reason } => {
-            let failed = app.inventory.fail_payment(id, number, reason, user, key).await;
-            failed.map(|booking| {
-                *last = Some(booking);
-                StepResult::Failed
-            })
-        }
-        Step::Create
-        | Step::Charge { .. }
-        | Step::Capture { .. }
-        | Step::Cancel { .. }
-        | Step::Refund { .. }
-        | Step::End(_) => Ok(StepResult::NoCluster),
-    };
+        step_result
+    });
     result.unwrap_or_else(|error| match error {
         ClusterError::Refused(refusal) => {
             if refusal.code != ErrorCode::PaymentFenced {

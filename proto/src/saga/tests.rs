@@ -1,16 +1,12 @@
 use super::*;
 
+type IntentState = super::IntentState<()>;
+type Intent = (String, IntentState);
+type Step = super::Step<()>;
+type StepResult = super::StepResult<Intent>;
+
 fn intent(state: IntentState) -> Intent {
-    Intent {
-        id: "pi_1".to_owned(),
-        state,
-        booking: String::new(),
-        amount: 1,
-        currency: "USD".to_owned(),
-        method: "pm_card_visa".to_owned(),
-        request: String::new(),
-        fingerprint: String::new(),
-    }
+    ("pi_1".to_owned(), state)
 }
 
 fn run_saga(seen: Vec<StepResult>) -> (Vec<Step>, Step) {
@@ -26,7 +22,7 @@ fn run_saga(seen: Vec<StepResult>) -> (Vec<Step>, Step) {
 fn every_state() -> Vec<IntentState> {
     vec![
         IntentState::RequiresConfirmation,
-        IntentState::RequiresAction(Action::default()),
+        IntentState::RequiresAction(()),
         IntentState::Approved,
         IntentState::Processing,
         IntentState::Refused("x".to_owned()),
@@ -121,7 +117,7 @@ fn p6_nothing_is_charged_before_it_is_in_the_log_nor_failed_while_it_may_be_char
                 (
                     Step::Charge { .. } | Step::Cancel { .. } | Step::Capture { .. },
                     StepResult::Intent(now),
-                ) => !matches!(now.state, IntentState::Declined(_) | IntentState::Canceled),
+                ) => !matches!(now.1, IntentState::Declined(_) | IntentState::Canceled),
                 (Step::Charge { .. }, _) => true,
                 _ => at.maybe_charged,
             };
@@ -165,7 +161,7 @@ fn p6_fenced_authorisation_is_cancelled() {
 
 #[test]
 fn stale_payment_resumes_from_the_intent_state() {
-    assert_eq!(resume(None, ResumeReason::Stale), Step::Close);
+    assert_eq!(resume(None::<Intent>, ResumeReason::Stale), Step::Close);
     let at = |state| resume(Some(intent(state)), ResumeReason::Stale);
     let id = || "pi_1".to_owned();
     let cancel = |reason: &str| Step::Cancel { intent: id(), reason: reason.to_owned() };
@@ -179,7 +175,7 @@ fn stale_payment_resumes_from_the_intent_state() {
 
 #[test]
 fn authentication_is_cancelled_only_when_overdue() {
-    let asked = || Some(intent(IntentState::RequiresAction(Action::default())));
+    let asked = || Some(intent(IntentState::RequiresAction(())));
     for why in [ResumeReason::Poll, ResumeReason::Stale] {
         assert!(matches!(resume(asked(), why), Step::End(Outcome::Action { .. })));
     }
@@ -189,16 +185,16 @@ fn authentication_is_cancelled_only_when_overdue() {
 #[test]
 fn p6_expired_intent_fails_only_when_overdue_and_not_committed() {
     for why in RESUME_REASONS {
-        assert_eq!(resume_expired(true, why), None);
+        assert_eq!(resume_expired::<()>(true, why), None);
         let over = (why == ResumeReason::Overdue).then(|| fail_step(NOT_AUTHENTICATED));
-        assert_eq!(resume_expired(false, why), over);
+        assert_eq!(resume_expired::<()>(false, why), over);
     }
 }
 
 #[test]
 fn polling_an_undecided_payment_leaves_it_open() {
     let open = Step::End(Outcome::Open);
-    assert_eq!(resume(None, ResumeReason::Poll), open);
+    assert_eq!(resume(None::<Intent>, ResumeReason::Poll), open);
     assert_eq!(resume(Some(intent(IntentState::RequiresConfirmation)), ResumeReason::Poll), open);
 }
 

@@ -1,0 +1,138 @@
+//! Seats by their labels, and the cache of seat maps.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rowlock_proto::seat_map::SeatMap;
+use tokio::sync::OnceCell;
+
+use super::connect::Engine;
+use super::error::Error;
+use crate::model::types::{self, EventId, SeatMapHash};
+
+/// The cache is emptied when it has this many events, or seats in all its maps.
+const CACHED_EVENTS_MAX: usize = 10_000;
+const CACHED_SEATS_MAX: usize = 400_000;
+
+/// A seat, as a ticket names it. It is displayed as "Stalls, row A, seat 12".
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Seat {
+    /// Position in the event's map, by which the client and the change feed name it.
+    pub index: u32,
+    pub section: String,
+    pub row: String,
+    pub number: String,
+    /// Name of its price category.
+    pub category: String,
+}
+
+impl fmt::Display for Seat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, row {}, seat {}", self.section, self.row, self.number)
+    }
+}
+
+/// A seat map, indexed both ways.
+pub(super) struct Labels {
+    pub(super) map: Arc<SeatMap>,
+    pub(super) seats: Vec<Arc<Seat>>,
+    /// The hash of each seat's label, and the seat's index, in ascending order.
+    by_hash: Vec<(u32, u32)>,
+}
+
+/// FNV-1a. Labels are a few bytes long, and a collision only costs a comparison.
+fn hash(label: [&str; 3]) -> u32 {
+    let add = |sum: u32, byte: u8| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+    label.iter().fold(0x811c_9dc5, |sum, text| add(text.bytes().fold(sum, add), 0xff))
+}
+
+impl Labels {
+    fn new(map: SeatMap) -> Self {
+        let (mut seats, mut by_hash) = (Vec::new(), Vec::new());
+        for (index, section, row, seat) in map.seats() {
+            by_hash.push((hash([&section.name, &row.label, &seat.label]), index));
+            seats.push(Arc::new(Seat {
+                index,
+                section: section.name.clone(),
+                row: row.label.clone(),
+                number: seat.label.clone(),
+                category: map.categories[usize::from(seat.category)].name.clone(),
+            }));
+        }
+        by_hash.sort_unstable();
+        Self { map: Arc::new(map), seats, by_hash }
+    }
+
+    pub(super) fn index_of(&self, label: [&str; 3]) -> Option<u32> {
+        let wanted = hash(label);
+        let first = self.by_hash.partition_point(|it| it.0 < wanted);
+        let alike = self.by_hash[first..].iter().take_while(|it| it.0 == wanted);
+        alike.map(|it| it.1).find(|&index| {
+            let seat = &self.seats[index as usize];
+            label == [&seat.section, &seat.row, &seat.number]
+        })
+    }
+
+    pub(super) fn seats_at(&self, indexes: &[u32]) -> Vec<Arc<Seat>> {
+        indexes.iter().filter_map(|&index| self.seats.get(index as usize).cloned()).collect()
+    }
+}
+
+/// The engine and the labels of one event, which the event and its orders share.
+pub(super) struct Scope {
+    pub(super) engine: Engine,
+    pub(super) labels: Arc<Labels>,
+}
+
+impl fmt::Debug for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
+}
+
+/// A map never changes, and neither does the map of an event, so no entry can be stale.
+#[derive(Default)]
+pub(super) struct LabelCache(Mutex<Entries>);
+
+#[derive(Default)]
+struct Entries {
+    /// Cells, so that the first requests of a sale fetch a map only once.
+    maps: HashMap<SeatMapHash, Arc<OnceCell<Arc<Labels>>>>,
+    events: HashMap<EventId, Arc<Labels>>,
+    seat_count: usize,
+}
+
+impl LabelCache {
+    fn entries(&self) -> MutexGuard<'_, Entries> {
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if entries.events.len() > CACHED_EVENTS_MAX || entries.seat_count > CACHED_SEATS_MAX {
+            *entries = Entries::default();
+        }
+        entries
+    }
+}
+
+impl Engine {
+    pub(super) async fn scope_of(&self, event: &types::Event) -> Result<Arc<Scope>, Error> {
+        let cell = Arc::clone(self.labels.entries().maps.entry(event.spec.map).or_default());
+        let fetch = || async {
+            let labels = Labels::new(self.read(|| self.client.seat_map_of(event)).await?);
+            self.labels.entries().seat_count += labels.seats.len();
+            Ok::<_, Error>(Arc::new(labels))
+        };
+        let labels = Arc::clone(Box::pin(cell.get_or_try_init(fetch)).await?);
+        self.labels.entries().events.insert(event.id, Arc::clone(&labels));
+        Ok(Arc::new(Scope { engine: self.clone(), labels }))
+    }
+
+    pub(super) async fn scope(&self, event: EventId) -> Result<Arc<Scope>, Error> {
+        let cached = self.labels.entries().events.get(&event).cloned();
+        match cached {
+            Some(labels) => Ok(Arc::new(Scope { engine: self.clone(), labels })),
+            None => Ok(self.event(event).await?.scope),
+        }
+    }
+}

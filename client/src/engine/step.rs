@@ -1,0 +1,130 @@
+//! The steps of the fence, each limited to the payments of one provider.
+
+use rowlock_proto::saga::{self, attached_intent_id};
+use rowlock_proto::v1;
+use rowlock_proto::v1::command::Kind;
+use rowlock_types::TEXT_BYTES_MAX;
+
+use super::command::{Action, Found, read_back};
+use super::error::{Error, Raw};
+use super::identity::Key;
+use super::order::{Order, is_in_payment};
+use super::provider::{check_id, check_name, intent, split_intent};
+use crate::model::error::Error as CallError;
+use crate::model::types::{BookingId, BookingState, ErrorCode, RequestKey, UserId};
+use crate::transport::client::Client;
+use crate::transport::wire::{IntoWire, booking};
+
+/// A step of a payment, for [`Order::step`]. `attempt` is the attempt's number, and `payment` the provider's id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Step {
+    /// Opens an attempt, which keeps the seats until it is confirmed or has failed. `amount` must be the order's total.
+    /// If the order comes back `Confirmed`, it was paid already.
+    Begin { key: Key, amount: u64 },
+    /// Records the payment. Charge it only after this has succeeded.
+    Attach { attempt: u32, payment: String },
+    /// Records that the money is authorised. Capture it only after this has succeeded.
+    Authorize { attempt: u32, payment: String },
+    /// Records the charge. The order comes back `Confirmed`; `RefundDue` if the seats are gone; or `Refunded`.
+    Confirm { attempt: u32, payment: String },
+    /// Records that the payment was not charged and never will be. Without `payment`, it is refused if one is attached.
+    Fail { attempt: u32, payment: Option<String>, reason: String },
+    /// Records that the refund with this number was paid. `reference` is the provider's id of it.
+    Settle { refund: u32, reference: String },
+}
+
+impl Order {
+    /// Takes one step of a payment, for a server whose callers talk to the provider themselves. [`Self::pay`] takes all
+    /// of them for you. `provider` is as in [`Provider::name`](super::Provider::name).
+    ///
+    /// ```no_run
+    /// # use rowlock_client::engine::*;
+    /// # async fn example(order: Order, payment: String) -> Result<(), BoxError> {
+    /// let begin = Step::Begin { key: Key::of("first card"), amount: order.total };
+    /// if let Some(Attempt { number: attempt, is_open: true, .. }) = order.step("bank", begin).await?.attempt {
+    ///     order.step("bank", Step::Attach { attempt, payment: payment.clone() }).await?;
+    ///     // Charge the payment here.
+    ///     order.step("bank", Step::Confirm { attempt, payment }).await?;
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// - Refused with `payment-fenced` if the attempt has ended, or has another payment or provider; with
+    ///   `refund-not-found`; and for `Begin` as [`Self::pay`] is.
+    /// - [`Error::NotDone`] or [`Error::InDoubt`] if the cluster does not answer.
+    pub async fn step(&self, provider: &str, step: Step) -> Result<Self, Error> {
+        check_name(provider)?;
+        match &step {
+            Step::Begin { .. } | Step::Fail { payment: None, .. } => {}
+            Step::Attach { payment: id, .. }
+            | Step::Authorize { payment: id, .. }
+            | Step::Confirm { payment: id, .. }
+            | Step::Fail { payment: Some(id), .. }
+            | Step::Settle { reference: id, .. } => check_id(id)?,
+        }
+        // The cluster recognises a repeat of the other steps by their content.
+        let key = if let Step::Begin { key, .. } = step { key } else { self.key_for(&format!("{provider}:{step:?}")) };
+        self.send(key, Action::Step { id: self.id, provider: provider.to_owned(), step }).await
+    }
+}
+
+fn fenced(detail: &str) -> CallError {
+    CallError::refused(ErrorCode::PaymentFenced, detail.to_owned())
+}
+
+impl Step {
+    pub(super) async fn send(
+        &self,
+        client: &Client,
+        (id, provider): (BookingId, &str),
+        user: UserId,
+        key: RequestKey,
+    ) -> Raw<Found> {
+        let (attempt, step) = match self {
+            &Self::Begin { amount, .. } => {
+                let kind = Kind::BeginPayment(v1::BeginPayment { booking: id.into_wire(), amount });
+                let found: Found = client.write(id.slot(), user, key, kind, booking).await?;
+                if found.value.state == BookingState::Held {
+                    return Err(fenced("the attempt with this key has failed; use a new key"));
+                }
+                return Ok(found);
+            }
+            Self::Settle { refund, reference } => {
+                let order = client.order(id).await?.value;
+                if split_intent(&order.intent).is_none_or(|it| it.0 != provider)
+                    || order.extras.money.as_ref().is_some_and(|it| it.desk_refunds.contains(refund))
+                {
+                    return Err(fenced("this provider does not owe the refund"));
+                }
+                let settle = v1::SettleRefund { booking: id.into_wire(), refund: *refund, reference: reference.clone() };
+                return client.write(id.slot(), user, key, Kind::SettleRefund(settle), booking).await;
+            }
+            Self::Attach { attempt, payment } => (*attempt, saga::Step::Attach { intent: intent(provider, payment) }),
+            Self::Authorize { attempt, payment } => (*attempt, saga::Step::Commit { intent: intent(provider, payment) }),
+            Self::Confirm { attempt, payment } => (*attempt, saga::Step::Record { intent: intent(provider, payment) }),
+            Self::Fail { attempt, payment, reason } => {
+                // An attempt's intent never changes once it is attached, so this check can't be overtaken.
+                let order = client.order(id).await?.value;
+                let named = payment.as_ref().map(|payment| intent(provider, payment));
+                if order.attempt != *attempt || attached_intent_id(&order.intent) != named.as_deref() {
+                    return Err(fenced("the order has another attempt or payment"));
+                }
+                if order.intent.is_empty() && is_in_payment(&order) {
+                    // P6: otherwise a slow process could attach and charge a payment before the attempt fails.
+                    let key = RequestKey(!key.0);
+                    client.send_payment_step::<(), ()>((id, *attempt), &saga::Step::Close, user, key).await?;
+                }
+                // A provider's long text must not keep the attempt open.
+                let reason = reason[..reason.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
+                (*attempt, saga::Step::Fail { reason })
+            }
+        };
+        match client.send_payment_step::<(), ()>((id, attempt), &step, user, key).await? {
+            (_, Some(found)) => Ok(found),
+            (_, None) => read_back(client, id).await,
+        }
+    }
+}
