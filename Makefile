@@ -68,11 +68,12 @@ BENCH ?=
 bench:
 	.ci/tools/install build bench
 	$(FLAGS) cargo build --release --locked $(PROGRAMS) --bins
-	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server --examples
+	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server -p rowlock-client --examples
 	$(FLAGS) cargo build --release --locked $(COMPARISON)
 	$(FLAGS) cargo test --release --locked $(COMPARISON) --quiet
 	$(FLAGS) bash scripts/previous-release
 	bash scripts/bench $(BENCH)
+	bash scripts/bench-engine
 
 # `make jepsen SEEDS=100 JEPSEN="--minutes 3"` for a short one. The store and the decoders come first, for some minutes.
 SEEDS ?= 1000

@@ -96,7 +96,7 @@ impl Retry {
 }
 
 /// A shard does not remember a refusal as overloaded, so a delayed call with the same key could still succeed.
-fn decides(error: &Error) -> bool {
+pub(crate) fn decides(error: &Error) -> bool {
     error.code().is_some_and(|code| code != ErrorCode::Overloaded)
 }
 

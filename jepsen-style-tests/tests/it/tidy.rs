@@ -167,7 +167,9 @@ fn crates_depend_on_whom_they_may() {
                 wrong.push(format!("{name} may not use {other}"));
             }
             for (crate_name, users) in NAMED_BY {
-                if other == *crate_name && !users.contains(&name) {
+                // The example API server and its test.
+                let is_example = other == "axum" && dependency.kind == DependencyKind::Development;
+                if other == *crate_name && !is_example && !users.contains(&name) {
                     wrong.push(format!("{name} may not name {other}"));
                 }
             }

@@ -1,2 +1,4 @@
 //! The test kit as its users meet it.
 #![cfg(test)]
+
+mod engine;

@@ -4,9 +4,12 @@ use std::convert::Infallible;
 use std::time::SystemTime;
 
 use rowlock_client::engine::{
-    Attempt, BoxError, Builder, ConnectError, Customer, Engine, Error, Event, HoldRequest, Key, NewEvent, NewVenue,
-    Notice, Order, Paid, Payment, Pending, Provider, Recovered, Refund, Refusal, Seat, SeatUpdate, Status, Step,
+    Attempt, BoxError, Builder, ConnectError, Customer, Engine, Error, Event, HoldRequest, Key,
+    NewEvent, NewVenue, Notice, Order, Paid, Payment, Pending, Provider, Recovered, Refund,
+    Refusal, Seat, SeatUpdate, Status, Step,
 };
+use rowlock_client::transport::v1::Call as WireCall;
+use rowlock_client::types::ParseIdError as IdError;
 
 use super::*;
 
@@ -50,9 +53,9 @@ reexports! {
     seat_map::Seat = map::Seat;
     seat_map::Section = map::Section;
     seat_map::Shape = map::Shape;
-    transport::v1::Call = v1::Call;
+    WireCall = v1::Call;
     types::ClusterVersion = rowlock_proto::version::ClusterVersion;
-    types::ParseIdError = ParseIdError;
+    IdError = ParseIdError;
 }
 
 constants! {
@@ -93,12 +96,24 @@ public_fields! {
 struct Bank;
 
 impl Provider for Bank {
-    fn name(&self) -> &str { "" }
-    async fn create(&self, _: &Payment) -> Result<String, BoxError> { Err("".into()) }
-    async fn charge(&self, _: &str) -> Result<Status, BoxError> { Err("".into()) }
-    async fn status(&self, _: &str) -> Result<Status, BoxError> { Err("".into()) }
-    async fn cancel(&self, _: &str) -> Result<Status, BoxError> { Err("".into()) }
-    async fn refund(&self, _: &Refund) -> Result<String, BoxError> { Err("".into()) }
+    fn name(&self) -> &str {
+        ""
+    }
+    async fn create(&self, _: &Payment) -> Result<String, BoxError> {
+        Err("".into())
+    }
+    async fn charge(&self, _: &str) -> Result<Status, BoxError> {
+        Err("".into())
+    }
+    async fn status(&self, _: &str) -> Result<Status, BoxError> {
+        Err("".into())
+    }
+    async fn cancel(&self, _: &str) -> Result<Status, BoxError> {
+        Err("".into())
+    }
+    async fn refund(&self, _: &Refund) -> Result<String, BoxError> {
+        Err("".into())
+    }
 }
 
 functions! { Engine:
