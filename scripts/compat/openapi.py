@@ -28,6 +28,14 @@ def schema_facts(schema: JsonObject, schemas: JsonObject, where: str, inside: tu
         yield from schema_facts(schema["items"], schemas, where + "[]", inside)
 
 
+def is_file(media_type: str, schema: JsonObject, schemas: JsonObject) -> bool:
+    """Releases describe a PDF or a picture as an array of integers. Outside JSON that is a binary string's bytes."""
+    if "$ref" in schema:
+        schema = schemas[schema["$ref"].split("/")[-1]]
+    is_array = schema.get("type") == "array" and schema.get("items", {}).get("type") == "integer"
+    return not media_type.endswith("json") and (is_array or schema.get("format") == "binary")
+
+
 def operation_facts(route: str, operation: JsonObject, schemas: JsonObject) -> Iterator[str]:
     yield from (route, f"{route} is called {operation['operationId']}", f"{route} request")
     for parameter in operation.get("parameters", []):
@@ -44,7 +52,11 @@ def operation_facts(route: str, operation: JsonObject, schemas: JsonObject) -> I
         yield f"{route} {name}"
         for media_type, content in body.get("content", {}).items():
             yield f"{route} {name} as {media_type}"
-            yield from schema_facts(content.get("schema", {}), schemas, f"{route} {name}")
+            schema = content.get("schema", {})
+            if is_file(media_type, schema, schemas):
+                yield f"{route} {name} as {media_type} is bytes"
+            else:
+                yield from schema_facts(schema, schemas, f"{route} {name}")
 
 
 def facts(document: JsonObject) -> set[str]:
@@ -53,6 +65,9 @@ def facts(document: JsonObject) -> set[str]:
     for path, item in document["paths"].items():
         for method, operation in item.items():
             found.update(operation_facts(f"{method.upper()} {path}", operation, schemas))
+    for kind, item in document.get("webhooks", {}).items():
+        message = item["post"]["requestBody"]["content"]["application/json"]["schema"]
+        found.update(schema_facts(message, schemas, f"webhook {kind}"))
     return found
 
 
