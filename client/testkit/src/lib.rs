@@ -10,6 +10,7 @@ pub mod node;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use rowlock_client::engine::Engine;
 use rowlock_client::transport::Transport;
 use rowlock_client::{Client, Config};
 use rowlock_proto::version::ClusterVersion;
@@ -49,6 +50,20 @@ impl TestCluster {
         let config = Config { endpoints: vec![ADDRESS.to_owned()], ..Config::default() };
         let client = Box::pin(Client::over(Arc::<Network>::clone(&network), config, 1)).await;
         Self { network, client: client.expect("the node always gives its map") }
+    }
+
+    /// Returns a new engine on this cluster, as a shop has it after a restart.
+    ///
+    /// ```
+    /// # use rowlock_client::engine::{Error, Key, NewVenue};
+    /// # #[tokio::main] async fn main() -> Result<(), Error> {
+    /// # let cluster = rowlock_testkit::TestCluster::start().await;
+    /// let hall = NewVenue::new("Hall", "Europe/Paris").row("Stalls", "A", 1..=20);
+    /// let venue = cluster.engine().create_venue(Key::of("hall"), hall).await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn engine(&self) -> Engine {
+        Engine::from(self.client())
     }
 
     /// Returns a client of this cluster.
@@ -119,6 +134,23 @@ impl TestCluster {
     /// The [`Client`] call ends at once with [`Unknown`](rowlock_client::Error::Unknown), and a repeat under the same key
     /// gets the answer. An engine repeats by itself: to leave it in doubt, also call [`Self::set_reachable`]. Reads and the
     /// commands of feed consumers are not affected.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use rowlock_client::engine::{Error, Key, NewEvent, NewVenue, Customer};
+    /// # #[tokio::main] async fn main() -> Result<(), Error> {
+    /// # let cluster = rowlock_testkit::TestCluster::start().await;
+    /// let engine = cluster.engine().with_timeout(Duration::from_millis(50));
+    /// # let venue = engine.create_venue(Key::of("hall"), NewVenue::new("Hall", "UTC").row("Stalls", "A", 1..=20)).await?;
+    /// # let new = NewEvent::new("Hamlet", cluster.now() + Duration::from_hours(24), "EUR").price("Stalls", 4500);
+    /// # let id = engine.create_event(venue, Key::of("hamlet"), new).await?.id;
+    /// let event = engine.event(id).await?;
+    /// cluster.lose_next_answer();
+    /// cluster.set_reachable(false);
+    /// let held = event.hold(Customer::new("shop", "ann"), Key::of("order-1")).best(2).await;
+    /// assert!(matches!(held, Err(Error::InDoubt(_))));
+    /// # Ok(()) }
+    /// ```
     pub fn lose_next_answer(&self) {
         self.network.faults().answers_to_lose += 1;
     }

@@ -1,4 +1,5 @@
 //! The test kit as its users meet it.
 #![cfg(test)]
 
+mod cluster;
 mod engine;
