@@ -33,7 +33,8 @@ pub enum Paid {
     Sold(Order),
     /// Nothing was charged; the order's `attempt` has the reason. If it is still `Held`, another card can be tried.
     Declined(Order),
-    /// The customer must act at this URL. Call `pay` again when they return.
+    /// The customer must act at this URL. Call `pay` again when they return. If they give up, cancel the payment at your
+    /// provider first: `pay` then ends the attempt as declined.
     Action(Order, String),
     /// The order was charged, and has no seats. The money has gone back, except for what is in [`Order::owed`].
     Refunded(Order),
@@ -99,7 +100,9 @@ impl Order {
             };
             order = match begun {
                 // A concurrent call has already ended this attempt.
-                Err(error) if error.code() == Some(ErrorCode::PaymentFenced) => self.reload().await?,
+                Err(error) if error.code() == Some(ErrorCode::PaymentFenced) => {
+                    self.reload().await?
+                }
                 begun => begun?,
             };
         }
@@ -122,7 +125,13 @@ impl Order {
     /// Carries out the steps of the open attempt, beginning with `step`.
     pub(super) async fn run_saga(self, provider: &impl Provider, mut step: SagaStep) -> Paid {
         let payment = self.payment_at(provider.name()).map(str::to_owned);
-        let mut run = Run { provider, attempt: self.details.attempt, amount: self.total, payment, order: self };
+        let mut run = Run {
+            provider,
+            attempt: self.details.attempt,
+            amount: self.total,
+            payment,
+            order: self,
+        };
         let outcome = loop {
             if let SagaStep::End(outcome) = step {
                 break outcome;
@@ -136,7 +145,9 @@ impl Order {
             Outcome::Paid | Outcome::Declined { .. } => Paid::of(order),
             Outcome::Open => Paid::Open(order),
             // Another process has acted on the order, and may have sold it.
-            Outcome::Overtaken | Outcome::Refunded => order.reload().await.map_or(Paid::Open(order), Paid::of),
+            Outcome::Overtaken | Outcome::Refunded => {
+                order.reload().await.map_or(Paid::Open(order), Paid::of)
+            }
         }
     }
 }
@@ -147,7 +158,9 @@ impl Paid {
             BookingState::Confirmed => Self::Sold(order),
             BookingState::RefundDue | BookingState::Refunded => Self::Refunded(order),
             BookingState::Paying | BookingState::Capturing => Self::Open(order),
-            BookingState::Held | BookingState::Released | BookingState::Expired => Self::Declined(order),
+            BookingState::Held | BookingState::Released | BookingState::Expired => {
+                Self::Declined(order)
+            }
         }
     }
 }
@@ -185,12 +198,14 @@ impl<P: Provider> Run<'_, P> {
             SagaStep::Create => self.create().await,
             SagaStep::Charge { intent } => self.ask(&intent, provider.charge(&intent)).await,
             SagaStep::Capture { intent } => self.ask(&intent, provider.capture(&intent)).await,
-            SagaStep::Cancel { intent, .. } => match self.ask(&intent, provider.cancel(&intent)).await {
-                StepResult::Intent((id, IntentState::Refused(reason))) => {
-                    StepResult::Intent((id, IntentState::Declined(reason)))
+            SagaStep::Cancel { intent, .. } => {
+                match self.ask(&intent, provider.cancel(&intent)).await {
+                    StepResult::Intent((id, IntentState::Refused(reason))) => {
+                        StepResult::Intent((id, IntentState::Declined(reason)))
+                    }
+                    result => result,
                 }
-                result => result,
-            },
+            }
             SagaStep::Refund { intent } => self.refund(intent).await,
             SagaStep::Attach { intent: payment } => {
                 // The saga ends unless this step succeeds.
@@ -202,7 +217,9 @@ impl<P: Provider> Run<'_, P> {
             }
             SagaStep::Record { intent: payment } => {
                 match self.record(Step::Confirm { attempt, payment }, StepResult::Sold).await {
-                    StepResult::Sold if self.order.state == BookingState::RefundDue => StepResult::SeatsGone,
+                    StepResult::Sold if self.order.state == BookingState::RefundDue => {
+                        StepResult::SeatsGone
+                    }
                     result => result,
                 }
             }
@@ -218,7 +235,12 @@ impl<P: Provider> Run<'_, P> {
 
     async fn create(&self) -> StepResult<Intent> {
         let (order, currency) = (self.order.id, self.order.currency.clone());
-        let payment = Payment { key: format!("{order}:{}", self.attempt), order, amount: self.amount, currency };
+        let payment = Payment {
+            key: format!("{order}:{}", self.attempt),
+            order,
+            amount: self.amount,
+            currency,
+        };
         let created = async {
             let id = self.provider.create(&payment).await?;
             check_id(&id)?;
@@ -227,7 +249,11 @@ impl<P: Provider> Run<'_, P> {
         ask(self.provider, order, created).await.map_or(StepResult::NoProvider, StepResult::Intent)
     }
 
-    async fn ask(&self, id: &str, call: impl Future<Output = Result<Status, BoxError>>) -> StepResult<Intent> {
+    async fn ask(
+        &self,
+        id: &str,
+        call: impl Future<Output = Result<Status, BoxError>>,
+    ) -> StepResult<Intent> {
         let status = ask(self.provider, self.order.id, call).await;
         status.map_or(StepResult::NoProvider, |status| StepResult::Intent(status.of(id)))
     }
@@ -239,7 +265,14 @@ impl<P: Provider> Run<'_, P> {
                 done
             }
             // Only these say that the attempt has lost. After any other refusal, a refund could hit a sold seat.
-            Err(error) if matches!(error.code(), Some(ErrorCode::PaymentFenced | ErrorCode::SaleClosed)) => StepResult::Fenced,
+            Err(error)
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::PaymentFenced | ErrorCode::SaleClosed)
+                ) =>
+            {
+                StepResult::Fenced
+            }
             Err(error) => {
                 tracing::warn!(order = %self.order.id, %error, "recording a step of a payment failed");
                 StepResult::NoCluster
@@ -249,13 +282,15 @@ impl<P: Provider> Run<'_, P> {
 
     async fn refund(&mut self, payment: String) -> StepResult<Intent> {
         let order = self.order.id;
-        if self.order.state == BookingState::RefundDue && self.order.details.attempt == self.attempt {
+        if self.order.state == BookingState::RefundDue && self.order.details.attempt == self.attempt
+        {
             // The order keeps what is left unpaid, for `recover`.
             self.order = self.order.clone().pay_owed(self.provider).await;
             return StepResult::Refunded;
         }
         // A later attempt has replaced this one, so the cluster has no record from which `recover` could refund it.
-        let (key, currency) = (format!("{order}:{}:late", self.attempt), self.order.currency.clone());
+        let (key, currency) =
+            (format!("{order}:{}:late", self.attempt), self.order.currency.clone());
         let refund = Refund { key, order, number: 0, payment, amount: self.amount, currency };
         if ask(self.provider, order, self.provider.refund(&refund)).await.is_some() {
             return StepResult::Refunded;

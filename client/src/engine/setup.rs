@@ -12,10 +12,14 @@ use super::connect::Engine;
 use super::error::{Error, Pending, Raw, Work};
 use super::event::Event;
 use super::identity::Key;
+use crate::inventory::attributes::{AttributePatch, SOLD_BY_API};
 use crate::model::error::Error as CallError;
 use crate::model::key::request_key;
 use crate::model::principal::CLUSTER;
-use crate::model::types::{ErrorCode, EventId, EventSpec, EventState, OrganisationId, SeatMapHash, Venue, VenueId};
+use crate::model::types::{
+    ClusterVersion, ErrorCode, EventId, EventSpec, EventState, OrganisationId, SeatMapHash, Venue,
+    VenueId,
+};
 use crate::transport::client::Client;
 use crate::transport::retry::Retry;
 
@@ -57,7 +61,14 @@ impl NewVenue {
     /// None here: [`Engine::create_venue`] checks it.
     pub fn new(name: impl Into<String>, time_zone: impl Into<String>) -> Self {
         let (name, time_zone, map) = (name.into(), time_zone.into(), SeatMap::default());
-        Self { name, time_zone, map, city: String::new(), country: String::new(), organisation: None }
+        Self {
+            name,
+            time_zone,
+            map,
+            city: String::new(),
+            country: String::new(),
+            organisation: None,
+        }
     }
 
     /// Adds a row behind the earlier ones, with these seats from left to right. Their price category is named after
@@ -73,13 +84,24 @@ impl NewVenue {
     /// # Errors
     ///
     /// [`Engine::create_venue`] is refused with `seat-map-invalid` if a seat appears twice.
-    pub fn row(mut self, section: &str, row: &str, numbers: impl IntoIterator<Item: Display>) -> Self {
+    pub fn row(
+        mut self,
+        section: &str,
+        row: &str,
+        numbers: impl IntoIterator<Item: Display>,
+    ) -> Self {
         let (category, y_mm) = (self.category(section), self.add_depth(ROW_DEPTH_MM));
         let (map, mut seats) = (&mut self.map, Vec::new());
         // One more than a map may have, so that an endless range is refused.
         for (place, number) in (1..).zip(numbers).take(seat_map::SEATS_MAX + 1) {
             let x_mm = (place * SEAT_WIDTH_MM).cast_signed();
-            seats.push(seat_map::Seat { label: number.to_string(), x_mm, y_mm, category, flags: 0 });
+            seats.push(seat_map::Seat {
+                label: number.to_string(),
+                x_mm,
+                y_mm,
+                category,
+                flags: 0,
+            });
             map.width_mm = map.width_mm.max((place + 1) * SEAT_WIDTH_MM);
         }
         let row = Row { label: row.to_owned(), shape: Shape::Line, seats };
@@ -147,6 +169,9 @@ pub struct NewEvent {
     pub sale_starts_at: Option<SystemTime>,
     /// If true, nothing is sold until [`Client::publish_event`], so that fees or a waiting room can be set first.
     pub is_draft: bool,
+    /// If true, `rowlock-api` also sells it to the public, through its own pages and provider. The default is that of
+    /// `soldBy: "api"`, which needs cluster version 3.
+    pub is_public: bool,
 }
 
 impl NewEvent {
@@ -173,6 +198,7 @@ impl NewEvent {
             seats_per_customer_max: None,
             sale_starts_at: None,
             is_draft: false,
+            is_public: false,
         }
     }
 
@@ -197,7 +223,9 @@ impl NewEvent {
     fn spec(&self, id: VenueId, venue: Venue, map: &SeatMap) -> Raw<EventSpec> {
         let names: Vec<&String> = map.categories.iter().map(|it| &it.name).collect();
         if let Some(unknown) = self.prices.keys().find(|it| !names.contains(it)) {
-            return Err(invalid(format!("the venue has no category {unknown:?}; it has {names:?}")));
+            return Err(invalid(format!(
+                "the venue has no category {unknown:?}; it has {names:?}"
+            )));
         }
         if self.sale_starts_at.is_some_and(|at| at >= self.starts_at) {
             return Err(invalid("sale_starts_at must be before starts_at"));
@@ -206,7 +234,10 @@ impl NewEvent {
             return Err(invalid("seats_per_customer_max is 0; use None for no limit"));
         }
         let price = |name: &String| {
-            self.prices.get(name).copied().ok_or_else(|| invalid(format!("category {name:?} has no price")))
+            self.prices
+                .get(name)
+                .copied()
+                .ok_or_else(|| invalid(format!("category {name:?} has no price")))
         };
         Ok(EventSpec {
             name: self.name.clone(),
@@ -217,7 +248,9 @@ impl NewEvent {
             city: venue.city,
             country: venue.country,
             date_ms: epoch_ms("starts_at", self.starts_at)?,
-            sale_start_ms: self.sale_starts_at.map_or(Ok(0), |at| epoch_ms("sale_starts_at", at))?,
+            sale_start_ms: self
+                .sale_starts_at
+                .map_or(Ok(0), |at| epoch_ms("sale_starts_at", at))?,
             currency: self.currency.clone(),
             prices: names.into_iter().map(price).collect::<Raw<_>>()?,
             image_url: String::new(),
@@ -240,7 +273,8 @@ fn invalid_map(error: &seat_map::Error) -> CallError {
 }
 
 fn epoch_ms(field: &str, time: SystemTime) -> Raw<u64> {
-    let ms = jiff::Timestamp::try_from(time).ok().and_then(|it| it.as_millisecond().try_into().ok());
+    let ms =
+        jiff::Timestamp::try_from(time).ok().and_then(|it| it.as_millisecond().try_into().ok());
     ms.ok_or_else(|| invalid(format!("{field} is not between the years 1970 and 9999")))
 }
 
@@ -278,10 +312,16 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// - Refused with `venue-not-found`; `invalid` for a date in the past, or a wrong currency, price or hold time; or
+    /// - Refused with `venue-not-found`; `invalid` for a date in the past, or a wrong currency, price or hold time;
+    ///   `upgrade-not-finalized` as [`NewEvent::is_public`] says; or
     ///   `idempotency-key-reused` if the key's event has another name, date, currency or prices.
     /// - [`Error::NotDone`] or [`Error::InDoubt`] if the cluster does not answer.
-    pub async fn create_event(&self, venue: VenueId, key: Key, event: NewEvent) -> Result<Event, Error> {
+    pub async fn create_event(
+        &self,
+        venue: VenueId,
+        key: Key,
+        event: NewEvent,
+    ) -> Result<Event, Error> {
         let id = EventId(Key::internal(&format!("event:{venue}:{}", key.0)).0.0);
         let setup = Setup::Event(id, venue, event);
         setup.run(self, Retry::new(), self.timeout).await?;
@@ -296,7 +336,12 @@ pub(super) enum Setup {
 }
 
 impl Setup {
-    pub(super) async fn run(&self, engine: &Engine, mut retry: Retry, limit: Duration) -> Result<(), Error> {
+    pub(super) async fn run(
+        &self,
+        engine: &Engine,
+        mut retry: Retry,
+        limit: Duration,
+    ) -> Result<(), Error> {
         let send = || async {
             match self {
                 Self::Venue(id, new) => put_venue(&engine.client, *id, new).await,
@@ -309,23 +354,29 @@ impl Setup {
     fn failure(&self, engine: &Engine, error: CallError) -> Error {
         let (Self::Venue(VenueId(id), _) | Self::Event(EventId(id), ..)) = self;
         match engine.keep_doubt(Key::internal(&id.to_string()), error) {
-            CallError::Unknown => Error::InDoubt(Pending(Box::new(Work::Setup(engine.clone(), self.clone())))),
+            CallError::Unknown => {
+                Error::InDoubt(Pending(Box::new(Work::Setup(engine.clone(), self.clone()))))
+            }
             error => Error::from_query(error),
         }
     }
 }
 
 fn check_repeat(is_same: bool, id: impl Display, fields: &str) -> Raw<()> {
-    let detail = format!("this key has created {id}, with another {fields}; use that id, or a new key");
+    let detail =
+        format!("this key has created {id}, with another {fields}; use that id, or a new key");
     is_same.then_some(()).ok_or_else(|| CallError::refused(ErrorCode::IdempotencyKeyReused, detail))
 }
 
 async fn put_venue(client: &Client, id: VenueId, new: &NewVenue) -> Raw<()> {
     let NewVenue { name, time_zone, map, city, country, organisation } = new.clone();
     let zone = TimeZone::get(&time_zone).ok();
-    let time_zone = zone.as_ref().and_then(TimeZone::iana_name).map(str::to_owned).ok_or_else(|| {
-        invalid(format!("unknown time zone {time_zone:?}; use an IANA name such as Europe/Paris"))
-    })?;
+    let time_zone =
+        zone.as_ref().and_then(TimeZone::iana_name).map(str::to_owned).ok_or_else(|| {
+            invalid(format!(
+                "unknown time zone {time_zone:?}; use an IANA name such as Europe/Paris"
+            ))
+        })?;
     let bytes = map.encode().map_err(|error| invalid_map(&error))?;
     let mut areas = BTreeMap::new();
     if let Some(twice) = map.areas.iter().find(|it| areas.insert(&it.name, it.capacity).is_some()) {
@@ -336,7 +387,8 @@ async fn put_venue(client: &Client, id: VenueId, new: &NewVenue) -> Raw<()> {
     let map = SeatMapHash(Sha256::digest(&bytes).into());
     match client.venue(id).await.map(|found| found.value.venue) {
         Ok(old) => {
-            let is_same = (old.name, old.time_zone, old.map, old.organisation) == (name, time_zone, map, organisation);
+            let is_same = (old.name, old.time_zone, old.map, old.organisation)
+                == (name, time_zone, map, organisation);
             return check_repeat(is_same, id, "name, time zone, map or organisation");
         }
         Err(error) if error.code() == Some(ErrorCode::VenueNotFound) => {}
@@ -347,14 +399,16 @@ async fn put_venue(client: &Client, id: VenueId, new: &NewVenue) -> Raw<()> {
     }
     client.put_seat_map(id.slot(), &bytes, CLUSTER).await?;
     let (address, position_e6) = (String::new(), None);
-    let venue = Venue { name, city, country, address, position_e6, map, capacity, time_zone, organisation };
+    let venue =
+        Venue { name, city, country, address, position_e6, map, capacity, time_zone, organisation };
     client.put_venue(id, venue, CLUSTER, request_key()).await.map(|_| ())
 }
 
 async fn put_event(client: &Client, id: EventId, venue: VenueId, new: &NewEvent) -> Raw<()> {
     let found = client.venue(venue).await?.value.venue;
     let bytes = client.seat_map(venue.slot(), found.map).await?;
-    let spec = new.spec(venue, found, &SeatMap::decode(&bytes).map_err(|error| invalid_map(&error))?)?;
+    let spec =
+        new.spec(venue, found, &SeatMap::decode(&bytes).map_err(|error| invalid_map(&error))?)?;
     match client.event(id).await.map(|found| (found.value.spec, found.value.state)) {
         Ok((old, state)) => {
             let terms = |it: EventSpec| (it.name, it.date_ms, it.currency, it.prices);
@@ -367,6 +421,13 @@ async fn put_event(client: &Client, id: EventId, venue: VenueId, new: &NewEvent)
             if new.starts_at <= SystemTime::now() {
                 return Err(invalid("starts_at is in the past"));
             }
+            // API servers of earlier releases would sell the event all the same.
+            if !new.is_public
+                && client.cluster_version(client.shard_of(id.slot())).await? < ClusterVersion::V3
+            {
+                let detail = "run `rowctl upgrade finalize`, or set is_public".to_owned();
+                return Err(CallError::refused(ErrorCode::UpgradeNotFinalized, detail));
+            }
             client.put_seat_map(id.slot(), &bytes, CLUSTER).await?;
             client.create_event(id, spec, CLUSTER, request_key()).await?;
         }
@@ -374,6 +435,10 @@ async fn put_event(client: &Client, id: EventId, venue: VenueId, new: &NewEvent)
     }
     // The draft exists, so an outage from here on must not be reported as "not done".
     let partly = |error: CallError| if error.code().is_some() { error } else { CallError::Unknown };
+    if !new.is_public {
+        let patch = AttributePatch::default().set(SOLD_BY_API, "true");
+        client.set_attributes(id.into(), patch, CLUSTER, request_key()).await.map_err(partly)?;
+    }
     if !new.is_draft {
         client.publish_event(id, CLUSTER, request_key()).await.map_err(partly)?;
     }

@@ -12,6 +12,9 @@ use crate::transport::calls::{commands, or_default_on_v1};
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, case, done};
 
+/// Key of the attribute with which `rowlock-api` leaves the sale of an event to the organiser's own shop.
+pub const SOLD_BY_API: &str = "sold-by-api";
+
 impl Client {
     commands! {
         principal: impl Into<Principal>;

@@ -59,6 +59,7 @@ reexports! {
 }
 
 constants! {
+    rowlock_client::attributes::SOLD_BY_API: &str;
     Customer::ANY: Customer;
     seat_map::flag::WHEELCHAIR: u8;
 }
@@ -74,7 +75,7 @@ public_fields! {
     HoldRequest { cart: Cart }
     NewEvent {
         name: String, starts_at: SystemTime, currency: String, prices: BTreeMap<String, u64>, hold_time: Duration,
-        seats_per_customer_max: Option<u32>, sale_starts_at: Option<SystemTime>, is_draft: bool,
+        seats_per_customer_max: Option<u32>, sale_starts_at: Option<SystemTime>, is_draft: bool, is_public: bool,
     }
     NewVenue {
         name: String, time_zone: String, map: map::SeatMap, city: String, country: String,
