@@ -108,6 +108,8 @@ impl TestCluster {
     /// Moves the cluster's clock forward by whole milliseconds, and returns when everything that became due is done:
     /// holds have expired, sales have ended, and waitlists have their offers. Tokio's clock does not move.
     ///
+    /// As in a real cluster, whose clocks may differ, a hold ends half a second after its `expires_at`.
+    ///
     /// # Panics
     ///
     /// If the clock would pass the year 9999.
