@@ -19,10 +19,14 @@ mod picture;
 pub mod printed;
 pub mod wallet;
 
+use std::num::NonZeroUsize;
+use std::sync::{LazyLock, Mutex, PoisonError};
+
 use api_base::signing_keys;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
+use lru::LruCache;
 use rowlock_proto::{EventId, TicketId};
 use serde_json::{Value, json};
 
@@ -33,6 +37,12 @@ const PREFIX_TRANSFERRED: &str = "RWL2";
 const PAYLOAD_BYTES: usize = 45;
 const VERSION_BYTES: usize = 4;
 const FLAG_TEST: u8 = 1;
+/// Each takes about two kilobytes.
+const CACHED_PICTURES_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
+
+/// The latest PNG files, by their code. A purchase shows each in its answer, on its page and in its email.
+static PICTURES: LazyLock<Mutex<LruCache<String, Vec<u8>>>> =
+    LazyLock::new(|| Mutex::new(LruCache::new(CACHED_PICTURES_MAX)));
 
 /// Contents of a ticket's code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,7 +150,13 @@ pub enum RenderError {
 
 /// Renders a ticket's code as a QR code in PNG format.
 pub fn png(code: &str) -> Result<Vec<u8>, RenderError> {
-    Ok(picture::png(&Grid::of(code)?)?)
+    let cache = || PICTURES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(bytes) = cache().get(code) {
+        return Ok(bytes.clone());
+    }
+    let bytes = picture::png(&Grid::of(code)?)?;
+    cache().put(code.to_owned(), bytes.clone());
+    Ok(bytes)
 }
 
 /// Renders a ticket's code as a QR code in SVG format.

@@ -11,11 +11,13 @@ pub(super) fn png(grid: &Grid) -> Result<Vec<u8>, png::EncodingError> {
     let mut pixels = vec![0xff_u8; stride * side];
     for (row, column, length) in grid.runs() {
         let (top, left) = ((row + QUIET) * SCALE, (column + QUIET) * SCALE);
-        for y in top..top + SCALE {
-            for x in left..left + length * SCALE {
-                pixels[y * stride + x / 8] &= !(0x80 >> (x % 8));
-            }
+        for x in left..left + length * SCALE {
+            pixels[top * stride + x / 8] &= !(0x80 >> (x % 8));
         }
+    }
+    // All lines of a row of squares are like its first.
+    for row in pixels.chunks_exact_mut(stride * SCALE) {
+        (1..SCALE).for_each(|line| row.copy_within(..stride, line * stride));
     }
     let mut bytes = Vec::new();
     let pixels_side = u32::try_from(side).unwrap_or(u32::MAX);
