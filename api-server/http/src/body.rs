@@ -4,9 +4,9 @@ mod fields;
 mod messages;
 
 use crate::incoming::{Declaration, Incoming};
-use crate::rules::Cards;
+use crate::rules::{Cards, OnRepeat};
 use axum::http::HeaderValue;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api_base::problem::Problem;
 use axum::body::HttpBody as _;
@@ -50,7 +50,12 @@ pub struct Upload {
     claim: Option<Arc<Claim>>,
     route: &'static Declaration,
     content_type: Option<HeaderValue>,
+    hash: Option<UploadHash>,
 }
+
+/// Tells the router the hash of an upload, once the handler has read it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct UploadHash(pub(crate) Arc<OnceLock<[u8; 32]>>);
 
 impl Upload {
     pub fn take(incoming: &mut Incoming) -> Self {
@@ -67,7 +72,11 @@ impl Upload {
             .exact()
             .or(length)
             .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let is_hashed =
+            incoming.key.is_some() && incoming.route.rules.on_repeat == OnRepeat::AfterHandler;
         Self {
+            hash: is_hashed
+                .then(|| incoming.parts.extensions.get_or_insert_default::<UploadHash>().clone()),
             body: std::mem::take(&mut incoming.body),
             length,
             claim: incoming.claim(),
@@ -80,6 +89,7 @@ impl Upload {
     pub async fn bytes(&mut self) -> Result<Bytes, Problem> {
         let mut stream = std::mem::take(&mut self.body.0).into_data_stream();
         let (mut bytes, mut chunk) = (BytesMut::new(), Bytes::new());
+        let mut hashing = self.hash.take().map(|it| (it, Sha256::new()));
         loop {
             let seen = bytes.len() + chunk.len();
             if let Err(problem) = self.make_room(seen).await {
@@ -92,7 +102,15 @@ impl Upload {
                 bytes.reserve(self.length.unwrap_or(self.route.rules.body.bytes()) - bytes.len());
             }
             bytes.extend_from_slice(&chunk);
-            let Some(next) = stream.next().await else { return Ok(bytes.freeze()) };
+            if let Some((_, hasher)) = &mut hashing {
+                hasher.update(&chunk);
+            }
+            let Some(next) = stream.next().await else {
+                if let Some((hash, hasher)) = hashing {
+                    hash.0.get_or_init(|| hasher.finalize().into());
+                }
+                return Ok(bytes.freeze());
+            };
             chunk = next.map_err(|_| Problem::malformed("the body is incomplete"))?;
         }
     }

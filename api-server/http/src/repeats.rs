@@ -4,7 +4,7 @@
 //! it is sent. A repeat runs the handler again, but its commands change nothing, so it shows the current state.
 //!
 //! The core's `state/requests.rs` handles late and interrupted attempts. This file handles these failures:
-//! - The repeat fails, because the resource or the caller's right is gone: it gets the first response.
+//! - The repeat fails, even in part, because the resource or the caller's right is gone: it gets the first response.
 //! - Another attempt finishes while this one runs: this one gets that response.
 //! - The key comes with another body or query: that is another request here. Routes may refuse it.
 //! - The response can't be stored: it is sent anyway, since the recorded steps prevent a second effect.
@@ -12,7 +12,7 @@
 //! - The response is too large: its largest members are not stored.
 
 use std::io::Read as _;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 
 use api_app::app::App;
 use api_app::tokens::cipher::Cipher;
@@ -30,6 +30,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::body::UploadHash;
 use crate::incoming::{Incoming, Token};
 use crate::rules::{BodyLimit, Keys, OnRepeat};
 
@@ -46,6 +47,7 @@ struct Keyed {
     home: Option<Slot>,
     identity: Sha256,
     on_repeat: OnRepeat,
+    upload: Option<UploadHash>,
     /// Only routes that are closed to API keys take passwords.
     may_have_password: bool,
 }
@@ -71,10 +73,12 @@ impl Repeats {
         {
             return None;
         }
-        let body = incoming.fingerprint.or((rules.body == BodyLimit::NoBody).then_some([0; 32]));
+        let is_unread =
+            rules.body == BodyLimit::NoBody || rules.on_repeat == OnRepeat::AfterHandler;
+        let body = incoming.fingerprint.or(is_unread.then_some([0; 32]));
         Some((
             Self::of(incoming),
-            body.expect("a route that reads its own body declares ByHandler"),
+            body.expect("a route that reads its own body declares AfterHandler or ByHandler"),
         ))
     }
 
@@ -98,6 +102,7 @@ impl Repeats {
             home: home.or(caller.map(|it| it.user.slot())),
             identity: Sha256::new_with_prefix(identity.to_string()),
             on_repeat: route.rules.on_repeat,
+            upload: incoming.parts.extensions.get().cloned(),
             may_have_password: route.rules.keys == Keys::NoKeys,
         })))
     }
@@ -105,6 +110,7 @@ impl Repeats {
     /// Runs `work` as one attempt. `content` tells this request from others with the same key and address.
     pub async fn serve(self, content: &[u8], work: Work<'_>) -> Response {
         match self.0 {
+            Some(keyed) if keyed.upload.is_some() => Box::pin(keyed.serve_upload(work)).await,
             Some(keyed) => Box::pin(keyed.serve(content, work)).await.into_response(),
             None => work.await,
         }
@@ -129,6 +135,16 @@ fn resource(parameter: &str, text: &str) -> Option<(Slot, String)> {
 }
 
 impl Keyed {
+    /// Runs `work` outside any attempt, since only its upload tells which request this is.
+    async fn serve_upload(self, work: Work<'_>) -> Response {
+        let response = work.await;
+        let Some(&hash) = self.upload.as_ref().and_then(|it| it.0.get()) else { return response };
+        let mut own = Some(response);
+        let served = self.serve(&hash, pin!(async { own.take().expect("it runs once") })).await;
+        // The work is done, so its response counts even if the journal can't be read.
+        served.unwrap_or_else(|problem| own.unwrap_or_else(|| problem.into_response()))
+    }
+
     async fn serve(self, content: &[u8], work: Work<'_>) -> Result<Response, Problem> {
         let app = &self.app;
         let identity: [u8; 32] = self.identity.chain_update(content).finalize().into();
@@ -151,8 +167,9 @@ impl Keyed {
         };
         let response = Attempt::scope(Some(attempt.clone()), work).await;
         let is_success = response.status().is_success();
+        let is_unfinished = response.extensions().get::<Unfinished>().is_some();
         if let Some(first) = first {
-            return if is_success { Ok(response) } else { first.response() };
+            return if is_success && !is_unfinished { Ok(response) } else { first.response() };
         }
         if !is_success || attempt.is_replay() {
             let again = Attempt::begin(&app.inventory, home, key).await;
@@ -164,7 +181,7 @@ impl Keyed {
                 None => Ok(response),
             };
         }
-        if response.extensions().get::<Unfinished>().is_some() {
+        if is_unfinished {
             return Ok(response);
         }
         let (head, body) = response.into_parts();

@@ -98,8 +98,11 @@ pub enum OnRepeat {
     CurrentState,
     /// The handler does not run, because it acts outside the cluster, or reports its work and not a state.
     FirstResponse,
+    /// The handler reads an `Upload`, and recognises what it has done before. The router only stores its success, and
+    /// sends that if a repeat fails.
+    AfterHandler,
     /// The router neither reads nor stores anything. The handler's commands recognise their own repeats, as those of
-    /// holds and payments do, or it calls `Repeats::serve` itself. A route with an `Upload` must choose this.
+    /// holds and payments do, or it calls `Repeats::serve` itself.
     ByHandler,
 }
 

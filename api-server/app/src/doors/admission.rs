@@ -1,14 +1,17 @@
 //! Admission at the door: redeems each ticket once, checks visitors out, and undoes mistakes.
+//!
+//! The repeat of a scan succeeds even if its ticket was refunded or replaced since (P4). That answer only reads, and
+//! needs the same caller, key and ticket. So it admits nobody, and any other scan of that ticket is still refused.
 
 use api_base::problem::Problem;
 use api_base::time;
 use api_documents::tickets::{self, Payload};
 use api_domain::moves::was_moved;
-use api_domain::places::ticket_type_name;
+use api_domain::places::{PlaceKind, ticket_item, ticket_type_name};
 use api_domain::ticket::{Refusal, Ticket};
 use api_payments::test_mode::is_test_payment;
 use rowlock_client::buyers::ReplacementCause;
-use rowlock_client::doors::Attendance;
+use rowlock_client::doors::{Attendance, RecordedScan};
 use rowlock_client::types::{Booking, BookingId, EventId, TicketId};
 use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
@@ -44,10 +47,123 @@ pub struct DoorScan<'a> {
     pub event: Option<&'a str>,
 }
 
-pub async fn redeem(call: &Call<Unchecked>, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> {
+impl DoorScan<'_> {
+    /// A door link expects its own event by default.
+    fn expected_event(&self, caller: &Caller) -> Option<String> {
+        self.event.map(str::to_owned).or_else(|| caller.event.map(|event| event.to_string()))
+    }
+}
+
+/// A ticket after a scan.
+#[derive(Debug)]
+pub struct Scanned {
+    pub ticket: TicketId,
+    pub booking: Answered<Booking>,
+    pub place: PlaceKind,
+    pub ticket_type: Option<String>,
+    /// The door and the time of its admission.
+    pub admission: Option<(String, u64)>,
+    /// For the repeat of a success, the refusal that a new scan would get.
+    pub later_refusal: Option<ErrorCode>,
+}
+
+impl Scanned {
+    pub fn of(StaffTicket { id, booking }: StaffTicket) -> Result<Self, Problem> {
+        let ticket = Ticket::find_stored(&booking.value, id).ok_or(Refusal::Void)?;
+        Ok(Self {
+            ticket: id,
+            place: ticket.place.kind,
+            ticket_type: ticket_type_name(ticket.place.ticket_type),
+            admission: ticket.admission().map(|it| (it.door.to_owned(), it.at_ms)),
+            later_refusal: None,
+            booking,
+        })
+    }
+}
+
+pub async fn redeem(call: &Call<Unchecked>, scan: DoorScan<'_>) -> Result<Scanned, Problem> {
     let call = &call.to_check();
+    match admit(call, scan).await.and_then(Scanned::of) {
+        Err(problem) => Box::pin(repeat_or_refuse(call, scan, problem)).await,
+        scanned => scanned,
+    }
+}
+
+/// Checks a visitor out. `seen_ms` is the time of a scan that was made offline.
+pub async fn leave(
+    call: &Call<Unchecked>,
+    scan: DoorScan<'_>,
+    seen_ms: Option<u64>,
+) -> Result<Scanned, Problem> {
+    let call = &call.to_check();
+    match check_out(call, scan, seen_ms).await.and_then(Scanned::of) {
+        Err(problem) => Box::pin(repeat_or_refuse(call, scan, problem)).await,
+        scanned => scanned,
+    }
+}
+
+/// Returns the ticket if this request has scanned it before, and `problem` otherwise.
+async fn repeat_or_refuse(
+    call: &Call,
+    scan: DoorScan<'_>,
+    problem: Problem,
+) -> Result<Scanned, Problem> {
+    // Only these refusals can follow a success. `Invalid` asks to choose a booking's ticket.
+    use ErrorCode::{Invalid, OrderUnderReview, TicketReplaced, TicketVoid};
     let Call { app, caller, request } = call;
-    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(app, caller, scan).await?;
+    let code = problem.code();
+    if !request.repeatable
+        || !matches!(code, TicketVoid | TicketReplaced | OrderUnderReview | Invalid)
+    {
+        return Err(problem);
+    }
+    let (named, booking) = match scan.ticket {
+        Presented::Code { code, looks_like_card } => {
+            let event = scan.expected_event(caller);
+            let id =
+                ticket_by_code(app, caller, code, looks_like_card, event.as_deref()).await?.ticket;
+            (Some(id), access::booking_of_ticket(app, id, caller, Permission::Admit).await?)
+        }
+        Presented::TicketId(id) => {
+            let found = StaffTicket::find(app, id.trim(), caller, Permission::Admit).await?;
+            (Some(found.id), found.booking)
+        }
+        Presented::BookingReference(reference) => {
+            (None, access::booking(app, reference.trim(), caller, Permission::Admit).await?)
+        }
+    };
+    // A reference names no ticket of a booking that has several.
+    let is_single = Ticket::as_stored(&booking.value).filter(Ticket::is_issued).count() <= 1;
+    let mut earlier = earlier_scans(call, booking.value.id).await?.into_iter();
+    let (ticket, first) =
+        earlier.find(|it| named.map_or(is_single, |named| named == it.0)).ok_or(problem)?;
+    Ok(Scanned {
+        ticket,
+        booking,
+        place: if first.is_seat {
+            PlaceKind::Seat(first.index)
+        } else {
+            PlaceKind::Area(first.index)
+        },
+        ticket_type: ticket_type_name(&first.ticket_type),
+        admission: (first.at_ms != 0).then_some((first.door, first.at_ms)),
+        later_refusal: Some(code),
+    })
+}
+
+/// Returns the tickets that this request has scanned before. Nodes of earlier releases know of none.
+async fn earlier_scans(
+    Call { app, request, .. }: &Call,
+    id: BookingId,
+) -> Result<Vec<(TicketId, RecordedScan)>, Error> {
+    let found = find::optional(app.inventory.recorded_scans(id, request.key()).await)?;
+    let all = found.into_iter().flat_map(|it| it.value);
+    Ok(all.map(|it| (id.ticket(ticket_item(it.place)), it)).collect())
+}
+
+async fn admit(call: &Call, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> {
+    let Call { app, caller, request } = call;
+    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan).await?;
     let admitted = app.inventory.redeem_ticket(
         booking.id,
         id.item().into(),
@@ -107,15 +223,13 @@ async fn replaced_problem(app: &App, id: TicketId, version: u32) -> Problem {
     Problem::new(ErrorCode::TicketReplaced, detail).with("reason", json!(reason))
 }
 
-/// Checks a visitor out. `seen_ms` is the time of a scan that was made offline.
-pub async fn leave(
-    call: &Call<Unchecked>,
+async fn check_out(
+    call: &Call,
     scan: DoorScan<'_>,
     seen_ms: Option<u64>,
 ) -> Result<StaffTicket, Problem> {
-    let call = &call.to_check();
     let Call { app, caller, request } = call;
-    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(app, caller, scan).await?;
+    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan).await?;
     if Ticket::find_stored(&booking, id).is_some_and(|it| it.place.version() != version) {
         return Err(Box::pin(replaced_problem(app, id, version)).await);
     }
@@ -197,25 +311,14 @@ pub(super) fn names_old_seat(stub: &Payload, booking: &Booking) -> bool {
 }
 
 /// Returns the scanned ticket and its booking. Refuses tickets for another event.
-async fn resolve_scan(
-    app: &App,
-    caller: &Caller,
-    scan: DoorScan<'_>,
-) -> Result<(Payload, Booking), Problem> {
-    let of_link = caller.event.map(|event| event.to_string());
-    let event_id = scan.event.or(of_link.as_deref());
+async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booking), Problem> {
+    let Call { app, caller, .. } = call;
+    let expected = scan.expected_event(caller);
+    let event_id = expected.as_deref();
     let stub = match scan.ticket {
-        Presented::Code { code, looks_like_card } => match (read_code(app, code), event_id) {
-            (Some(stub), _) => stub,
-            (None, Some(event)) => {
-                Box::pin(ticket_by_old_barcode(app, caller, code, event)).await?
-            }
-            (None, None) if looks_like_card => {
-                let detail = "the code looks like a card number; the barcode of an imported ticket needs eventId";
-                return Err(Problem::new(ErrorCode::CardNumberRefused, detail));
-            }
-            (None, None) => return Err(invalid_code(code)),
-        },
+        Presented::Code { code, looks_like_card } => {
+            ticket_by_code(app, caller, code, looks_like_card, event_id).await?
+        }
         Presented::TicketId(id) => {
             let found = StaffTicket::find(app, id.trim(), caller, Permission::Admit).await?;
             let (booking, place) = (&found.booking.value, found.id.item().into());
@@ -242,7 +345,10 @@ async fn resolve_scan(
         let detail = "the ticket was paid in test mode";
         return Err(Problem::new(ErrorCode::TicketVoid, detail));
     }
-    if names_old_seat(&stub, &booking) || booking.event != stub.event {
+    // After an exchange, a reference stands for a new ticket, which the repeat of an earlier scan must not use up.
+    let is_for_earlier = matches!(scan.ticket, Presented::BookingReference(_))
+        && Box::pin(earlier_scans(call, booking.id)).await?.iter().any(|it| it.0 != stub.ticket);
+    if is_for_earlier || names_old_seat(&stub, &booking) || booking.event != stub.event {
         return Err(Problem::new(
             ErrorCode::TicketReplaced,
             "the ticket was exchanged for another seat",
@@ -250,6 +356,24 @@ async fn resolve_scan(
         .with("reason", json!("EXCHANGED")));
     }
     Ok((stub, booking))
+}
+
+async fn ticket_by_code(
+    app: &App,
+    caller: &Caller,
+    code: &str,
+    looks_like_card: bool,
+    event: Option<&str>,
+) -> Result<Payload, Problem> {
+    match (read_code(app, code), event) {
+        (Some(stub), _) => Ok(stub),
+        (None, Some(event)) => Box::pin(ticket_by_old_barcode(app, caller, code, event)).await,
+        (None, None) if looks_like_card => {
+            let detail = "the code looks like a card number; the barcode of an imported ticket needs eventId";
+            Err(Problem::new(ErrorCode::CardNumberRefused, detail))
+        }
+        (None, None) => Err(invalid_code(code)),
+    }
 }
 
 /// Finds an imported ticket by the barcode that another system printed. Such a code does not name its event.

@@ -20,6 +20,7 @@ use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use rowlock_client::money::Paper;
 use rowlock_client::organisations::MemberRole;
+use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{Booking, BookingId, Event, EventId, EventState, UserId};
 use rowlock_client::{Answered, Error};
 use serde::{Deserialize, Serialize};
@@ -288,6 +289,16 @@ async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipient
 
 /// Emails the ticket holders of the next batch of bookings.
 pub async fn send(
+    call: &Call,
+    found: Answered<Event>,
+    message: &NewMessage,
+) -> Result<Progress, Problem> {
+    // The bookings record the progress. The journal only keeps the repeat of a success from writing to later buyers.
+    let replay = Attempt::current().filter(Attempt::is_replay);
+    Attempt::scope(replay, Box::pin(send_batch(call, found, message))).await
+}
+
+async fn send_batch(
     call: &Call,
     found: Answered<Event>,
     message: &NewMessage,

@@ -111,7 +111,7 @@ pub fn cart_size(cart: &Cart) -> u32 {
 
 /// Places that a request reserves from its client's share. It is empty unless the caller is a guest whose IP address
 /// is known.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 #[must_use]
 pub struct GuestPlaces(Option<Claim>);
 

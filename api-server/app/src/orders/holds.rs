@@ -15,7 +15,7 @@ use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
-use crate::access;
+use crate::access::{self, find};
 use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::fields::{CODE_BYTES_MAX, check_text};
@@ -132,10 +132,24 @@ pub async fn hold(
     code: Option<&str>,
     request: &Request,
 ) -> Result<Answered<Booking>, Problem> {
-    require_eligible(app, caller, event).await?;
-    risk_checks::before_hold(app, caller.user, event).await?;
     let (size, key) = (cart_size(&cart), request.key());
-    let reserved = GuestPlaces::reserve(app, caller, (event, None), key, size).await?;
+    let checks = async {
+        require_eligible(app, caller, event).await?;
+        risk_checks::before_hold(app, caller.user, event).await?;
+        GuestPlaces::reserve(app, caller, (event, None), key, size).await
+    };
+    let reserved = match checks.await {
+        Ok(reserved) => reserved,
+        Err(problem) if !request.repeatable || problem.status().is_server_error() => {
+            return Err(problem);
+        }
+        // P4: a key that has a hold can't get a second one, so its repeat needs no checks.
+        Err(problem) => {
+            let known =
+                find::optional(Box::pin(app.inventory.has_hold(event, caller.user, key)).await)?;
+            known.filter(|it| it.value).map(|_| GuestPlaces::default()).ok_or(problem)?
+        }
+    };
     let attempt = pin!(async {
         let (inventory, user) = (&app.inventory, caller.user);
         let held = if let Some(code) = code {

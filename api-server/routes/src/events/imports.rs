@@ -5,6 +5,7 @@ use api_app::events::imports::{self, EventImport, EventImportResult, Job, table}
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_http::body::Upload;
+use api_http::repeats::unfinished_if;
 use api_http::reply;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
@@ -13,7 +14,7 @@ use rowlock_client::plan::text::Encoding;
 use crate::endpoint::endpoints;
 
 endpoints! {
-    import: AnyManager, Scope(EventsEdit), MiB(4), Keyed, on_repeat: ByHandler;
+    import: AnyManager, Scope(EventsEdit), MiB(4), Keyed, on_repeat: AfterHandler;
 }
 
 fn content_type(headers: &HeaderMap) -> impl Iterator<Item = &str> {
@@ -76,5 +77,5 @@ pub(crate) async fn import(
         let body = body.json::<EventImport>().await?;
         imports::import(job, body.value, body.fingerprint).await?
     };
-    Ok(reply::json(StatusCode::OK, &result))
+    Ok(unfinished_if(job.is_dry_run || result.has_problems(), reply::json(StatusCode::OK, &result)))
 }

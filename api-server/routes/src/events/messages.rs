@@ -12,7 +12,7 @@ use rowlock_client::types::Event;
 use crate::endpoint::endpoints;
 
 endpoints! {
-    send: EventManager, Scope(MessagesSend), KiB(64), Keyed, on_repeat: ByHandler;
+    send: EventManager, Scope(MessagesSend), KiB(64), Keyed;
 }
 
 /// Email all ticket holders of an event.

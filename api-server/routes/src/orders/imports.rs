@@ -6,6 +6,7 @@ use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_http::body::Upload;
+use api_http::repeats::unfinished_if;
 use api_http::reply;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
@@ -24,7 +25,7 @@ use crate::endpoint::endpoints;
 use crate::events::imports::is_csv;
 
 endpoints! {
-    import: EventManager, Scope(BookingsImport), MiB(BYTES_MAX >> 20), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
+    import: EventManager, Scope(BookingsImport), MiB(BYTES_MAX >> 20), Keyed, cards: Cards::Whole, on_repeat: AfterHandler;
 }
 
 const PARAMETERS: [&str; 4] = ["dryRun", "columns", "encoding", "limit"];
@@ -197,10 +198,11 @@ pub(crate) async fn import(
     let job =
         Job { bytes, encoding, mapping: mapping.unwrap_or_default(), dry_run, limit, started };
     let (import, problem) = imports::import(&call, &event, job).await?;
+    let is_unfinished = dry_run || import.counts.remaining() > 0;
     let result = OrderImportResult::of(import, event.spec.currency, dry_run);
     match problem {
         Some(problem) => Err(result.into_problem(problem)),
-        None => Ok(reply::json(StatusCode::OK, &result)),
+        None => Ok(unfinished_if(is_unfinished, reply::json(StatusCode::OK, &result))),
     }
 }
 

@@ -3,15 +3,13 @@
 use api_app::access::find;
 use api_app::access::holding::StaffTicket;
 use api_app::app::{App, Call, Unchecked};
-use api_app::doors::admission::{self, DoorScan, Presented};
+use api_app::doors::admission::{self, DoorScan, Presented, Scanned};
 use api_app::fields::{check_text, parse_time};
 use api_app::layout::SeatLabel;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
-use api_domain::places::ticket_type_name;
 use api_domain::status::AdmissionStatus;
-use api_domain::ticket::{Refusal, Ticket};
 use api_http::{Json, card_in_text, reply};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -99,6 +97,10 @@ struct AdmissionView {
     redeemed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     door: Option<String>,
+    /// Only in the repeat of a scan whose ticket was voided or replaced since: the code with which a new scan would be
+    /// refused, such as `ticket-void`. `status` then only says whether this scan's admission still stands.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    later_refusal: Option<String>,
 }
 
 /// Redeem a ticket at the door.
@@ -157,27 +159,24 @@ pub(crate) async fn unredeem(
     ticket: StaffTicket,
     query: Query,
 ) -> Result<Response, Problem> {
-    admission_response(&call.app, admission::undo(&call, ticket, query.get("eventId")).await?).await
+    let undone = admission::undo(&call, ticket, query.get("eventId")).await?;
+    admission_response(&call.app, Scanned::of(undone)?).await
 }
 
-async fn admission_response(
-    app: &App,
-    StaffTicket { id: ticket, booking }: StaffTicket,
-) -> Result<Response, Problem> {
-    let Answered { value: booking, at } = booking;
+async fn admission_response(app: &App, scanned: Scanned) -> Result<Response, Problem> {
+    let Answered { value: booking, at } = scanned.booking;
     let layout = find::layout_of(app, booking.event).await.map_err(Problem::after_side_effect)?;
-    let admitted = Ticket::find_stored(&booking, ticket).ok_or(Refusal::Void)?;
-    let place = admitted.place;
-    let redeemed = admitted.admission();
+    let (door, at_ms) = scanned.admission.unzip();
     let view = AdmissionView {
-        ticket_id: ticket.to_string(),
+        ticket_id: scanned.ticket.to_string(),
         event_id: booking.event.to_string(),
         booking_reference: booking.id.reference().to_string(),
-        seat: SeatLabel::of_place(&layout, place.kind),
-        ticket_type: ticket_type_name(place.ticket_type),
-        status: if redeemed.is_some() { AdmissionStatus::Redeemed } else { AdmissionStatus::Valid },
-        redeemed_at: redeemed.map(|it| time::rfc3339(it.at_ms)),
-        door: redeemed.map(|it| it.door.to_owned()),
+        seat: SeatLabel::of_place(&layout, scanned.place),
+        ticket_type: scanned.ticket_type,
+        status: if door.is_some() { AdmissionStatus::Redeemed } else { AdmissionStatus::Valid },
+        redeemed_at: at_ms.map(time::rfc3339),
+        door,
+        later_refusal: scanned.later_refusal.map(|code| code.as_str().to_owned()),
     };
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }

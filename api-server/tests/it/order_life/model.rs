@@ -1,4 +1,4 @@
-//! What an order should be. This shares no code with the server.
+//! The expected state of an order. It shares no code with the server.
 //!
 //! Amounts are cents. The one tax is 25 %, and all prices are chosen so that nothing is rounded.
 

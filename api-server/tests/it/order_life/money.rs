@@ -19,7 +19,7 @@ fn count(number: &Value) -> i64 {
     number.as_i64().unwrap_or(0)
 }
 
-/// Returns sales, refunds, chargebacks, what is left of them, and the money that was moved in and out.
+/// Returns sales, refunds, chargebacks, their balance, and the money that was moved in and out.
 fn columns(orders: &[&Order]) -> [i64; 6] {
     let of = |amount: fn(&Order) -> i64| orders.iter().map(|it| amount(it)).sum::<i64>();
     let [sales, refunds, taken] =
@@ -98,7 +98,7 @@ impl History<'_> {
             amount += sign * printed.0;
             tax += sign * printed.1;
         }
-        // What the bank has paid in place of a refund has a credit note only if that was issued before.
+        // A refund that a chargeback has replaced has a credit note only if that was issued before the chargeback.
         let kept = order.paid - order.refunded - order.carried_out;
         let is_right = (kept - order.set_off..=kept).contains(&amount);
         // The other system has issued the receipt of an imported order.

@@ -7,6 +7,8 @@ use super::model::{Chargeback, Holder, Order, Origin, RETURN_FEE, Sale};
 use super::start::{payment, start_time};
 
 const GRACE_SECONDS: u64 = 3_600;
+/// A repeat always applies, and is one draw in ten.
+const DRAWS_MAX: usize = 1_000;
 
 impl History<'_> {
     /// Draws until a step has sent a request.
@@ -15,7 +17,7 @@ impl History<'_> {
         let pause_ms = self.pick([1, 1_000, 120_000]);
         self.theatre.server.cluster.advance(pause_ms);
         let logged = self.log.len();
-        while self.log.len() == logged {
+        for _ in 0..DRAWS_MAX {
             let at = self.any(0..self.orders.len()).unwrap();
             let date = if self.one_in(4) { self.pick([0, 1]) } else { self.orders[at].date };
             match self.any(0..100).unwrap() {
@@ -41,7 +43,11 @@ impl History<'_> {
                 93..98 => self.change_terms(date).await,
                 _ => self.change_other_sales(date).await,
             };
+            if self.log.len() > logged {
+                return;
+            }
         }
+        panic!("none of {DRAWS_MAX} steps applies");
     }
 
     /// P4: repeats an earlier request with its key. The model stays as it is.
@@ -334,13 +340,12 @@ impl History<'_> {
             )
             .await?;
             self.orders[at].address = Some(address);
-            for ticket in
-                self.orders[at].tickets.iter_mut().filter(|it| recalls && order.can_be_sent(it))
-            {
-                ticket.give_to(Holder::Buyer);
-            }
-            if !keeps_codes {
-                self.orders[at].renew_codes();
+            // A visitor who has left may have read the wrong address's email, and must not come back with that code.
+            for ticket in &mut self.orders[at].tickets {
+                let is_meant = recalls || (!keeps_codes && ticket.holder == Holder::Buyer);
+                if is_meant && order.status(ticket) == "VALID" {
+                    ticket.give_to(Holder::Buyer);
+                }
             }
         }
         self.orders[at].end_link();

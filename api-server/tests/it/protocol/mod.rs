@@ -6,6 +6,7 @@ mod conventions;
 pub(crate) mod declarations;
 mod fields;
 mod idempotency;
+mod late_repeats;
 mod middleware;
 mod rate_limits;
 mod retry_walk;

@@ -42,6 +42,11 @@ pub struct EventImportResult {
 }
 
 impl EventImportResult {
+    /// True if an event was not created, or not published.
+    pub fn has_problems(&self) -> bool {
+        self.results.iter().any(|it| it.problem.is_some())
+    }
+
     pub(super) fn of(results: Vec<ImportedEvent>, is_dry_run: bool) -> Self {
         let failed = results.iter().filter(|it| it.id.is_none() && it.problem.is_some()).count();
         let existing = results.iter().filter(|it| it.existing.is_some()).count();
