@@ -130,7 +130,7 @@ pub enum OrderLinks {
     AnyPath,
 }
 
-/// How strictly the strings of a body are searched for card numbers.
+/// Strictness of the search for card numbers in the strings of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cards {
     /// Card numbers anywhere in a string.

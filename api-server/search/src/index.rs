@@ -8,6 +8,7 @@
 //! Locks are taken in this order, and held briefly: storage (only the committer), queue, live, view.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -93,6 +94,14 @@ struct Queue {
     positions: Vec<Option<u64>>,
     /// Shards that were loaded completely, and become searchable with the next commit.
     read: BTreeSet<u32>,
+    /// The dates of the last commit. While it runs, they are neither in `events` nor searchable.
+    last_batch: Vec<(VenueId, EventId, u64)>,
+}
+
+impl Queue {
+    fn dates(&self) -> impl Iterator<Item = (VenueId, EventId, u64)> {
+        self.events.values().map(|(event, ..)| (event.spec.venue, event.id, event.spec.date_ms))
+    }
 }
 
 #[derive(Debug)]
@@ -314,27 +323,33 @@ impl Index {
         lock(&self.storage).close();
     }
 
-    /// Returns the events at a venue that begin at `from_ms` or later, including those not yet committed.
-    pub fn events_at_venue(&self, venue: VenueId, from_ms: u64) -> tantivy::Result<Vec<EventId>> {
-        let waits = |event: &&Event| event.spec.venue == venue && event.spec.date_ms >= from_ms;
-        let queued: BTreeSet<EventId> = {
+    /// Returns the events at a venue that begin within `period_ms`, with their beginnings, including those not yet
+    /// committed. An event that was just moved may still be found at its old time.
+    pub fn events_at_venue(
+        &self,
+        venue: VenueId,
+        period_ms: Range<u64>,
+    ) -> tantivy::Result<BTreeMap<EventId, u64>> {
+        let mut found: BTreeMap<EventId, u64> = {
             let queue = lock(&self.queue);
-            let events = queue.events.values().map(|(event, ..)| event);
-            events.filter(waits).map(|event| event.id).collect()
+            let all = queue.last_batch.iter().copied().chain(queue.dates());
+            all.filter(|it| it.0 == venue && period_ms.contains(&it.2))
+                .map(|it| (it.1, it.2))
+                .collect()
         };
-        let mut found = queued;
         for (_, segment, part) in self.view().parts() {
             for doc in self.fields.documents_at_venue(segment, venue)? {
-                let begins =
-                    usize::try_from(doc).ok().and_then(|at| part.columns.utc_and_local_date(at));
-                let id = usize::try_from(doc).ok().and_then(|at| part.columns.ids.get(at));
-                if !segment.is_deleted(doc) && begins.is_some_and(|(date_ms, _)| date_ms >= from_ms)
+                if let Ok(at) = usize::try_from(doc)
+                    && let Some((date_ms, _)) = part.columns.utc_and_local_date(at)
+                    && let Some(&id) = part.columns.ids.get(at)
+                    && !segment.is_deleted(doc)
+                    && period_ms.contains(&date_ms)
                 {
-                    found.extend(id);
+                    found.entry(id).or_insert(date_ms);
                 }
             }
         }
-        Ok(found.into_iter().collect())
+        Ok(found)
     }
 
     /// Returns the id of an event's run.
@@ -371,6 +386,7 @@ impl Index {
         let (events, changed_ms, positions, read) = {
             let mut queue = lock(&self.queue);
             self.lag.begin_commit();
+            queue.last_batch = queue.dates().collect();
             let events = std::mem::take(&mut queue.events);
             let (changed_ms, read) =
                 (std::mem::take(&mut queue.changed_ms), std::mem::take(&mut queue.read));

@@ -86,7 +86,7 @@ pub struct Config {
         default_value = "email,profile"
     )]
     pub oidc_scopes: Vec<String>,
-    /// How the issuer sends its answer to the redirect URI. Apple needs `form_post`.
+    /// Method by which the issuer answers at the redirect URI. Apple needs `form_post`.
     #[arg(long, env = "ROWLOCK_API_OIDC_RESPONSE_MODE", value_parser = ["query", "form_post"], default_value = "query")]
     pub oidc_response_mode: String,
     /// The `prompt` that is sent after a sign-out, so that the issuer does not sign the same person in unasked.

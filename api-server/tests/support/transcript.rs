@@ -216,7 +216,7 @@ impl Call {
     }
 }
 
-/// What `check!` can look at.
+/// A value that `check!` can examine.
 pub(crate) trait Subject {
     fn whole_text(&self) -> Field;
 

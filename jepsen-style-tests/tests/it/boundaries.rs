@@ -47,9 +47,14 @@ fn front_ends_serve_only_declared_routes() {
 
 #[test]
 fn use_cases_take_their_keys_from_the_router() {
-    // The payment saga, the repair of moves and the webhook dispatcher also run without a request.
-    let exempt =
-        ["app/src/request.rs", "app/src/money/payment/", "moves/repair.rs", "webhooks/delivery.rs"];
+    // The payment saga, the repair of moves, the webhook dispatcher and the email queue also run without a request.
+    let exempt = [
+        "app/src/request.rs",
+        "app/src/money/payment/",
+        "moves/repair.rs",
+        "webhooks/delivery.rs",
+        "email_queue/",
+    ];
     check(
         &[APP, ROUTES, SHOP],
         &["request_key()", "Request::from_router", "Request::from_number"],

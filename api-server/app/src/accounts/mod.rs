@@ -18,6 +18,7 @@ use crate::auth::emails::{self, Change};
 use crate::auth::identities;
 use crate::auth::person::{check_email, check_name, check_phone};
 use crate::auth::sessions::{self, Session, check_password};
+use crate::delivery::email_queue::Recipient;
 use crate::identity::caller::Caller;
 use crate::identity::passwords::{self, BYTES_MAX};
 use crate::limits::rate_limit::{self, Policy};
@@ -220,8 +221,10 @@ pub async fn delete(call: &Call, password: String) -> Result<(), Problem> {
         organisations::leave_all(call).await?;
         let buyers = Box::pin(personal_data::delete_buyers_of_account(app, user)).await;
         buyers.map_err(Problem::after_side_effect)?;
-        let erased = app.email_queue.erase(&entry.user.email).await;
-        erased.map_err(|error| Problem::from(error).after_side_effect())?;
+        for recipient in [Recipient::Address(entry.user.email), Recipient::User(user)] {
+            let erased = app.email_queue.erase(recipient).await;
+            erased.map_err(|error| Problem::from(error).after_side_effect())?;
+        }
         let deleted = app.inventory.delete_user(user).await;
         app.sessions.invalidate(user);
         deleted.map_err(|error| Problem::from(error).after_side_effect())?;

@@ -13,7 +13,7 @@ use rowlock_client::{Error, Principal};
 use crate::app::App;
 
 /// Longest wait for attributes that a page or an email can do without.
-const OPTIONAL_TIME_MAX: Duration = Duration::from_secs(2);
+pub(crate) const OPTIONAL_TIME_MAX: Duration = Duration::from_secs(2);
 
 impl App {
     /// Returns cached attributes. A change on another server shows as soon as the feed reports it; that of a name within

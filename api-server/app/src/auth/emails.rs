@@ -23,6 +23,7 @@ use crate::access::find;
 use crate::app::{App, Call};
 use crate::brand::{email_body, language};
 use crate::delivery::email_budget::seller_of;
+use crate::delivery::email_queue::{Priority, Recipient};
 use crate::identity::caller::Caller;
 use crate::identity::passwords;
 use crate::limits::rate_limit::{self, Policy};
@@ -302,7 +303,8 @@ pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
             "Here are your orders and their tickets:\n\n{0}Don't forward this email: anyone who has it can use the tickets.\n",
             lines
         );
-        send_email(&app, email, t!("Your orders"), text).await
+        let links = write_email(&app, email.clone(), t!("Your orders"), text).await;
+        app.email_queue.submit_to(Recipient::Guest(email), links, Priority::Personal).await
     })
 }
 
@@ -464,9 +466,12 @@ async fn send_email_for(
     subject: &str,
     text: String,
 ) -> Result<(), Problem> {
+    app.email_queue.submit_for(seller, write_email(app, to, subject, text).await).await
+}
+
+async fn write_email(app: &App, to: String, subject: &str, text: String) -> Email {
     let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
-    let email = email_body::with_html(email, &app.brand(None).await, &app.public_url);
-    app.email_queue.submit_for(seller, email).await
+    email_body::with_html(email, &app.brand(None).await, &app.public_url)
 }
 
 fn invalid_link_problem() -> Problem {

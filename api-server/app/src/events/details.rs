@@ -19,11 +19,14 @@ use serde::Deserialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
+use super::clashes::{Clash, HallTime};
 use super::code_dates::MovedEnd;
 use super::{lifecycle, reschedule};
 use crate::access::max_age::Reads;
 use crate::access::{self, Permission, find};
+use crate::app::attributes::OPTIONAL_TIME_MAX;
 use crate::app::{App, Call, Unchecked};
+use crate::delivery::email_queue::Backlog;
 use crate::fields::{self, check_length, parse_time};
 use crate::identity::caller::Caller;
 use crate::layout::{Layout, encode_map};
@@ -320,12 +323,13 @@ fn event_location(spec: &EventSpec) -> EventPlace {
 /// change the location on another's tickets.
 pub async fn apply_venue_change(call: &Call, entry: &VenueEntry) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
-    let at_venue = app.index.events_at_venue(entry.id, time::now_ms()).map_err(|error| {
-        tracing::error!(%error, "failed to search for a venue's events");
-        Problem::internal()
-    })?;
+    let at_venue =
+        app.index.events_at_venue(entry.id, time::now_ms()..u64::MAX).map_err(|error| {
+            tracing::error!(%error, "failed to search for a venue's events");
+            Problem::internal()
+        })?;
     let place = venue_location(entry.venue.clone());
-    let moved = stream::iter(at_venue).map(|id| {
+    let moved = stream::iter(at_venue.into_keys()).map(|id| {
         let patch = EventPatch { place: Some(place.clone()), ..EventPatch::default() };
         async move {
             match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
@@ -351,6 +355,9 @@ pub struct ManagerDetails {
     pub prices: BTreeMap<String, Amount>,
     /// `None` in a stale answer, which must not wait for a leader.
     pub grace_seconds_max: Option<u64>,
+    /// This and `emails` are empty in a stale answer.
+    pub clashes: Vec<Clash>,
+    pub emails: Backlog,
 }
 
 async fn for_manager(
@@ -362,7 +369,16 @@ async fn for_manager(
     let prices = named_prices(&event.spec, &*app.layout_of(event).await?);
     let grace_seconds_max =
         if is_current { Some(lifecycle::grace_seconds_max(app, event.id).await?) } else { None };
-    Ok(found.map(|details| ManagerDetails { details, prices, grace_seconds_max }))
+    let clashes = match HallTime::of(event).filter(|_| is_current) {
+        Some(time) => Box::pin(time.clashes(app, &[])).await,
+        None => Vec::new(),
+    };
+    let mut emails = Backlog::default();
+    if is_current {
+        let read = Box::pin(Backlog::read(&app.inventory, event));
+        emails = tokio::time::timeout(OPTIONAL_TIME_MAX, read).await.unwrap_or_default();
+    }
+    Ok(found.map(|details| ManagerDetails { details, prices, grace_seconds_max, clashes, emails }))
 }
 
 /// Reads the details of an event that the caller can see, if the caller also manages it.

@@ -1,5 +1,6 @@
 //! Events: their details, lifecycle, seats and prices, and the search for them.
 
+pub mod clashes;
 pub mod code_dates;
 pub mod details;
 pub mod imports;

@@ -11,6 +11,7 @@
 //! - An event is moved while it becomes the first date of a run: a run has that event's id, so it claims the same name.
 //! - An earlier release made the dates, without claims: the search index knows them.
 
+use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::now::Now;
@@ -159,19 +160,18 @@ impl RunTime<'_> {
             let Some(found) = self.find(other).await? else { continue };
             now = now.max(time::now(found.at));
             if self.is_time_of(&found.value) {
-                let when = time::local_rfc3339(self.date_ms, &found.value.spec.time_zone);
+                let when = Language::English
+                    .sync_scope(|| time::display_long(self.date_ms, &found.value.spec.time_zone));
                 let detail = format!(
-                    "the date {other} of this run already begins at {when}; choose another time, or move the orders to that date"
+                    "this run already has a date on {when}; choose another time, or move the orders to that date"
                 );
                 return Err(conflict(other, detail));
             }
         }
         let is_pending = !now.has_reached(claim.parse(PENDING_UNTIL).unwrap_or(0));
         let Some(other) = claimant.filter(|&it| it != id && is_pending) else { return Ok(now) };
-        let detail = format!(
-            "another request is giving this time to the date {other} of this run; choose another time, or try again in two minutes"
-        );
-        Err(conflict(other, detail))
+        let detail = "another date of this run is being given this time; choose another time, or try again in two minutes";
+        Err(conflict(other, detail.to_owned()))
     }
 
     async fn replace(self, old: &Attributes, new: &Attributes) -> Result<(), Error> {

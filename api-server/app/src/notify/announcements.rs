@@ -36,7 +36,7 @@ use crate::auth::orders;
 use crate::brand::Brand;
 use crate::brand::email_body::with_html;
 use crate::brand::language::email_language;
-use crate::delivery::email_queue::Priority;
+use crate::delivery::email_queue::{Priority, Recipient};
 use crate::identity::caller::Caller;
 use crate::tickets::links;
 
@@ -221,7 +221,7 @@ impl Mailing<'_> {
         recipients: Recipients,
     ) -> Result<(), Problem> {
         let (hash, subject) = (hex::encode(self.message.hash()), self.message.subject.trim());
-        let emails = recipients.into_iter().map(|(to, link)| {
+        let emails = recipients.into_iter().map(|(to, (recipient, link))| {
             // Mail clients detect duplicates by this id. It includes the booking, because each booking
             // has its own link.
             let id = hex::encode(&Sha256::digest(format!("{hash} {booking} {to}"))[..16]);
@@ -234,7 +234,7 @@ impl Mailing<'_> {
                 ..Email::default()
             };
             let email = self.language.sync_scope(|| with_html(email, &self.brand, &app.public_url));
-            app.email_queue.submit(email, Priority::Bulk)
+            app.email_queue.submit_to(recipient, email, Priority::Bulk)
         });
         try_join_all(emails).await?;
         let content = json!({"message": subject, "issuedMs": time::now_ms()}).to_string();
@@ -244,8 +244,8 @@ impl Mailing<'_> {
     }
 }
 
-/// Email addresses, each with the link to its tickets.
-type Recipients = BTreeMap<String, String>;
+/// Email addresses, each with its owner and the link to its tickets.
+type Recipients = BTreeMap<String, (Recipient, String)>;
 
 async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> {
     match app.inventory.person(user).await {
@@ -266,23 +266,26 @@ async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipient
     let order = app.inventory.order(booking.id).await?.value;
     // The link and its address must come from one read.
     let (owner, booking) = (Owner::of(&order), &order.booking);
-    let mut by_address: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    let mut by_address: BTreeMap<String, (UserId, Vec<_>)> = BTreeMap::new();
     for ticket in Ticket::as_stored(booking).filter(|it| !it.is_void()) {
         match owner.contact(booking, ticket.holder()) {
-            Contact::Address(address) => {
-                recipients.extend(orders::link(app, &order).map(|link| (address.to_owned(), link)))
-            }
+            Contact::Address(address) => recipients.extend(
+                orders::link(app, &order)
+                    .map(|link| (address.to_owned(), (Recipient::Buyer(booking.id), link))),
+            ),
             Contact::User(user) => {
                 if let Some(address) = address_of(app, user).await? {
-                    by_address.entry(address).or_default().push(ticket);
+                    by_address.entry(address).or_insert((user, Vec::new())).1.push(ticket);
                 }
             }
             Contact::Nobody => {}
         }
     }
-    for (address, held) in by_address {
+    for (address, (user, held)) in by_address {
         let token = links::token(app, booking.id, &held);
-        recipients.entry(address).or_insert_with(|| format!("{}/t/{token}", app.public_url));
+        recipients
+            .entry(address)
+            .or_insert_with(|| (Recipient::User(user), format!("{}/t/{token}", app.public_url)));
     }
     Ok(recipients)
 }

@@ -61,7 +61,7 @@ use crate::app::supervisor::supervise;
 use crate::auth::emails;
 use crate::brand::language::{email_language, order_language};
 use crate::delivery::email_budget::BookingEmail;
-use crate::delivery::email_queue::{Content, Job, Outcome, Place, Priority};
+use crate::delivery::email_queue::{Job, Outcome, Place, Priority};
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
@@ -228,8 +228,8 @@ impl Notifier {
             let began = Instant::now();
             let (next, sent) = self.notify_page((event, reschedule), after, PAGE_BOOKINGS).await?;
             if let (Some(after), Ok(Outcome::OverBudget)) = (next, &sent) {
-                let rest = Queued::NewDate { event, reschedule, after }.content();
-                let job = Job::notice(&event.to_string(), Priority::Delayed, rest);
+                let rest = Queued::NewDate { event, reschedule, after }.json();
+                let job = Job::notice(&event.to_string(), Priority::Delayed, event, rest);
                 self.queue(job, Outcome::OverBudget).await;
                 return outcome;
             }
@@ -475,19 +475,19 @@ pub async fn send_tickets_again(
     send_tickets(app, order.id)
 }
 
-/// Works on a notice from the queue. Returns its new content too, if that has changed.
-async fn retry_notice(app: App, json: String) -> (Outcome, Option<Content>) {
+/// Works on a notice from the queue. Returns its new JSON too, if that has changed.
+async fn retry_notice(app: App, json: String) -> (Outcome, Option<String>) {
     match serde_json::from_str(&json) {
         Ok(Queued::Order(mut notice)) => {
             let was_admitted = notice.is_admitted;
             let outcome = notice.retry(&app).await.unwrap_or(Outcome::Outage);
-            (outcome, (notice.is_admitted != was_admitted).then(|| Queued::Order(notice).content()))
+            (outcome, (notice.is_admitted != was_admitted).then(|| Queued::Order(notice).json()))
         }
         Ok(Queued::NewDate { event, reschedule, after }) => {
             let notifier = Notifier::without_feed(&app);
             let page = notifier.notify_page((event, reschedule), after, QUEUED_PAGE_BOOKINGS).await;
             let Ok((next, Ok(outcome))) = page else { return (Outcome::Outage, None) };
-            (outcome, next.map(|after| Queued::NewDate { event, reschedule, after }.content()))
+            (outcome, next.map(|after| Queued::NewDate { event, reschedule, after }.json()))
         }
         Err(_) => (Outcome::Unreadable, None),
     }

@@ -17,7 +17,7 @@ use super::{none_if_missing, unavailable};
 use crate::app::App;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
-use crate::delivery::email_queue::{Content, Job, Outcome, Priority};
+use crate::delivery::email_queue::{Job, Outcome, Priority};
 use crate::money::bill::Bill;
 use crate::tickets::printed::Printer;
 
@@ -42,14 +42,14 @@ pub(super) enum Queued {
 }
 
 impl Queued {
-    pub(super) fn content(mut self) -> Content {
+    pub(super) fn json(mut self) -> String {
         // It may replace an earlier notice, whose date the recipient then never hears of.
         if let Self::NewDate { reschedule, .. }
         | Self::Order(Notice { trigger: Trigger::Rescheduled(reschedule), .. }) = &mut self
         {
             reschedule.from_ms = 0;
         }
-        Content::Notice(serde_json::to_string(&self).expect("a notice is valid JSON"))
+        serde_json::to_string(&self).expect("a notice is valid JSON")
     }
 }
 
@@ -83,7 +83,7 @@ impl Notice {
             Trigger::Changed(change) if change.place().is_none() => merged("tickets"),
             other => other.dedup_key(order, self.recipient),
         };
-        Job::notice(&key, priority, Queued::Order(self).content())
+        Job::notice(&key, priority, order.event, Queued::Order(self).json())
     }
 
     /// True if the email counts against the seller's budget. What customers do themselves never does, and neither does
@@ -200,8 +200,8 @@ mod tests {
             triggers.split_whitespace().map(|it| order.replace("TRIGGER", it)).chain([event])
         {
             let json = json.replace("DATE", date);
-            let written = serde_json::from_str::<Queued>(&json).expect(&json).content();
-            assert!(matches!(written, Content::Notice(it) if it == json), "{json}");
+            let written = serde_json::from_str::<Queued>(&json).expect(&json).json();
+            assert_eq!(written, json);
         }
     }
 }

@@ -278,6 +278,8 @@ impl<'a> Notification<'a> {
         blocks.push(button);
         if self.has_bill() {
             blocks.push(self.bill(printer, bill));
+        } else if self.is_buyer() && self.new_order().is_some() {
+            blocks.push(Block::Text(t!("Old order {0}", booking.id.reference())));
         } else if self.is_buyer() {
             blocks.push(Block::Text(t!("Order {0}", booking.id.reference())));
         }

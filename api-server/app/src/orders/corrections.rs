@@ -1,4 +1,4 @@
-//! What a change of the buyer does to the tickets, if staff choose: printed codes stay, or sent tickets come back.
+//! Options for staff who correct a buyer: printed codes stay, or sent tickets come back.
 //!
 //! The cluster changes buyer and tickets in one command. If the server dies right after a recall, the former holders get
 //! no email, and their lists keep a row that opens nothing.

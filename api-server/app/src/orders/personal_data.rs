@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::auth::orders;
+use crate::delivery::email_queue::Recipient;
 use crate::tickets::friends;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -34,6 +35,7 @@ pub async fn delete_buyer(
     booking: &Booking,
     principal: Principal,
 ) -> Result<Answered<Booking>, Problem> {
+    app.email_queue.erase(Recipient::Buyer(booking.id)).await?;
     let deleted = app.inventory.set_buyer(booking.id, None, principal).await?;
     if let Some(email) = buyer_email(booking) {
         forget_unused_address(app, email).await;
@@ -48,6 +50,7 @@ pub async fn forget_unused_address(app: &App, email: &str) {
         if orders::bookings_of_address(app, email, 1).await?.is_empty()
             && let Some(guest) = app.inventory.guest(email).await?
         {
+            app.email_queue.erase(Recipient::Guest(email.to_owned())).await?;
             // The user goes first, so that a later purchase gets a new list.
             app.inventory.delete_user(guest).await?;
             app.inventory.forget_user_list(guest).await?;
@@ -71,6 +74,7 @@ pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<
     }
     let Some(email) = orders::verified_email(app, user).await?.value else { return Ok(()) };
     for (_, booking) in orders::bookings_of_address(app, &email, usize::MAX).await? {
+        app.email_queue.erase(Recipient::Buyer(booking.id)).await?;
         app.inventory.set_buyer(booking.id, None, booking.user).await?;
     }
     for friend in friends::with_address(app, &email).await? {

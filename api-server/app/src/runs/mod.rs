@@ -29,6 +29,7 @@ use self::original::Original;
 use crate::access::max_age::MaxAge;
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
+use crate::events::clashes::{self, Clash};
 use crate::events::code_dates::MovedEnd;
 use crate::fields::{check_name, parse_list};
 use crate::identity::caller::Caller;
@@ -119,6 +120,9 @@ struct DateResult {
     /// Missing if there are none. `keepCodeDates` prevents them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<MovedEnd>,
+    /// For a new date: other events in the hall at this time. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    clashes: Vec<Clash>,
 }
 
 /// A field in which a date has a value of its own.
@@ -160,6 +164,7 @@ impl DateResult {
             problem: outcome.err().map(|problem| problem.after_side_effect().document()),
             differences: Vec::new(),
             warnings: Vec::new(),
+            clashes: Vec::new(),
         }
     }
 }
@@ -243,7 +248,14 @@ pub async fn add(call: &Call, event: &Event, new: NewDates) -> Result<DateResult
             ..DateResult::of(date_ms, zone, Some(id), published.map(|()| outcome))
         }
     };
-    let results = stream::iter(dates).map(add_one).buffered(CONCURRENT_DATES_MAX).collect().await;
+    let mut results: Vec<DateResult> =
+        stream::iter(dates).map(add_one).buffered(CONCURRENT_DATES_MAX).collect().await;
+    let ids = results
+        .iter()
+        .map(|it| (it.event_id.as_ref().and_then(|id| id.parse().ok()), None))
+        .collect();
+    let found = Box::pin(clashes::of_batch(app, ids)).await;
+    results.iter_mut().zip(found).for_each(|(result, clashes)| result.clashes = clashes);
     Ok(DateResults::of(Some(run), results))
 }
 

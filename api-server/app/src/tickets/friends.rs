@@ -24,6 +24,7 @@ use rowlock_proto::ErrorCode;
 use crate::access::find::optional;
 use crate::app::attributes::{AttributePatch, Attributes, Holder};
 use crate::app::{App, Call};
+use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
 use crate::request::Request;
 
@@ -153,6 +154,7 @@ pub(super) async fn take_back(
 /// Deletes a user with their address, if it is a friend.
 pub(crate) async fn forget_if_friend(app: &App, user: UserId) -> Result<(), Problem> {
     if let Some(friend) = find(app, user).await? {
+        app.email_queue.erase(Recipient::User(user)).await?;
         app.inventory.delete_user(user).await?;
         app.inventory.forget_user_list(user).await?;
         set_indexed(app, &friend, false).await?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use api_app::access::find;
 use api_app::access::max_age::MaxAge;
 use api_app::app::{App, Call, Unchecked};
+use api_app::events::clashes::Clash;
 use api_app::events::code_dates::MovedEnd;
 use api_app::events::details::{self, EventChange, ManagerDetails, NewEvent};
 use api_app::events::lifecycle;
@@ -111,6 +112,16 @@ pub(crate) struct EventView {
     /// Only in the answer to a new date or a copy, and only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<MovedEnd>,
+    /// Other events in the hall at this time. Missing if there are none. This field and the next two are
+    /// only shown to those who can change the event, and not with `maxAge`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    clashes: Vec<Clash>,
+    /// Present while emails wait for the organisation's daily budget: the time at which sending resumes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    emails_delayed_until: Option<String>,
+    /// Present for 30 days after waiting emails were dropped, so that their recipients may have missed a change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    emails_dropped_at: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -190,6 +201,9 @@ impl EventView {
             pending_cancellation: None,
             max_grace_seconds: None,
             warnings: Vec::new(),
+            clashes: Vec::new(),
+            emails_delayed_until: None,
+            emails_dropped_at: None,
         }
     }
 
@@ -203,6 +217,9 @@ impl EventView {
             prices: Some(found.value.prices),
             pending_cancellation: cancellation.map(|it| PendingCancellationView::of(it, now_ms)),
             max_grace_seconds: found.value.grace_seconds_max,
+            clashes: found.value.clashes,
+            emails_delayed_until: found.value.emails.delayed_until_ms.map(time::rfc3339),
+            emails_dropped_at: found.value.emails.dropped_ms.map(time::rfc3339),
             ..Self::of(app, event, now_ms)
         }
     }
@@ -231,6 +248,7 @@ pub(crate) async fn create(
 /// ahead, unless it was ended by hand.
 ///
 /// A time that another date of the run has is refused with `event-state-conflict`; `conflictingEventId` names that date.
+/// Any other overlap in the hall is accepted, and listed in `clashes`.
 #[utoipa::path(patch, path = "/events/{eventId}", tag = "events", request_body = EventChange,
     responses((status = 200, description = "The event as it is now", body = EventView),
         (status = 409, description = "prices-in-use, event-state-conflict")))]

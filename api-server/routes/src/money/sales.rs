@@ -15,6 +15,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::schema::parameters::TableParams;
 use crate::schema::values;
+use crate::views::moves::MovedSums;
 use crate::views::terms::TaxLineView;
 
 endpoints! {
@@ -102,14 +103,8 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     imported: Option<Amount>,
-    /// Money that came along with tickets that were moved here from another date. It is part of the income. Missing if it is 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<f64>)]
-    moved_in: Option<Amount>,
-    /// Money that went along to another date. It is no refund, but is taken off the income. Missing if it is 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<f64>)]
-    moved_out: Option<Amount>,
+    #[serde(flatten)]
+    moved: MovedSums,
 }
 
 impl SumsView {
@@ -127,8 +122,7 @@ impl SumsView {
             net: Some(Amount::signed(sums.net(), currency)),
             return_fees: amount(sums.return_fees),
             imported: amount(sums.imported).filter(|_| sums.imported != 0),
-            moved_in: amount(sums.moved_in).filter(|_| sums.moved_in != 0),
-            moved_out: amount(sums.moved_out).filter(|_| sums.moved_out != 0),
+            moved: MovedSums::of(sums.moved_in, sums.moved_out, currency),
         }
     }
 }

@@ -21,6 +21,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::schema::parameters::TableParams;
 use crate::schema::values;
+use crate::views::moves::MovedSums;
 
 endpoints! {
     report: ReportReader, Scope(EventsRead), NoBody, Safe;
@@ -95,15 +96,8 @@ struct SumsView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     total_without_tax: Option<Amount>,
-    /// Money that came along with tickets that were moved here from another date. It is part of `sales`. Missing if it is 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<f64>)]
-    moved_in: Option<Amount>,
-    /// Money that went along to another date. It is no refund, but is taken off `sales`, like its tickets
-    /// and its tax. Missing if it is 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<f64>)]
-    moved_out: Option<Amount>,
+    #[serde(flatten)]
+    moved: MovedSums,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -187,8 +181,7 @@ impl SumsView {
             tax_on_refunds: tax(line.refunds_tax),
             tax: tax(line.tax()),
             total_without_tax: tax(line.total() - line.tax()),
-            moved_in: (line.moved_in != 0).then(|| amount(line.moved_in)),
-            moved_out: (line.moved_out != 0).then(|| amount(line.moved_out)),
+            moved: MovedSums::of(line.moved_in, line.moved_out, currency),
         }
     }
 

@@ -66,7 +66,7 @@ struct OrderImportResult {
     unused_columns: Vec<String>,
     /// Things to look at that don't prevent the import.
     notes: Vec<String>,
-    /// Those of the notes that may mean wrong tickets or money. Each is about one column.
+    /// The notes that may mean wrong tickets or money. Each is about one column.
     warnings: Vec<String>,
     problem_count: usize,
     /// At most 10,000, by line. Nothing is imported while there is one.

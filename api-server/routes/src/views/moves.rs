@@ -71,3 +71,24 @@ impl RefundKindView {
         }
     }
 }
+
+/// The money that moves have carried between dates, in a report. Each amount is missing if it is 0.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct MovedSums {
+    /// Money that came along with tickets that were moved here. It is part of the sales.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    moved_in: Option<Amount>,
+    /// Money that went along to another date. It is no refund, but is taken off the sales, like its tickets and its tax.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    moved_out: Option<Amount>,
+}
+
+impl MovedSums {
+    pub(crate) fn of<T: Into<i128>>(moved_in: T, moved_out: T, currency: &str) -> Self {
+        let amount = |minor: i128| (minor != 0).then(|| Amount::signed(minor, currency));
+        Self { moved_in: amount(moved_in.into()), moved_out: amount(moved_out.into()) }
+    }
+}

@@ -113,6 +113,7 @@ fn render_order(
                 @if let Some(poster) = Poster::of(&event.spec.image_url) { img src=(poster.card()) alt=""; }
             }
             (feedback.render(Part::Tickets))
+            (feedback.render(Part::ChangedOrder))
             (bill::render(booking, layout, prices, fees))
             @if booking.state == BookingState::Held {
                 div.extras {

@@ -22,7 +22,10 @@ pub(crate) async fn show(
     visitor.note_hold(booking, time::now(found.at));
     // Another tab may have paid since a payment was refused.
     let is_paid = booking.state == BookingState::Confirmed;
-    let flash = visitor.flash.take().filter(|it| !is_paid || it.part != Part::Payment);
+    let flash = visitor
+        .flash
+        .take()
+        .filter(|it| !is_paid || !matches!(it.part, Part::Payment | Part::ChangedOrder));
     let (form, notice) = (flash.as_deref(), Notice::of_flash(flash.as_deref()));
     let (app, visitor, caller, notice) = (&app, &visitor, &caller, notice.as_ref());
     let feedback = Feedback { notice, part: form.map_or(Part::Page, |it| it.part), form };

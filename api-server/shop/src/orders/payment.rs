@@ -117,7 +117,7 @@ async fn stale_form(app: &App, order: &BookingForm) -> Result<Option<Flash>, Pro
     } else {
         t!("Your order has changed since that page was shown. Please check it.")
     };
-    Ok(Some(Flash::new(StatusCode::CONFLICT, text).in_part(Part::Payment)))
+    Ok(Some(Flash::new(StatusCode::CONFLICT, text).in_part(Part::ChangedOrder)))
 }
 
 /// Applies the form's ticket types and buyer to the hold, and prepares its payment.

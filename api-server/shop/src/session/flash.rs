@@ -32,6 +32,8 @@ pub(crate) enum Part {
     Promotion,
     Buyer,
     Payment,
+    /// A payment that was refused because the order has changed. Its message stands above the places.
+    ChangedOrder,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -56,9 +56,9 @@ export async function withResults(title, dates, timeZone, send) {
       const batch = some.slice(at, at + BATCH);
       const results = await send(batch.map(({ date }) => date)).catch((problem) => batch.map(() => ({ result: "FAILED", problem })));
       batch.forEach((row, index) => {
-        const { result, problem, warnings } = results[index];
+        const { result, problem, warnings, clashes } = results[index];
         row.result = result;
-        show(row, problem ? reasonOf(problem) : movedEnds(warnings, timeZone));
+        show(row, problem ? reasonOf(problem) : `${clashText(clashes, timeZone)} ${movedEnds(warnings, timeZone)}`.trim());
       });
     }
     const left = failed();
@@ -99,6 +99,10 @@ export async function applyToDates(title, event, others, change) {
     return batch.map(({ id }) => dates.find(({ eventId }) => eventId === id) ?? { result: "SKIPPED" });
   });
 }
+
+/** Names the other events that have the hall at the same time. */
+export const clashText = (clashes, timeZone) =>
+  clashes ? t("The hall is also taken by {0}. Each event sells all its seats, so a seat can get two owners.", clashes.map(({ name, date }) => `${name} (${when(date, timeZone)})`).join(", ")) : "";
 
 /** Words the API's warnings about codes whose end has moved with a date. */
 export const movedEnds = (warnings, timeZone) => (warnings ?? []).map(({ name, until }) => t("{0} now lasts until {1}.", name, when(until, timeZone))).join(" ");

@@ -6,6 +6,7 @@ import { money, when } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { badge, doing, field, form, say, select } from "../shared/ui.js";
+import { clashText } from "./all-dates.js";
 import { contactQuestion } from "./contact.js";
 import { encodingField, textOf } from "./file-text.js";
 import { currencies, currencyInput, kinds } from "./new-event.js";
@@ -101,11 +102,11 @@ function asked({ venueId, organisationId, category, currency, hall, dateOrder, p
 const refusals = (results) => el("div.notice.danger", el("p", el("strong", t("Refused lines: {0}", results.length))), el("ul.small", results.map(({ problem }) => el("li", problem.detail))));
 
 function outcome(seen, { currency, timeZone }, create) {
-  const row = ({ name, localDate, prices, existing }) =>
+  const row = ({ name, localDate, prices, existing, clashes }) =>
     el(
       "tr",
       el("th", { scope: "row" }, name, " ", existing && badge(t("Already there"))),
-      el("td", { "data-label": t("Begins") }, when(localDate, timeZone)),
+      el("td", { "data-label": t("Begins") }, when(localDate, timeZone), clashes && el("p.small.danger-text", clashText(clashes, timeZone))),
       el("td", { "data-label": t("Prices") }, Object.entries(prices).map(([category, amount]) => `${category} ${money(amount, currency)}`).join(" · ")),
     );
   const events = seen.results.filter((result) => !result.problem);

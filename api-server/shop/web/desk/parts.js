@@ -1,10 +1,10 @@
 // Components that several pages of the desk share.
 
 import { el, svg } from "../shared/dom.js";
-import { count, number, when } from "../shared/format.js";
+import { count, day, number, when } from "../shared/format.js";
 import { locale, t } from "../shared/texts.js";
 import { badge, dialog, doing } from "../shared/ui.js";
-import { dateLink, datesOf } from "./all-dates.js";
+import { clashText, dateLink, datesOf } from "./all-dates.js";
 import { graceNotice } from "./cancellation.js";
 
 const STATUS = {
@@ -57,6 +57,11 @@ export const TABS = [
   ["details", t("Details"), "manages"],
 ];
 
+const emailNotices = ({ emailsDelayedUntil, emailsDroppedAt, timeZone }) => [
+  emailsDelayedUntil && el("div.notice.warn", el("p", t("Your daily limit of emails is reached, so some are waiting. Sending resumes on {0}. The shop's operator can raise the limit.", when(emailsDelayedUntil, timeZone)))),
+  emailsDroppedAt && el("div.notice.danger", el("p", t("Some waiting emails were dropped on {0}. Buyers may lack their tickets or news of a change: “Email buyers” sends them the date and a link to their tickets.", day(emailsDroppedAt, timeZone)))),
+];
+
 /** The head of each page about an event: its name and date, and links to the other pages. */
 export function eventHead(event, me, tab, aside) {
   const tabs = TABS.filter(([, , may]) => me[may](event));
@@ -71,6 +76,8 @@ export function eventHead(event, me, tab, aside) {
       aside,
     ),
     event.pendingCancellation && graceNotice(event, reload),
+    ["", "details", "dates"].includes(tab) && event.clashes && el("div.notice.warn", el("p", clashText(event.clashes, event.timeZone))),
+    ["", "details", "orders", "write"].includes(tab) && emailNotices(event),
     el(
       "nav.tabs",
       { "aria-label": t("This event") },
@@ -93,7 +100,7 @@ async function chooseDate(event, tab) {
 /** Legend of the signs in a hall. */
 export function key(states = "ARSB") {
   const sign = {
-    A: [t("Available"), svg("circle", { cx: 8, cy: 8, r: 7, fill: "var(--hue-4)" })],
+    A: [t("Available"), svg("circle", { cx: 8, cy: 8, r: 7, fill: "currentColor" })],
     R: [t("Reserved"), svg("circle", { cx: 8, cy: 8, r: 6, fill: "none", stroke: "currentColor", "stroke-width": 2 })],
     S: [t("Sold"), svg("circle", { cx: 8, cy: 8, r: 3.5, fill: "var(--gone)" })],
     B: [t("Held back"), svg("path", { d: "M3 3 13 13M13 3 3 13", stroke: "currentColor", "stroke-width": 2 })],

@@ -116,7 +116,7 @@ export function labelShapes(map, context, shapes) {
   }
 }
 
-/** Returns the points at which a row runs out of the map, from left to right. */
+/** Returns the points at which a row runs out of the map, from left to right, except where it only grazes the edge. */
 function exitsOf(map, { from, to }) {
   const { places, size } = map;
   const exits = [];
@@ -131,6 +131,9 @@ function exitsOf(map, { from, to }) {
       return edge === outer[axis] ? 1 : (edge - inner[axis]) / (outer[axis] - inner[axis]);
     };
     const part = Math.min(share(0, size.width), share(1, size.height));
+    // A name at the side would be taken for that of a level row, and one at the top or bottom for that of a steep one.
+    const [along, across] = share(0, size.width) === part ? [1, 0] : [0, 1];
+    if (Math.abs(outer[along] - inner[along]) > 1.5 * Math.abs(outer[across] - inner[across])) continue;
     exits.push([0, 1].map((axis) => inner[axis] + (outer[axis] - inner[axis]) * part));
   }
   return exits.sort((one, other) => one[0] - other[0]);

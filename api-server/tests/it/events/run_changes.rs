@@ -7,7 +7,7 @@ use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::harness::{Reply, Server, until};
+use crate::harness::{Reply, Server, changed, event_body, until};
 use crate::shop::pages::Browser;
 
 const FIRST: &str = "2099-12-15T19:00:00Z";
@@ -40,7 +40,7 @@ async fn date_moved_onto_another_of_its_run_is_refused() {
         let server = Server::resumed(Cluster::at_version(version), "");
         let [first, second, third] = run(&server).await;
         http!(server, "organiser" PATCH "/events/{first}" {"date": "2099-12-16T20:00:00+01:00", "name": "Merged"}
-            => 409 "event-state-conflict", .conflictingEventId == second, .field == "date", .detail has second);
+            => 409 "event-state-conflict", .conflictingEventId == second, .field == "date", .detail has "Wednesday, 16 December 2099");
         http!(server, "organiser" GET "/events/{first}" => .date == FIRST, .name != "Merged");
         check!(move_to(&server.sibling(), &third, FIRST).await => 409, .conflictingEventId == first);
 
@@ -274,4 +274,55 @@ async fn choice_of_dates_shows_their_own_prices_and_names() {
     server.set(&gala, "fees", json!({"fees": [{"name": "Drink", "perPlace": 5}]})).await;
     http!(Browser::new(&server), GET "/events/{first}" => has [">gala night<", "$85–$405", "$80–$250"]);
     http!(server, anyone GET root "/events/{first}" ["accept-language": "de"] => has "<b>Mi 16. Dez.</b>");
+}
+
+#[tokio::test]
+async fn events_that_overlap_in_one_hall_name_each_other() {
+    let server = Server::new();
+    let [first, second, third] = run(&server).await;
+    for date in ["2099-12-16T19:00:01Z", "2099-12-16T18:55:00Z"] {
+        check!(move_to(&server, &first, date).await => 200, .clashes[*].eventId == [&second], .clashes[0].date == SECOND);
+    }
+    http!(server, "organiser" GET "/events/{second}" => .clashes[*].eventId == [&first]);
+    http!(server, "alice" GET "/events/{second}" => 200, lacks "clashes");
+    check!(move_to(&server, &first, "2099-12-16T15:00:00Z").await => 200, lacks "clashes");
+    http!(server, "organiser" PUT "/events/{first}/times" {"endDate": SECOND} => 200, lacks "clashes");
+    http!(server, "organiser" PUT "/events/{first}/times" {"endDate": "2099-12-16T19:01:00Z"} => .clashes len 1);
+    http!(server, "organiser" GET "/events/{second}" => .clashes len 1);
+
+    let copy = http!(server, "organiser" POST "/events/{second}/copy" {"date": THIRD} => 201, .clashes[*].eventId == [&third]);
+    http!(server, "organiser" POST "/events/{copy}/publish" => 200, .clashes len 1);
+    http!(server, "organiser" POST "/events/{copy}/cancel" => 200, lacks "clashes");
+    http!(server, "organiser" GET "/events/{third}" => 200, lacks "clashes");
+    http!(server, "organiser" POST "/events/{second}/dates" {"dates": [FREE, "2099-12-20T19:05:00Z"]}
+        => .failed == 0, .dates[0].clashes len 1, .dates[1].clashes len 1);
+}
+
+#[tokio::test]
+async fn imported_events_name_their_clashes_also_in_a_dry_run() {
+    let server = Server::new();
+    let event = server.event().await;
+    let found = http!(server, "organiser" GET "/events/{event}" => 200);
+    let venue = found.text_at("/venue/id");
+    let table =
+        "Date,Time,Name,Price\n2099-12-15,19:10,A,5\n2099-12-18,19:00,B,5\n2099-12-18,19:30,C,5\n";
+    for is_dry in [true, false, true] {
+        let path =
+            format!("/events/import?venueId={venue}&currency=USD&category=play&dryRun={is_dry}");
+        http!(server, "organiser" POST path ["content-type": "text/csv"] raw table.as_bytes().to_vec()
+            => .results[0].clashes[*].eventId == [&event], .results[1].clashes[*].name == ["C"]);
+    }
+}
+
+#[tokio::test]
+async fn draft_of_another_organisation_is_not_named_as_a_clash() {
+    let server = Server::new();
+    let event = server.event().await;
+    let found = http!(server, "organiser" GET "/events/{event}" => 200);
+    server.add_user("organiser").await;
+    let other = http!(server, "organiser" POST "/organisations" {"name": "Quay"} => 201);
+    let body =
+        changed(event_body(found.text_at("/venue/id")), &json!({"organisationId": other.id()}));
+    http!(server, "organiser" POST "/events" with body => 201, .clashes[*].eventId == [&event]);
+    http!(server, "organiser" GET "/events/{event}" => 200, lacks "clashes");
 }

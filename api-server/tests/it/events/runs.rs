@@ -99,8 +99,16 @@ impl Theatre {
                 }
                 Value::Array(items) => items.iter_mut().for_each(without_ids),
                 Value::Object(fields) => {
-                    let own =
-                        ["id", "eventId", "areaId", "runId", "date", "localDate", "createdAt"];
+                    let own = [
+                        "id",
+                        "eventId",
+                        "areaId",
+                        "runId",
+                        "date",
+                        "localDate",
+                        "createdAt",
+                        "clashes",
+                    ];
                     fields.retain(|name, _| !own.contains(&name.as_str()));
                     fields.values_mut().for_each(without_ids);
                 }

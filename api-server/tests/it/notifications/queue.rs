@@ -300,16 +300,61 @@ async fn new_date_for_many_imported_orders_is_spread_over_days_and_reaches_each_
     check!(server.metrics().await => has ["{outcome=\"sent\"} 6", "rowlock_shared_emails_delayed 0"]);
 }
 
-#[tokio::test]
-async fn messages_are_refused_before_they_fill_the_queue() {
-    let server = deferring(&Cluster::new(), None).await;
+async fn fill_three_quarters(server: &Server) {
     let mut filler = QueuedEmail::default();
     filler.content = vec![0; 1 << 19];
     for id in 0..96 {
         filler.id = id;
         server.cluster.queue_email(&filler, u64::MAX).await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn messages_are_refused_before_they_fill_the_queue() {
+    let server = deferring(&Cluster::new(), None).await;
+    fill_three_quarters(&server).await;
     server.app.email_queue.submit(Email::default(), Priority::Bulk).await.unwrap_err();
     submit(&server, ANN).await;
     assert_eq!(queued(&server.cluster).await, 97);
+}
+
+#[tokio::test]
+async fn deleted_guest_loses_the_queued_emails_of_their_order_and_no_others() {
+    for version in [ClusterVersion::V2, ClusterVersion::V3] {
+        let server = deferring(&Cluster::at_version(version), None).await;
+        let order = Order::new(&server).await;
+        check!(order.send(0, BEN).await => success);
+        server.send_emails().await;
+        http!(server, "organiser" POST ("/events/{}/messages", order.event) {"subject": "Parking", "text": "None"} => success);
+        submit(&server, ANN).await;
+        check!(order.take_back(0).await => success);
+        http!(server, "organiser" DELETE ("{}/buyer", order.path()) => success);
+        server.app.until_emails_are_queued().await;
+        server.cluster.finalize().await;
+        notify::send_queued(&server.app, Duration::ZERO).await;
+        check!(successor(&server.cluster).await.emails().concat()
+            => has [LINK, "Your address was removed"], lacks ["Parking", "Subject: Your tickets"]);
+    }
+}
+
+#[tokio::test]
+async fn organiser_sees_that_emails_are_delayed_or_dropped() {
+    for is_full in [false, true] {
+        let server = Server::with(|options| options.email_limits.seller_emails = 1);
+        let (event, other) = (server.event().await, server.event().await);
+        let seats = server.seats(&event).await;
+        notified(&server, async || sell_at_desk(&server, &event, &seats[0], ANN).await).await;
+        http!(server, "organiser" GET "/events/{event}" => 200, lacks "emailsD");
+        if is_full {
+            fill_three_quarters(&server).await;
+        }
+        notified(&server, async || sell_at_desk(&server, &event, &seats[1], BEN).await).await;
+        if !is_full {
+            http!(server, "organiser" GET "/events/{event}" => has "emailsDelayedUntil", lacks "emailsDroppedAt");
+            notify::send_queued(&server.app, 31 * DAY).await;
+        }
+        http!(server.sibling(), "organiser" GET "/events/{event}" => has "emailsDroppedAt");
+        http!(server, "organiser" GET "/events/{other}" => 200, lacks "emailsD");
+        http!(server, "alice" GET "/events/{event}" => 200, lacks "emailsD");
+    }
 }

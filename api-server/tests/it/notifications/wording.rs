@@ -109,7 +109,7 @@ async fn move_names_the_new_date_cancels_the_old_entry_and_promises_no_refund() 
         move_order(&order, 3, &options).await;
         let dates = "moved from Tuesday, 15 December 2099, 19:00 UTC to Tuesday, 22 December 2099";
         let moved = email(&server, ANN, "Your change of date").await;
-        check!(moved.text(TEXT) => has [dates, "\nTuesday, 22 December", "$240.00 was set against", "View your new order"],
+        check!(moved.text(TEXT) => has [dates, "\nTuesday, 22 December", "$240.00 was set against", "View your new order", "\nOld order "],
             lacks ["refund", "You get", "\nTuesday, 15 December", order.token.as_str()]);
         check!(moved.text(CALENDAR) => has ["STATUS:CANCELLED", "Moved to Tue 22 Dec 2099"]);
         assert_eq!(property(&moved, "UID:"), property(&first, "UID:"));

@@ -2,7 +2,7 @@
 
 use api_base::email::{Email, unique_name};
 use rowlock_client::key;
-use rowlock_client::types::OrganisationId;
+use rowlock_client::types::{BookingId, EventId, OrganisationId, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::delivery::email_budget::hash;
@@ -25,7 +25,7 @@ pub(crate) enum Content {
     /// A complete email, and the seller whose budget must still be charged for it.
     Email { email: Box<Email>, seller: Option<u128> },
     /// JSON from which `notify` writes the email when it is sent.
-    Notice(String),
+    Notice { json: String, event: u128 },
 }
 
 /// A new entry. It replaces one with the same recipient and id.
@@ -37,8 +37,29 @@ pub(crate) struct Job {
     pub(super) content: Content,
 }
 
-pub(super) fn recipient_of(address: &str) -> u64 {
-    hash(key::normal_email(address).as_bytes())
+/// The record whose deletion erases an email. Anybody can enter another's address as a buyer and delete it, so that must
+/// not erase all emails to the address.
+#[derive(Debug)]
+pub(crate) enum Recipient {
+    /// The account with this address.
+    Address(String),
+    /// The list of a guest's orders.
+    Guest(String),
+    Buyer(BookingId),
+    /// An account or a friend.
+    User(UserId),
+}
+
+impl Recipient {
+    pub(super) fn key(&self) -> u64 {
+        let name = match self {
+            Self::Address(address) => key::normal_email(address),
+            Self::Guest(address) => format!("guest {}", key::normal_email(address)),
+            Self::Buyer(booking) => format!("buyer {booking}"),
+            Self::User(user) => format!("user {user}"),
+        };
+        hash(name.as_bytes())
+    }
 }
 
 impl Job {
@@ -48,13 +69,14 @@ impl Job {
         seller: Option<OrganisationId>,
     ) -> Self {
         let id = hash(email.dedup_key.get_or_insert_with(unique_name).as_bytes());
-        let recipient = recipient_of(&email.to);
+        let recipient = Recipient::Address(email.to.clone()).key();
         let content = Content::Email { email: Box::new(email), seller: seller.map(|it| it.0) };
         Self { recipient, id, priority, content }
     }
 
     /// A notice has no address, so its `key` decides its shard.
-    pub(crate) fn notice(key: &str, priority: Priority, content: Content) -> Self {
+    pub(crate) fn notice(key: &str, priority: Priority, event: EventId, json: String) -> Self {
+        let content = Content::Notice { json, event: event.0 };
         Self { recipient: hash(key.as_bytes()), id: 0, priority, content }
     }
 }

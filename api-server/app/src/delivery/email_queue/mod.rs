@@ -20,10 +20,12 @@
 //! - The token key is rotated: an email under an older key is encrypted again at its next attempt. A server that lacks
 //!   the key leaves the email to the others.
 //! - An old backup is restored: emails that were due more than five days ago are dropped, not sent.
-//! - An account is deleted: its emails are erased.
+//! - An account, a buyer or a friend is deleted: their emails are erased.
+//! - An email waits for its budget, or is dropped while it does: its organiser sees that in the [`Backlog`].
 //! - The queue grows: further emails are kept as text alone, so that more fit.
 //! - The queue is full: new emails are refused. Organisers can't fill it, or take all connections.
 
+mod backlog;
 mod job;
 mod local;
 mod sender;
@@ -47,8 +49,10 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
+pub use self::backlog::Backlog;
+use self::backlog::{DELAYED, DROPPED};
 pub use self::job::Priority;
-pub(crate) use self::job::{Content, Job};
+pub(crate) use self::job::{Content, Job, Recipient};
 pub(crate) use self::sender::Unsent;
 use self::sender::{ATTEMPT_TIME_MAX, Sender};
 pub(crate) use self::store::Place;
@@ -119,9 +123,9 @@ impl Outcome {
     }
 }
 
-/// Sends the email of a [`Content::Notice`]. Returns the entry's new content too, if that has changed.
+/// Sends the email of a [`Content::Notice`]. Returns the entry's new JSON too, if that has changed.
 pub(crate) type SendNotice<'a> =
-    &'a (dyn Fn(String) -> BoxFuture<'static, (Outcome, Option<Content>)> + Sync);
+    &'a (dyn Fn(String) -> BoxFuture<'static, (Outcome, Option<String>)> + Sync);
 
 #[derive(Debug)]
 pub struct EmailQueue {
@@ -174,19 +178,26 @@ impl EmailQueue {
         self.metrics.queued()
     }
 
-    /// Deletes the emails to an address.
-    pub(crate) async fn erase(&self, address: &str) -> Result<(), Error> {
-        Box::pin(self.store.erase(address)).await
+    /// Deletes the emails of a recipient.
+    pub(crate) async fn erase(&self, recipient: Recipient) -> Result<(), Error> {
+        Box::pin(self.store.erase(recipient.key())).await
     }
 
     /// Sends an email, or else queues it. Fails only if the queue is full.
-    pub async fn submit(
+    pub async fn submit(self: &Arc<Self>, email: Email, priority: Priority) -> Result<(), Problem> {
+        self.submit_to(Recipient::Address(email.to.clone()), email, priority).await
+    }
+
+    /// Like [`Self::submit`], for an email that is erased with `recipient`.
+    pub(crate) async fn submit_to(
         self: &Arc<Self>,
+        recipient: Recipient,
         mut email: Email,
         priority: Priority,
     ) -> Result<(), Problem> {
         email.dedup_key.get_or_insert_with(unique_name);
-        Box::pin(self.submit_as(email.clone(), Job::email(email, priority, None))).await
+        let job = Job { recipient: recipient.key(), ..Job::email(email.clone(), priority, None) };
+        Box::pin(self.submit_as(email, job)).await
     }
 
     /// Like [`Self::submit`]. If a `seller`'s staff have caused the email, it waits until their budget allows it.
@@ -245,7 +256,17 @@ impl EmailQueue {
     pub(crate) async fn add(&self, job: Job, outcome: Outcome) -> Result<(), Problem> {
         let now_ms = time::now_ms();
         if let Some(due_ms) = outcome.next_ms(now_ms, now_ms) {
-            Box::pin(self.store.add(job, due_ms)).await.ok_or_else(full_problem)?;
+            let holder = backlog::holder_of(&job.content);
+            if Box::pin(self.store.add(job, due_ms)).await.is_none() {
+                // After an outage, the feed delivers the email's change again.
+                if outcome != Outcome::Outage {
+                    backlog::record(&self.store.inventory, holder, DROPPED).await;
+                }
+                return Err(full_problem());
+            }
+            if outcome == Outcome::OverBudget {
+                backlog::record(&self.store.inventory, holder, DELAYED).await;
+            }
         }
         if outcome == Outcome::Continued {
             self.added.notify_waiters();
@@ -291,12 +312,16 @@ impl EmailQueue {
         if !self.store.postpone(&mut entry, now_ms + LEASE_MS, renewed).await {
             return false;
         }
+        let holder = found.as_ref().and_then(|it| backlog::holder_of(&it.0));
         let (outcome, changed) = match found.map(|it| it.0) {
             _ if is_outdated => {
                 self.give_up("no server has tried it for five days");
                 (Outcome::Done, None)
             }
-            Some(Content::Notice(notice)) => send(notice).await,
+            Some(Content::Notice { json, event }) => {
+                let (outcome, changed) = send(json).await;
+                (outcome, changed.map(|json| Content::Notice { json, event }))
+            }
             Some(Content::Email { mut email, seller }) => {
                 if self.is_within_budget(seller.map(OrganisationId), &mut email).await {
                     let outcome = Outcome::of(&self.attempt(Email::clone(&email)).await);
@@ -310,6 +335,11 @@ impl EmailQueue {
                 (Outcome::Unreadable, None)
             }
         };
+        if is_outdated || outcome == Outcome::OverBudget {
+            let waits = outcome.next_ms(entry.queued_ms, time::now_ms()).is_some();
+            backlog::record(&self.store.inventory, holder, if waits { DELAYED } else { DROPPED })
+                .await;
+        }
         self.finish(entry, outcome, changed).await;
         if outcome == Outcome::Outage {
             // The permit is kept for a moment, so that a long queue doesn't flood a server that is in trouble.

@@ -11,7 +11,7 @@ use rowlock_proto::ErrorCode;
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
-use super::job::{Content, Job, Priority, recipient_of};
+use super::job::{Content, Job, Priority};
 use super::local::Local;
 use crate::telemetry::metrics::EmailMetrics;
 use crate::tokens::Tokens;
@@ -41,7 +41,7 @@ struct PlainFile {
 
 #[derive(Debug)]
 pub(super) struct Store {
-    inventory: Client,
+    pub(super) inventory: Client,
     cipher: Cipher,
     local: Mutex<Local>,
     metrics: EmailMetrics,
@@ -202,8 +202,7 @@ impl Store {
         }
     }
 
-    pub(super) async fn erase(&self, address: &str) -> Result<(), Error> {
-        let recipient = recipient_of(address);
+    pub(super) async fn erase(&self, recipient: u64) -> Result<(), Error> {
         let mut local = self.local.lock().await;
         for entry in Vec::from_iter(local.all().filter(|it| it.recipient == recipient).cloned()) {
             local.remove(&entry).await;

@@ -61,5 +61,5 @@ pub async fn import(
         outcome.await.unwrap_or_else(|problem: Problem| ImportedEvent::refused(&problem))
     });
     let results = stream::iter(work).buffered(CONCURRENT_CREATES_MAX).collect().await;
-    Ok(EventImportResult::of(results, job.is_dry_run))
+    Ok(EventImportResult::of(results, job).await)
 }

@@ -10,6 +10,8 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
+use super::job::Job;
+use crate::events::clashes::{self, Clash, HallTime};
 use crate::events::details::named_prices;
 use crate::layout::Layout;
 
@@ -47,7 +49,16 @@ impl EventImportResult {
         self.results.iter().any(|it| it.problem.is_some())
     }
 
-    pub(super) fn of(results: Vec<ImportedEvent>, is_dry_run: bool) -> Self {
+    pub(super) async fn of(
+        mut results: Vec<ImportedEvent>,
+        Job { call, is_dry_run }: Job<'_>,
+    ) -> Self {
+        let events = results
+            .iter_mut()
+            .map(|it| (it.id.as_ref().and_then(|id| id.parse().ok()), it.planned.take()))
+            .collect();
+        let found = Box::pin(clashes::of_batch(&call.app, events)).await;
+        results.iter_mut().zip(found).for_each(|(result, clashes)| result.clashes = clashes);
         let failed = results.iter().filter(|it| it.id.is_none() && it.problem.is_some()).count();
         let existing = results.iter().filter(|it| it.existing.is_some()).count();
         Self {
@@ -89,6 +100,11 @@ pub(super) struct ImportedEvent {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Amount>>,
+    /// Other events in the hall at this time. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    clashes: Vec<Clash>,
+    #[serde(skip)]
+    planned: Option<HallTime>,
 }
 
 impl ImportedEvent {
@@ -107,6 +123,7 @@ impl ImportedEvent {
             name: Some(spec.name.clone()),
             local_date: Some(time::local_rfc3339(spec.date_ms, &spec.time_zone)),
             prices: Some(named_prices(spec, layout)),
+            planned: Some(HallTime::planned(spec)),
             ..Self::default()
         }
     }

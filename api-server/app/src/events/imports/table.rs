@@ -64,7 +64,7 @@ pub async fn import(
     let work =
         (0_usize..).zip(table.events).map(|(number, event)| writer.write_line(number, event));
     let results = stream::iter(work).buffered(CONCURRENT_CREATES_MAX).collect().await;
-    let mut result = EventImportResult::of(results, job.is_dry_run);
+    let mut result = EventImportResult::of(results, job).await;
     result.existing.get_or_insert(0);
     result.left_out = Some(table.left_out);
     (result.headers, result.columns) = (Some(table.headers), Some(table.columns));

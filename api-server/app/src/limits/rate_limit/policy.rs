@@ -202,7 +202,7 @@ impl Policy {
 /// The limits that a route's requests count towards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RateLimit {
-    /// Those of the user and of the address.
+    /// The limits of the user and of the address.
     General,
     /// Like `General`, with the higher quota of door staff.
     Door,

@@ -47,7 +47,7 @@ pub struct Instruction {
     pub is_dry_run: bool,
 }
 
-/// What becomes of the old places' money.
+/// The treatment of the old places' money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payment {
     /// It stays paid, and pays for the new order.

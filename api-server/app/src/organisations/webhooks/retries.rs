@@ -48,7 +48,7 @@ const PAUSE_MS_MIN: u64 = 5_000;
 const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
 /// After this many failed tries, over some hours, one message is skipped if the endpoint accepts the next.
 const TRIES_MAX: u32 = 8;
-/// How long the feed is retained for an endpoint that accepts nothing.
+/// Time for which the feed is retained for an endpoint that accepts nothing.
 const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 
 /// Returns the backoff after `tries` failures.
