@@ -49,6 +49,15 @@ impl fmt::Display for Report {
         for note in &self.notes {
             writeln!(f, "note: {note}")?;
         }
+        for [first, second] in self.clashes.iter().take(REFUSED_SHOWN_MAX) {
+            writeln!(
+                f,
+                "warning: {first} and {second} overlap in one hall, and both sell all its seats"
+            )?;
+        }
+        if let more @ 1.. = self.clashes.len().saturating_sub(REFUSED_SHOWN_MAX) {
+            writeln!(f, "warning: and {more} more")?;
+        }
         for refused in self.refused.iter().take(REFUSED_SHOWN_MAX) {
             writeln!(f, "refused: {refused}")?;
         }

@@ -14,6 +14,7 @@ use rowlock_client::plan::prices::PriceRule;
 use rowlock_client::plan::season::{self, Hall, Import};
 use rowlock_client::plan::table::Mapping;
 use rowlock_client::plan::text::Encoding;
+use rowlock_client::types::EventSpec;
 use rowlock_proto::VenueId;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
@@ -28,7 +29,7 @@ use crate::import::nyphil::{self, Calendar, Concert};
 use crate::import::sale::SaleRule;
 use crate::import::target::ClusterTarget;
 use crate::import::venue_rule::{Seating, VenueRule};
-use crate::import::{Refused, hall, text};
+use crate::import::{Refused, clashes, hall, text};
 use crate::reporter::Reporter;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -119,6 +120,9 @@ pub(crate) struct Report {
     pub(crate) published: usize,
     pub(crate) refused: Vec<String>,
     pub(crate) notes: Vec<String>,
+    /// Pairs of events that overlap in one hall.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) clashes: Vec<[String; 2]>,
     /// Meanings of a table's columns, as `date=Datum`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) columns: Vec<String>,
@@ -165,6 +169,20 @@ pub(crate) async fn import(args: &ImportArgs, context: &Context) -> anyhow::Resu
         .context("invalid import options, nothing changed")?;
     drafts.refused.splice(0..0, refused);
     notes.extend(catalogue_notes(&concerts, now_ms, !columns.is_empty()));
+    let stored = match &client {
+        // A warning must not stop the import, so a shard that is down only shortens the list.
+        Some(client) if !existing.is_empty() => client.events().await.unwrap_or_default(),
+        Some(_) | None => Vec::new(),
+    };
+    let named = |spec: &EventSpec| {
+        format!(
+            "'{}' on {}",
+            spec.name.escape_debug(),
+            Preview::new(spec.clone(), Arc::default(), false).begins
+        )
+    };
+    let clashes =
+        clashes::find(&drafts.events, &stored).into_iter().map(|it| it.map(named)).collect();
     let mut are_there = vec![false; drafts.events.len()];
     let loaded = match &client {
         Some(client) if !args.dry_run => {
@@ -205,6 +223,7 @@ pub(crate) async fn import(args: &ImportArgs, context: &Context) -> anyhow::Resu
         published: loaded.published,
         refused,
         notes,
+        clashes,
         columns,
         events: args.dry_run.then(|| previews.collect()),
         dry_run: args.dry_run,

@@ -11,6 +11,7 @@
 //!   makes nothing twice.
 //! - Nothing is written before every input has been read and found right.
 
+mod clashes;
 pub mod concerts;
 pub mod currency;
 pub mod draft;

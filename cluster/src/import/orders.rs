@@ -60,7 +60,7 @@ pub(crate) struct Report {
     pub(crate) columns: Vec<String>,
     pub(crate) unused_columns: Vec<String>,
     pub(crate) notes: Vec<String>,
-    /// Those of the notes that may mean wrong tickets or money.
+    /// The notes that may mean wrong tickets or money.
     pub(crate) warnings: Vec<String>,
     pub(crate) problem_count: usize,
     pub(crate) problems: Vec<ProblemRow>,

@@ -19,7 +19,7 @@ pub(crate) struct Preview {
     local_date: String,
     /// The same for people, with its weekday.
     #[serde(skip)]
-    begins: String,
+    pub(super) begins: String,
     currency: String,
     prices: Prices,
     /// The event exists, and would keep the prices that it has.

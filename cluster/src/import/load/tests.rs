@@ -133,3 +133,13 @@ async fn unknown_outcomes_are_retried() {
     let fake = Fake { unknown: Mutex::new(TRIES_MAX), ..Fake::default() };
     assert_eq!(run(&fake, false).await, Err(Error::Unknown));
 }
+
+#[test]
+fn events_less_than_an_hour_apart_in_one_hall_clash() {
+    let events = [(0, "a"), (60, "b"), (119, "c")].map(|(minutes, name)| {
+        let mut draft = event(&venue(), minutes, name);
+        draft.spec.date_ms = minutes as u64 * 60_000;
+        draft
+    });
+    assert_eq!(crate::import::clashes::find(&events, &[]), [[&events[1].spec, &events[2].spec]]);
+}
