@@ -21,7 +21,7 @@ pub(super) struct Ledger {
     /// Ids are indexes. `create` ignores its key, which the engine must not depend on.
     pub(super) payments: Vec<(u64, Status)>,
     pub(super) fail_at: Option<&'static str>,
-    stop_at: Option<&'static str>,
+    pub(super) stop_at: Option<&'static str>,
     refunds: BTreeMap<String, u64>,
 }
 

@@ -323,3 +323,23 @@ async fn steps_of_a_failed_attempt_are_fenced() {
     assert_eq!(code(order.step("bank", attach("1")).await), Code::PaymentFenced);
     assert_eq!(code(order.step("bank", attach("")).await), Code::Invalid);
 }
+
+#[tokio::test(start_paused = true)]
+async fn provider_that_never_answers_leaves_the_payment_open() {
+    let (shop, order, bank) = prepare(&Status::Charged).await;
+    bank.ledger().stop_at = Some("after charge");
+    assert_eq!((told(order.pay(&bank).await), shop.balance(&bank).await), ("open", 2));
+}
+
+#[tokio::test]
+async fn recover_finds_standing_places_beyond_the_first_page() {
+    let (shop, bank) = (Shop::open().await, Bank::new(Status::Charged));
+    let field = shop.engine.create_venue(Key::of("field"), hall().area("Lawn", 501)).await.unwrap();
+    let new = hamlet(&shop.cluster).price("Lawn", PRICE);
+    let show = shop.engine.create_event(field, Key::of("show"), new).await.unwrap();
+    let hold = |_| show.hold(alice(), request_key().into()).area("Lawn", 1).into_future();
+    futures_util::future::try_join_all((0..500).map(hold)).await.unwrap();
+    let last = hold(500).await.unwrap();
+    drop(bank.run_until("after charge", last.pay(&bank)).await);
+    assert_eq!(shop.recover(&bank).await.sold, [last.id]);
+}

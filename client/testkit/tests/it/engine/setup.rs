@@ -90,3 +90,14 @@ async fn interrupted_event_is_completed_with_its_limit() {
         Code::LimitExceeded
     );
 }
+
+#[tokio::test]
+async fn event_is_left_to_its_own_shop_unless_it_is_public() {
+    let shop = Shop::open().await;
+    let new = with(hamlet(&shop.cluster), |it| it.is_public = true);
+    let public = shop.engine.create_event(shop.hall, Key::of("public"), new).await.unwrap();
+    for (id, is_own) in [(shop.show.id, true), (public.id, false)] {
+        let attributes = shop.engine.client().attributes(id.into()).await.unwrap();
+        assert_eq!(attributes.has(rowlock_client::attributes::SOLD_BY_API), is_own);
+    }
+}

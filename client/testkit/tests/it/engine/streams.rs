@@ -1,10 +1,15 @@
 //! Live seats and consumers.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use futures_util::StreamExt as _;
 use rowlock_client::terms::Channel;
+use rowlock_client::transport::{Broken, Carried, Feed, Status as Failure, Transport, v1};
 use rowlock_client::types::ChangeKind;
+use rowlock_client::{Client, Config};
+use rowlock_proto::failure::FailureCode;
+use tokio::time::Instant;
 
 use super::*;
 
@@ -71,4 +76,54 @@ async fn consumer_gets_a_failed_change_again_and_resumes_after_a_restart() {
     shop.cluster.advance(Duration::from_mins(1)).await;
     assert_eq!(run().await, [second.id]);
     assert_eq!(code(shop.engine.consume("Box Office", |_| async { Ok(()) }).await), Code::Invalid);
+}
+
+/// A node whose feed begins after a revision.
+#[derive(Debug)]
+struct Compacted(Arc<dyn Transport>, AtomicU64);
+
+impl Transport for Compacted {
+    fn call(
+        &self,
+        addr: &str,
+        call: v1::Call,
+        until: Instant,
+    ) -> Carried<'_, Result<v1::Answer, Broken>> {
+        self.0.call(addr, call, until)
+    }
+
+    fn map(&self, addr: &str) -> Carried<'_, Option<v1::ClusterMap>> {
+        self.0.map(addr)
+    }
+
+    fn watch(&self, addr: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Failure>> {
+        if request.after < self.1.load(Ordering::Relaxed) {
+            return Box::pin(async {
+                Err(FailureCode::FeedCompacted.attach(Failure::out_of_range("")))
+            });
+        }
+        self.0.watch(addr, request)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn compacted_feed_gives_a_new_snapshot_and_a_gap() {
+    let shop = Shop::open().await;
+    let node = Arc::new(Compacted(shop.cluster.transport(), AtomicU64::new(0)));
+    let config = Config { endpoints: vec!["any:1".to_owned()], ..Config::default() };
+    let engine = Engine::from(Client::over(node.clone(), config, 0).await.unwrap());
+    let mut seats = engine.event(shop.show.id).await.unwrap().seats();
+    seats.next().await.unwrap().unwrap();
+    node.1.store(shop.pair("a").await.unwrap().at.revision, Ordering::Relaxed);
+    let update = seats.next().await.unwrap().unwrap();
+    assert_eq!(
+        (update.is_snapshot, update.seats.len(), update.seats[0].1),
+        (true, 12, SeatState::Held)
+    );
+
+    let (sender, mut notices) = tokio::sync::mpsc::unbounded_channel();
+    tokio::spawn(async move { engine.consume("late", |it| async { Ok(sender.send(it)?) }).await });
+    assert!(matches!(notices.recv().await, Some(Notice::Gap { .. })));
+    shop.request("b").best(1).await.unwrap();
+    assert!(matches!(notices.recv().await, Some(Notice::Changed { .. })));
 }
