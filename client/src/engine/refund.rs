@@ -24,7 +24,8 @@ pub(super) fn owed_refunds(booking: &Booking) -> Vec<Refund> {
     let Some((_, payment)) = split_intent(&booking.intent) else { return Vec::new() };
     let at_desk = booking.extras.money.as_ref().map_or(&[][..], |it| &it.desk_refunds);
     let decided = (0..).zip(&booking.extras.refunds);
-    let unpaid = decided.filter(|(number, it)| it.reference.is_empty() && !at_desk.contains(number));
+    let unpaid =
+        decided.filter(|(number, it)| it.reference.is_empty() && !at_desk.contains(number));
     let late = booking.owes_late().then_some((LATE_REFUND, booking.total));
     let refund = |(number, amount)| Refund {
         key: format!("{}:refund:{number}", booking.id),
@@ -73,23 +74,37 @@ impl Order {
     ///
     /// # Errors
     ///
-    /// As [`Self::refund`]. Also refused with `no-seats` for an empty list, `place-unknown` for a seat that the order does
+    /// As [`Self::refund`]. Also refused with `no-seats` for an empty list, `seat-unknown` for a seat that the order does
     /// not have, and `idempotency-key-reused` if the key refunded other seats.
-    pub async fn refund_seats(&self, provider: &impl Provider, key: Key, seats: &[Arc<Seat>]) -> Result<Self, Error> {
+    pub async fn refund_seats(
+        &self,
+        provider: &impl Provider,
+        key: Key,
+        seats: &[Arc<Seat>],
+    ) -> Result<Self, Error> {
         let indexes: Vec<u32> = seats.iter().map(|seat| seat.index).collect();
         if indexes.is_empty() {
             return Err(Error::refused(ErrorCode::NoSeats, ""));
         }
         if self.scope.labels.seats_at(&indexes) != seats {
-            return Err(Error::refused(ErrorCode::PlaceUnknown, "a seat belongs to another seat map"));
+            return Err(Error::refused(
+                ErrorCode::SeatUnknown,
+                "a seat belongs to another seat map",
+            ));
         }
         Box::pin(self.refund_by_index(provider, key, indexes)).await
     }
 
-    async fn refund_by_index(&self, provider: &impl Provider, key: Key, seats: Vec<u32>) -> Result<Self, Error> {
+    async fn refund_by_index(
+        &self,
+        provider: &impl Provider,
+        key: Key,
+        seats: Vec<u32>,
+    ) -> Result<Self, Error> {
         check_name(provider.name())?;
         let is_whole = seats.is_empty();
-        let command = Command { user: self.details.user, key, action: Action::Refund(self.id, seats) };
+        let command =
+            Command { user: self.details.user, key, action: Action::Refund(self.id, seats) };
         let scope = Arc::clone(&self.scope);
         let mut order = match self.reload().await {
             Ok(order) => order,
@@ -120,7 +135,10 @@ impl Order {
                 _ => ask(provider, self.id, provider.refund(&refund)).await,
             };
             let Some(reference) = paid else { continue };
-            match self.step(provider.name(), Step::Settle { refund: refund.number, reference }).await {
+            match self
+                .step(provider.name(), Step::Settle { refund: refund.number, reference })
+                .await
+            {
                 Ok(order) => self = order,
                 Err(error) => tracing::warn!(order = %self.id, %error, "recording a refund failed"),
             }

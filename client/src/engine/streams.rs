@@ -8,7 +8,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use futures_util::{Stream, StreamExt as _, stream};
 use tokio::time::Instant;
 
@@ -20,7 +20,9 @@ use crate::feed::consume::{Consumer, Handle};
 use crate::feed::watch::{Watch, WatchError};
 use crate::model::error::Error as CallError;
 use crate::model::key::request_key;
-use crate::model::types::{AreaCounts, Change, ChangeKind, EventId, SeatState, SeatsReturned, ShardId};
+use crate::model::types::{
+    AreaCounts, Change, ChangeKind, EventId, SeatState, SeatsReturned, ShardId,
+};
 use crate::transport::client::Client;
 
 /// Shortest time between two reads of one stream.
@@ -68,7 +70,8 @@ impl Event {
     pub fn seats(&self) -> impl Stream<Item = Result<SeatUpdate, Error>> + Send + Unpin + use<> {
         let (scope, states, areas) = (Arc::clone(&self.scope), Vec::new(), Vec::new());
         let live = LiveSeats { scope, event: self.id, watch: None, last_read: None, states, areas };
-        stream::try_unfold(live, |mut live| async move { Ok(Some((live.next().await?, live))) }).boxed()
+        stream::try_unfold(live, |mut live| async move { Ok(Some((live.next().await?, live))) })
+            .boxed()
     }
 }
 
@@ -95,14 +98,18 @@ impl LiveSeats {
     }
 
     async fn wait_for_change(&mut self) -> Result<(), Error> {
-        let (event, Some((read_at, revision))) = (self.event, self.last_read) else { return Ok(()) };
+        let (event, Some((read_at, revision))) = (self.event, self.last_read) else {
+            return Ok(());
+        };
         let is_news = |it: &Change| it.revision > revision && may_move_seats(&it.kind, event);
         while let Some(watch) = &mut self.watch {
             match watch.next_shared().await {
                 Ok(batch) if batch.changes().iter().any(is_news) => break,
                 Ok(_) => {}
                 Err(WatchError::Compacted { .. }) => self.watch = None,
-                Err(error) => return Err(Error::NotDone(CallError::unavailable(error.to_string()))),
+                Err(error) => {
+                    return Err(Error::NotDone(CallError::unavailable(error.to_string())));
+                }
             }
         }
         tokio::time::sleep_until(read_at + READ_INTERVAL).await;
@@ -127,8 +134,13 @@ impl LiveSeats {
 }
 
 /// Replaces `old`, and returns the values that differ from it, each with its name.
-fn replace<'a, N: Clone + 'a, T: Copy + PartialEq>(old: &mut Vec<T>, new: Vec<T>, names: impl Iterator<Item = &'a N>) -> Vec<(N, T)> {
-    let changed = names.zip(&new).enumerate().filter(|&(at, (_, value))| old.get(at) != Some(value));
+fn replace<'a, N: Clone + 'a, T: Copy + PartialEq>(
+    old: &mut Vec<T>,
+    new: Vec<T>,
+    names: impl Iterator<Item = &'a N>,
+) -> Vec<(N, T)> {
+    let changed =
+        names.zip(&new).enumerate().filter(|&(at, (_, value))| old.get(at) != Some(value));
     let changed = changed.map(|(_, (name, value))| (name.clone(), *value)).collect();
     *old = new;
     changed
@@ -201,7 +213,7 @@ impl Engine {
     ///     }
     ///     Ok(())
     /// };
-    /// engine.consume("my-shop.tickets", send_tickets).await?;
+    /// let task = tokio::spawn(engine.consume("my-shop.tickets", send_tickets));
     /// # Ok(()) }
     /// ```
     ///
@@ -209,17 +221,33 @@ impl Engine {
     ///
     /// It waits through outages, and returns only permanent errors: refused with `invalid` unless the name has 1 to 64 of
     /// `a-z 0-9 . _ -`, or [`Error::NotDone`] if the nodes reject the certificate.
-    pub async fn consume<F>(&self, name: &str, handler: impl Fn(Notice) -> F + Sync) -> Result<Infallible, Error>
+    pub fn consume<'a, F>(
+        &self,
+        name: &str,
+        handler: impl Fn(Notice) -> F + Send + Sync + 'a,
+    ) -> BoxFuture<'a, Result<Infallible, Error>>
     where
-        F: Future<Output = Result<(), BoxError>> + Send,
+        F: Future<Output = Result<(), BoxError>> + Send + 'a,
     {
-        let consumer = Consumer { name: name.to_owned(), holder: request_key().to_string(), lease: LEASE };
-        let (client, consumer, handler) = (&self.client, &consumer, &handler);
-        let shards = (0..client.shard_count()).map(|shard| async move {
-            client.try_consume(ShardId(shard), consumer, &mut Handler { client, handler }, pending()).await
-        });
-        try_join_all(shards).await.map_err(Error::from_query)?;
-        pending().await
+        let consumer =
+            Consumer { name: name.to_owned(), holder: request_key().to_string(), lease: LEASE };
+        let client = self.client.clone();
+        // Boxed, because the compiler can't prove that an `async fn` with a caller's closure is `Send`.
+        Box::pin(async move {
+            let (client, consumer, handler) = (&client, &consumer, &handler);
+            let shards = (0..client.shard_count()).map(|shard| async move {
+                client
+                    .try_consume(
+                        ShardId(shard),
+                        consumer,
+                        &mut Handler { client, handler },
+                        pending(),
+                    )
+                    .await
+            });
+            try_join_all(shards).await.map_err(Error::from_query)?;
+            pending().await
+        })
     }
 }
 
@@ -248,7 +276,8 @@ where
 
     async fn read_anew(&mut self, shard: ShardId, _oldest: Option<u64>) -> Result<u64, String> {
         // Read first, so that the handler sees at least this revision.
-        let revision = self.client.stats(shard).await.map_err(|error| error.to_string())?.at.revision;
+        let revision =
+            self.client.stats(shard).await.map_err(|error| error.to_string())?.at.revision;
         (self.handler)(Notice::Gap { shard }).await.map_err(|error| error.to_string())?;
         Ok(revision)
     }

@@ -279,7 +279,7 @@ async fn refund_that_is_repeated_pays_once_and_the_order_is_no_longer_sold() {
     }
     assert_eq!(
         code(order.refund_seats(&bank, Key::of("two"), &order.seats[..1]).await),
-        Code::PlaceUnknown
+        Code::SeatUnknown
     );
     for _ in 0..2 {
         assert_eq!(order.refund(&bank).await.unwrap().owed, []);
