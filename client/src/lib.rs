@@ -15,7 +15,14 @@
 
 /// Certificates for [`Client::connect_with`]: `rowctl cert issue api NAME` makes them.
 pub mod tls {
-    pub use rowlock_tls::{Error, Expiry, Files, Identity, Role, Tls};
+    pub use rowlock_tls::{Caller, Connection, Error, Expiry, Files, Identity, Refused, Role, Tls};
+
+    /// Reason why a certificate, or the role or name in it, is invalid.
+    pub type CertificateError = <Role as std::str::FromStr>::Err;
+}
+/// The crates whose types appear in this one's signatures, in the matching versions.
+pub mod dependencies {
+    pub use {bytes, futures_util, jiff, serde_json, tokio, tonic};
 }
 mod directory;
 pub mod engine;

@@ -8,7 +8,9 @@
 use std::borrow::Cow;
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
-use csv::{Reader, ReaderBuilder, StringRecord};
+#[doc(no_inline)]
+pub use csv::StringRecord;
+use csv::{Reader, ReaderBuilder};
 
 use super::PlanErrors;
 pub use super::cell::{MERGED, corruption_reason, shown};

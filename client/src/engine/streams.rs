@@ -53,7 +53,7 @@ impl Event {
     /// ```no_run
     /// # use rowlock_client::engine::*;
     /// # async fn example(show: Event) -> Result<(), BoxError> {
-    /// use futures_util::TryStreamExt as _;
+    /// use rowlock_client::dependencies::futures_util::TryStreamExt as _;
     ///
     /// let mut seats = show.seats();
     /// while let Some(update) = seats.try_next().await? {

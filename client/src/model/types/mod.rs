@@ -10,7 +10,7 @@ pub(crate) mod places;
 
 use bytes::Bytes;
 pub use rowlock_proto::ids::ParseIdError;
-pub use rowlock_proto::version::ClusterVersion;
+pub use rowlock_proto::version::{ClusterVersion, TooNew};
 use rowlock_proto::wire::{Error as Malformed, FromWire, IntoWire};
 pub use rowlock_proto::{
     BookingId, BookingLocator, BookingReference, BookingState, ErrorCode, EventId, NodeId,

@@ -3,6 +3,10 @@
 use std::convert::Infallible;
 use std::time::SystemTime;
 
+#[expect(unused_imports, reason = "they only have to exist")]
+use rowlock_client::dependencies::{
+    bytes as _, futures_util as _, jiff as _, serde_json as _, tokio as _, tonic as _,
+};
 use rowlock_client::engine::{
     Attempt, BoxError, Builder, ConnectError, Customer, Engine, Error, Event, HoldRequest, Key,
     NewEvent, NewVenue, Notice, Order, Paid, Payment, Pending, Provider, Recovered, Refund,
@@ -17,6 +21,12 @@ trait Handle: Clone + Debug + Send + Sync + 'static {}
 impl<T: Clone + Debug + Send + Sync + 'static> Handle for T {}
 
 implements! {
+    plan::table::StringRecord: [Debug];
+    tls::Caller: [Debug];
+    tls::CertificateError: [Debug];
+    tls::Connection: [Debug];
+    tls::Refused: [Debug];
+    types::TooNew: [Debug];
     Attempt: [Data];
     Builder: [Handle];
     Customer: [Data, Copy, Hash, Into<UserId>];
