@@ -27,6 +27,18 @@ pub fn check_length(field: &str, value: &str, max: usize) -> Result<(), Problem>
     Ok(())
 }
 
+/// Checks an id from another system. Ids are compared exactly, and a query would lose outer spaces.
+pub fn check_id(field: &str, value: &str, max: usize) -> Result<(), Problem> {
+    check_text(field, value, max)?;
+    if value.trim() != value || value.contains(char::is_control) {
+        return Err(Problem::field(
+            field,
+            "must not have control characters, or spaces at its ends",
+        ));
+    }
+    Ok(())
+}
+
 /// Checks the name of an event, venue or organisation. Names appear in emails and SMS, where a line
 /// break could inject text that seems to come from the shop.
 pub fn check_name(field: &str, value: &str) -> Result<(), Problem> {

@@ -75,6 +75,20 @@ impl Layout {
         Some(Place { section, row, seat: row.seats.get(usize::try_from(seat).ok()?)? })
     }
 
+    /// Returns the index of the seat with these labels.
+    pub fn find(&self, section: &str, row: &str, number: &str) -> Option<u32> {
+        let mut sections = (0..).zip(&self.map.sections).filter(|(_, it)| it.name == section);
+        let place = sections.find_map(|(s, section)| {
+            (0..).zip(&section.rows).filter(|(_, it)| it.label == row).find_map(|(r, row)| {
+                (0..)
+                    .zip(&row.seats)
+                    .find(|(_, it)| it.label == number)
+                    .map(|(seat, _)| (s, r, seat))
+            })
+        })?;
+        u32::try_from(self.places.binary_search(&place).ok()?).ok()
+    }
+
     /// Returns the indexes of the categories that have places.
     pub fn categories_with_places(&self) -> BTreeSet<u8> {
         let rows = self.map.sections.iter().flat_map(|section| &section.rows);

@@ -40,6 +40,7 @@ pub mod places;
 pub mod request;
 pub mod risk;
 pub mod runs;
+pub mod shops;
 pub mod telemetry;
 pub mod terms;
 pub mod tickets;

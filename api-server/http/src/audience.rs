@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use api_app::access::holding::{Holding, NamedTicket, StaffTicket};
 use api_app::access::order::{OrderAccess, VisibleOrder};
+use api_app::access::shop::Shop;
 use api_app::access::{self, Permission, find};
 use api_app::app::{App, Call, Unchecked};
 use api_app::events::managed::ManagedEvent;
 use api_app::identity::caller::Caller;
 use api_app::organisations::{self, ManagedOrganisation};
+use api_app::shops::payments::{Purchase, foreign_payment};
 use api_app::tickets::links::{self, LinkedTickets};
 use api_app::waiting::positions::Entrant;
 use api_base::problem::Problem;
@@ -97,6 +99,32 @@ resource_audiences! {
     RefundReader(bookingId is value.id) -> Answered<Booking> = access::visible_booking(app, id, caller, Permission::Manage);
     /// The owner of the booking, holders of its tickets, and sellers and managers of its event.
     BookingReader(bookingId is booking.value.id) -> VisibleOrder = VisibleOrder::find(app, id, caller);
+
+    // Shops. The router has replaced the key by its customer, if the route declares that.
+    /// API keys of the event's organisation with the role seller or manager.
+    EventShop(eventId) -> EventId = Shop::of(caller)?.event(app, id);
+    /// API keys of the event's organisation with the role seller or manager, for a customer of theirs.
+    ShopCustomer(eventId) -> (Shop, Arc<Event>) = async {
+        let Some(customer) = &caller.shop else {
+            return Shop::of(caller).and(Err(Problem::field("customer", "is required")));
+        };
+        Ok((Shop { organisation: customer.organisation }, access::cached_visible_event(app, id, Some(caller)).await?))
+    };
+    /// API keys of the event's organisation with the role seller or manager, for their customers' bookings.
+    ShopPayer(bookingId is order.id) -> Box<Purchase> = async {
+        if caller.shop.is_none() {
+            return Shop::of(caller).and(Err(foreign_payment()));
+        }
+        let booking = access::own_booking(app, id, caller).await?.value;
+        Purchase::read(app, &booking).await?.map(Box::new).ok_or_else(foreign_payment)
+    };
+    /// Managers of the booking's event, and the shop whose provider took the payment.
+    RefundPayer(bookingId is value.id) -> Answered<Booking> = async {
+        match caller.shop {
+            Some(_) => access::own_booking(app, id, caller).await,
+            None => access::booking(app, id, caller, Permission::Manage).await,
+        }
+    };
 
     // Tickets.
     /// The buyer of the booking, and holders of its tickets. Sellers stand for the buyer of a desk sale.
@@ -274,6 +302,14 @@ audience! {
         let owner = access::authorise_owner(&call.app, &call.caller, query.get("organisationId")).await?;
         incoming.charge_body_to(owner);
         Ok((call, owner))
+    }
+}
+
+audience! {
+    /// API keys of the organisation with the role seller or manager.
+    pub OrganisationShop: Required, |incoming| -> Result<(Call, Shop), Problem> {
+        let shop = Shop::named(incoming.credentials.require()?, incoming.parameter("organisationId"))?;
+        Ok((signed_in_call(incoming)?, shop))
     }
 }
 

@@ -32,7 +32,13 @@ pub async fn authenticate(incoming: &mut Incoming) -> Result<Option<KeyQuota>, P
             match Box::pin(api_keys::authenticate(app, token)).await? {
                 Some((caller, quota)) => {
                     own_quota = quota;
-                    check_scopes(caller, route.rules.keys)
+                    // `customers::resolve` checks a shop's key again, once it knows whom the key acts for.
+                    let of_shop = route
+                        .rules
+                        .shops
+                        .scope()
+                        .filter(|&it| caller.is_organisation_key() && caller.has_scope(it));
+                    check_scopes(caller, of_shop.map_or(route.rules.keys, Keys::Scope))
                 }
                 None => Credentials::Invalid("the API key is unknown, expired or revoked"),
             }
@@ -102,11 +108,10 @@ pub fn check_order_token(access: GuestAccess, parts: &Parts, rules: &Rules) -> C
     }
 }
 
-fn check_scopes(caller: Caller, keys: Keys) -> Credentials {
-    let has = |scope| caller.scopes.as_ref().is_some_and(|scopes| scopes.contains(&scope));
+pub(crate) fn check_scopes(caller: Caller, keys: Keys) -> Credentials {
     match keys {
         Keys::AnyKey => Credentials::Valid(caller),
-        Keys::Scope(scope) if has(scope) => Credentials::Valid(caller),
+        Keys::Scope(scope) if caller.has_scope(scope) => Credentials::Valid(caller),
         Keys::Scope(scope) => Credentials::OutOfScope(format!(
             "this route requires an API key with the scope {}",
             scope.granted_by().map(Scope::as_str).collect::<Vec<_>>().join(" or ")

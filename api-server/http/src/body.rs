@@ -51,6 +51,7 @@ pub struct Upload {
     route: &'static Declaration,
     content_type: Option<HeaderValue>,
     hash: Option<UploadHash>,
+    cards: Cards,
 }
 
 /// Tells the router the hash of an upload, once the handler has read it.
@@ -74,7 +75,12 @@ impl Upload {
             .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
         let is_hashed =
             incoming.key.is_some() && incoming.route.rules.on_repeat == OnRepeat::AfterHandler;
+        let rules = &incoming.route.rules;
+        let is_shop = incoming.credentials.valid().is_some_and(|caller| {
+            caller.shop.is_some() || rules.shops.scope().is_some_and(|it| caller.has_scope(it))
+        });
         Self {
+            cards: if is_shop { Cards::OutsideIds } else { rules.cards },
             hash: is_hashed
                 .then(|| incoming.parts.extensions.get_or_insert_default::<UploadHash>().clone()),
             body: std::mem::take(&mut incoming.body),
@@ -139,7 +145,7 @@ impl Upload {
     pub fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<Json<T>, Problem> {
         check_content_type(self.content_type.as_ref())?;
         let decode = || {
-            let value = parse(bytes, self.route.rules.cards, Some(self.route))?;
+            let value = parse(bytes, self.cards, Some(self.route))?;
             Ok(Json { value, fingerprint: Sha256::digest(bytes).into() })
         };
         // Other tasks move to another thread while megabytes are parsed. The parser itself can't move, because it

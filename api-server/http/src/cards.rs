@@ -55,11 +55,12 @@ pub fn has_card_number_in_form(fields: &[(String, String)]) -> bool {
 }
 
 /// True if the digits in `written` have a card number's length and checksum. A leading 0 is excluded: no card number
-/// has one, but international phone numbers do.
+/// has one, but international phone numbers do. Nor has any 13 digits and a leading 1, as a time in milliseconds does.
 fn is_valid_number(written: &[u8]) -> bool {
     let digits = || written.iter().filter(|byte| byte.is_ascii_digit()).map(|byte| byte - b'0');
     (DIGITS_MIN..=DIGITS_MAX).contains(&digits().count())
         && digits().next() != Some(0)
+        && (digits().count(), digits().next()) != (DIGITS_MIN, Some(1))
         && passes_luhn_check(digits())
 }
 

@@ -52,3 +52,14 @@ impl<T: DeserializeOwned + Send> Input for Json<T> {
         Ok(body)
     }
 }
+
+/// A body that may be left out.
+impl<T: DeserializeOwned + Send> Input for Option<Json<T>> {
+    async fn read(incoming: &mut Incoming) -> Result<Self, Problem> {
+        let mut upload = Upload::take(incoming);
+        let bytes = upload.bytes().await?;
+        let body = (!bytes.is_empty()).then(|| upload.decode(&bytes)).transpose()?;
+        incoming.fingerprint = Some(body.as_ref().map_or([0; 32], |it| it.fingerprint));
+        Ok(body)
+    }
+}

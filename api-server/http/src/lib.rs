@@ -10,6 +10,7 @@ pub mod cache;
 mod cards;
 mod claim;
 pub mod cors;
+mod customers;
 mod drain;
 pub mod exchange;
 pub mod gzip;

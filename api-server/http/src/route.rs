@@ -6,6 +6,7 @@
 //! ```text
 //!   token             401, or 403 for a key without the scope
 //!   Idempotency-Key   400
+//!   shop's customer   403, 404, 422 (`customers.rs`)
 //!   inputs            400, 413, 415, 422. An `Upload` stays unread until the handler asks for it
 //!   repeat            from here on, the repeat of a success changes nothing and succeeds (`repeats.rs`)
 //!   audience          403, 404
@@ -16,6 +17,7 @@ use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
 
+use crate::customers;
 use crate::incoming::{Declaration, Incoming, Token};
 use crate::input::Input;
 use crate::repeats::Repeats;
@@ -62,10 +64,17 @@ impl Route {
     }
 
     pub async fn serve(&self, mut incoming: Incoming) -> Response {
-        match incoming.check_head().await {
-            Ok(()) => (self.handler)(incoming).await,
-            Err(problem) => problem.into_response(),
+        if let Err(problem) = incoming.check_head().await {
+            return problem.into_response();
         }
+        if let Some(scope) = self.declaration.rules.shops.scope()
+            && let Some(key) =
+                incoming.credentials.valid().filter(|it| it.is_organisation_key()).cloned()
+            && let Err(problem) = Box::pin(customers::resolve(&mut incoming, key, scope)).await
+        {
+            return problem.into_response();
+        }
+        (self.handler)(incoming).await
     }
 }
 
@@ -123,6 +132,7 @@ pub mod vocabulary {
     pub use crate::rules::Keys::*;
     pub use crate::rules::OnRepeat::*;
     pub use crate::rules::SessionCheck::*;
+    pub use crate::rules::Shops::{AsCustomer, AsNamedCustomer, AsPayer};
     pub use crate::rules::{Cards, OrderLinks, Rules};
     pub use api_app::identity::scopes::Scope::*;
     pub use api_app::limits::rate_limit::Policy;

@@ -15,6 +15,7 @@ pub struct Rules {
     pub on_repeat: OnRepeat,
     pub session: SessionCheck,
     pub order_links: OrderLinks,
+    pub shops: Shops,
     pub rate_limit: RateLimit,
     pub cards: Cards,
     /// If true, an overloaded server still answers. This is for routes that complete a hold or admit a ticket, and for
@@ -32,6 +33,7 @@ impl Rules {
             on_repeat: OnRepeat::CurrentState,
             session: SessionCheck::Fresh,
             order_links: OrderLinks::Online,
+            shops: Shops::Never,
             rate_limit: RateLimit::General,
             cards: Cards::Within,
             is_essential: false,
@@ -130,6 +132,29 @@ pub enum OrderLinks {
     AnyPath,
 }
 
+/// The way in which an organisation's API key may act for a customer of its own shop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shops {
+    Never,
+    /// It acts for the `customer` whom it names, or else for the customer of the path's booking.
+    AsCustomer,
+    /// It acts for a customer only if it names one, because the route does more for staff.
+    AsNamedCustomer,
+    /// Like `AsCustomer`, to report what the shop's payment provider did.
+    AsPayer,
+}
+
+impl Shops {
+    /// Returns the scope that such a key needs in place of the route's own.
+    pub const fn scope(self) -> Option<Scope> {
+        match self {
+            Self::Never => None,
+            Self::AsCustomer | Self::AsNamedCustomer => Some(Scope::CustomersAct),
+            Self::AsPayer => Some(Scope::PaymentsWrite),
+        }
+    }
+}
+
 /// Strictness of the search for card numbers in the strings of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cards {
@@ -139,4 +164,6 @@ pub enum Cards {
     Whole,
     /// Like `Within`, except in members named `code`: for scans. One in ten numeric barcodes passes Luhn's check.
     OutsideCodes,
+    /// Like `Within`, except in the ids of a shop and its provider, which may be long numbers.
+    OutsideIds,
 }

@@ -35,10 +35,13 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                 let start = at + 1;
                 at = end_of_string(bytes, start);
                 let raw = text.get(start..at.min(text.len())).unwrap_or("");
-                let is_barcode = cards == Cards::OutsideCodes
-                    && previous == "code"
-                    && text.get(previous_end..start - 1).is_some_and(|it| it.trim() == ":");
-                if !is_barcode && matches_card_number(raw, cards) {
+                let is_exempt =
+                    matches!(
+                        (cards, previous),
+                        (Cards::OutsideCodes, "code")
+                            | (Cards::OutsideIds, "customer" | "reference" | "intent")
+                    ) && text.get(previous_end..start - 1).is_some_and(|it| it.trim() == ":");
+                if !is_exempt && matches_card_number(raw, cards) {
                     return Err(Found::CardNumber);
                 }
                 at += 1;
@@ -74,7 +77,9 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
 
 fn matches_card_number(raw: &str, cards: Cards) -> bool {
     let is_match = |text: &str| match cards {
-        Cards::Within | Cards::OutsideCodes => cards::contains_card_number(text),
+        Cards::Within | Cards::OutsideCodes | Cards::OutsideIds => {
+            cards::contains_card_number(text)
+        }
         Cards::Whole => cards::is_card_number(text),
     };
     if !raw.contains('\\') {

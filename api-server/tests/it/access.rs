@@ -56,6 +56,7 @@ fn verdict(audience: Audience, subject: &str, role: Role) -> Verdict {
         | Audience::Seller
         | Audience::Door
         | Audience::Founder
+        | Audience::Shop
         | Audience::Admin => Verdict::Forbidden,
         Audience::Member | Audience::Leader | Audience::Manager => Verdict::Hidden,
     }

@@ -14,6 +14,7 @@ mod operations;
 mod order_life;
 mod orders;
 mod organisations;
+mod own_shops;
 mod payments;
 mod protocol;
 mod reference;

@@ -342,6 +342,7 @@ impl Server {
     pub(crate) fn token_of(&self, who: &str) -> String {
         let role = match who {
             "" => return String::new(),
+            "shop" => return super::own_shop::KEY.get().expect("a shop was opened").clone(),
             "organiser" => Role::Organiser,
             "admin" => Role::Admin,
             "door" => Role::Door,

@@ -18,6 +18,7 @@ pub(crate) mod issuer_sign_in;
 pub(crate) mod mime;
 pub(crate) mod multi_day_events;
 pub(crate) mod orders;
+pub(crate) mod own_shop;
 pub(crate) mod pdf;
 pub(crate) mod rate_limits;
 pub(crate) mod route_cases;

@@ -39,6 +39,8 @@ pub(crate) enum Audience {
     Leader,
     /// Owners and managers of the organisation.
     Manager,
+    /// API keys of the organisation's own shop.
+    Shop,
 }
 
 impl Audience {
@@ -53,6 +55,7 @@ impl Audience {
             | Self::OwnerOrOrganiser => "alice",
             Self::Organiser | Self::Seller | Self::Door | Self::Founder => "organiser",
             Self::Admin | Self::Member | Self::Leader | Self::Manager => "admin",
+            Self::Shop => "shop",
         }
     }
 }
@@ -77,6 +80,18 @@ impl RouteCase {
     /// Returns the path with the world's ids in it.
     pub(crate) fn path_in(&self, world: &World) -> String {
         let ends = |end: &str| self.path.ends_with(end);
+        if self.audience == Audience::Shop {
+            return self
+                .path
+                .replace("{eventId}", &world.shop.event)
+                .replace("{organisationId}", &world.shop.organisation)
+                .replace(
+                    "{bookingId}",
+                    if ends("/attempts") { &world.shop_held } else { &world.shop_charging },
+                )
+                .replace("{attempt}", "1")
+                .replace("{reference}", "order-1");
+        }
         let booking = match self.path {
             _ if ends("/refund") || ends("/download") || ends("/chargebacks") => &world.paid,
             _ if ends("/receipt.pdf") || ends("/receipts") || ends("/resend") => &world.paid,
@@ -141,7 +156,7 @@ fn account(email: &str) -> Value {
 pub(crate) fn route_cases() -> Vec<RouteCase> {
     use Audience::{
         Addressee, Admin, All, Door, Founder, Holder, Leader, Manager, Member, Organiser, Owner,
-        OwnerOrOrganiser, Seller, SignedIn,
+        OwnerOrOrganiser, Seller, Shop, SignedIn,
     };
     const GET: Method = Method::GET;
     const POST: Method = Method::POST;
@@ -152,6 +167,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         |method, path, audience, ends, body| RouteCase { method, path, audience, body, ends };
     let none: fn(&World) -> Value = |_| Value::Null;
     let free_seat: fn(&World) -> Value = |world| json!({"seatIds": [world.seats[2]]});
+    let intent: fn(&World) -> Value = |_| json!({"intent": "pay-1"});
     vec![
         case(GET, "/openapi.json", All, &[200], none),
         case(POST, "/auth/register", All, &[201], |_| account("ann@example.org")),
@@ -665,6 +681,28 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             &[200],
             |world| json!({"clientSecret": world.payment_secret, "success": true}),
         ),
+        case(POST, "/events/{eventId}/holds", Shop, &[201], |_| super::own_shop::order(3)),
+        case(
+            POST,
+            "/bookings/{bookingId}/attempts",
+            Shop,
+            &[201],
+            |_| json!({"amountMinor": 8000}),
+        ),
+        case(PUT, "/bookings/{bookingId}/attempts/{attempt}/intent", Shop, &[200], intent),
+        case(POST, "/bookings/{bookingId}/attempts/{attempt}/authorize", Shop, &[200], intent),
+        case(POST, "/bookings/{bookingId}/attempts/{attempt}/confirm", Shop, &[200], intent),
+        case(
+            POST,
+            "/bookings/{bookingId}/attempts/{attempt}/fail",
+            Shop,
+            &[200],
+            |_| json!({"reason": "no funds"}),
+        ),
+        case(GET, "/events/{eventId}/attempts", Shop, &[200], none),
+        case(GET, "/organisations/{organisationId}/attempts", Shop, &[200], none),
+        case(GET, "/organisations/{organisationId}/owed-refunds", Shop, &[200], none),
+        case(GET, "/organisations/{organisationId}/orders/{reference}", Shop, &[200], none),
         case(GET, "/reports/sales", Organiser, &[200], none),
         case(GET, "/reports/treasurer", Organiser, &[200], none),
         case(GET, "/shifts", Seller, &[200], none),

@@ -16,6 +16,7 @@ use tokio::sync::OnceCell;
 
 use crate::cluster::Cluster;
 use crate::harness::{Server, cash, changed, event_body, venue_body};
+use crate::support::own_shop::OwnShop;
 
 pub(crate) const PASSWORD: &str = "correct horse";
 /// An address that refuses connections at once.
@@ -83,6 +84,10 @@ pub(crate) struct Fixtures {
     pub(crate) invitation: String,
     pub(crate) refresh_token: String,
     pub(crate) emails: EmailTokens,
+    /// Another organisation's own shop, with a hold, and one that is being charged.
+    pub(crate) shop: OwnShop,
+    pub(crate) shop_held: String,
+    pub(crate) shop_charging: String,
 }
 
 /// Tokens of the links in Alice's emails.
@@ -145,6 +150,9 @@ impl Model {
         builder.event(&mut fixtures).await;
         builder.bookings(&mut fixtures).await;
         builder.offer(&fixtures).await;
+        fixtures.shop = OwnShop::open(&server, json!({})).await;
+        fixtures.shop_held = fixtures.shop.hold(&server, 1).await.id();
+        fixtures.shop_charging = fixtures.shop.charging(&server, 2).await.id();
         let ledger = std::fs::read_to_string(server.ledger()).unwrap();
         Self { cluster: server.cluster.copy(), ledger, fixtures }
     }

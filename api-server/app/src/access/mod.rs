@@ -18,6 +18,7 @@ pub mod linked;
 pub mod load;
 pub mod max_age;
 pub mod order;
+pub mod shop;
 
 use std::sync::Arc;
 use std::time::Duration;

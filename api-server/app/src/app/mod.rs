@@ -19,6 +19,7 @@ use api_documents::tickets::wallet::Wallet;
 use api_payments::provider::Provider;
 use api_search::index::Index;
 use rowlock_client::buyers::BuyerRules;
+use rowlock_client::engine::Engine;
 use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Client, Error};
 use rowlock_location::Location;
@@ -198,6 +199,8 @@ pub struct Parts {
     pub inventory: Client,
     /// Client that reads from followers to take load off the leaders. Its reads are still linearizable.
     pub replicas: Client,
+    /// Serves shops with their own provider. It repeats no call, since they do that themselves.
+    pub(crate) engine: Engine,
     pub provider: Arc<dyn Provider>,
     pub index: Index,
     pub events: EventCache,
@@ -309,6 +312,7 @@ impl App {
         Self(Arc::new(Parts {
             email_queue: Arc::new(email_queue),
             email_budget,
+            engine: Engine::from(inventory.clone()).with_timeout(Duration::ZERO),
             replicas: inventory.from_replicas(Duration::ZERO),
             inventory,
             provider,

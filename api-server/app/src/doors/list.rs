@@ -8,8 +8,9 @@ use api_domain::ticket::{Context, Ticket};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rowlock_client::Error;
 use rowlock_client::terms::EventTerms;
-use rowlock_client::types::{Booking, EventId, UserId};
+use rowlock_client::types::{Booking, BookingId, EventId, UserId};
 
+use crate::access::shop::{self, ShopOrder};
 use crate::access::{find, load};
 use crate::app::App;
 use crate::doors::old_barcodes::OldBarcodes;
@@ -23,6 +24,7 @@ pub struct DoorList {
     bookings: Vec<Booking>,
     context: Context,
     names: BTreeMap<UserId, String>,
+    of_shop: BTreeMap<BookingId, ShopOrder>,
     pub old_barcodes: OldBarcodes,
     pub layout: Arc<Layout>,
     pub terms: EventTerms,
@@ -37,6 +39,7 @@ impl DoorList {
         let names = stream::iter(holders).map(|user| read_name(app, user));
         Ok(Self {
             names: names.buffered(CONCURRENT_READS_MAX).try_collect().await?,
+            of_shop: shop::facts_of_all(app, &bookings).await?,
             context: load::context(app, &bookings).await?,
             old_barcodes: OldBarcodes::of(app, event, &bookings).await?,
             layout: find::layout_of(app, event).await?,
@@ -50,11 +53,15 @@ impl DoorList {
         self.bookings.iter().flat_map(|booking| Ticket::all(booking, &self.context))
     }
 
-    /// Returns the name of a ticket's holder. For guests and desk buyers it is stored in the booking.
+    /// Returns the name of a ticket's holder. For guests and desk buyers it is stored in the booking. A shop's
+    /// customer without a name is found by the shop's order number.
     pub fn holder_name(&self, ticket: Ticket<'_>) -> String {
         match ticket.booking.extras.buyer.as_deref().filter(|_| ticket.is_with_buyer()) {
             Some(buyer) => display_name([&buyer.name, ""], &buyer.email),
-            None => self.names.get(&ticket.holder()).cloned().unwrap_or_default(),
+            None => match self.of_shop.get(&ticket.booking.id).filter(|_| ticket.is_with_buyer()) {
+                Some(order) => order.reference.clone().unwrap_or_default(),
+                None => self.names.get(&ticket.holder()).cloned().unwrap_or_default(),
+            },
         }
     }
 }

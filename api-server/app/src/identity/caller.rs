@@ -32,6 +32,15 @@ pub struct Caller {
     pub order: Option<BookingId>,
     /// The version of that link.
     pub(crate) link_version: u32,
+    /// Set if an organisation's own shop acts for its customer.
+    pub shop: Option<Box<ShopCustomer>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ShopCustomer {
+    pub organisation: OrganisationId,
+    /// The shop's own id of the customer.
+    pub id: String,
 }
 
 impl Caller {
@@ -54,12 +63,22 @@ impl Caller {
             profile: None,
             order: None,
             link_version: 0,
+            shop: None,
         }
     }
 
     /// True if the caller has no account: a guest, or whoever has a booking's secret link.
     pub const fn is_guest(&self) -> bool {
         self.token_issued_s.is_none() && self.scopes.is_none() && self.profile.is_none()
+    }
+
+    pub const fn is_organisation_key(&self) -> bool {
+        self.organisation_role.is_some()
+    }
+
+    /// True if the caller uses an API key that has this scope.
+    pub fn has_scope(&self, scope: Scope) -> bool {
+        self.scopes.as_ref().is_some_and(|scopes| scopes.contains(&scope))
     }
 
     pub fn from_token(token: AccessToken) -> Self {
@@ -76,6 +95,7 @@ impl Caller {
             profile: None,
             order: None,
             link_version: 0,
+            shop: None,
         }
     }
 
@@ -96,6 +116,7 @@ impl Caller {
             profile,
             order: None,
             link_version: 0,
+            shop: None,
         }
     }
 

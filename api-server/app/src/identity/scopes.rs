@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
     EventsRead,
-    /// Grants the last four. No route asks for it.
+    /// Grants `EventsEdit` and the three after it. No route asks for it.
     EventsWrite,
     BookingsRead,
     BookingsWrite,
@@ -14,10 +14,12 @@ pub enum Scope {
     BookingsImport,
     MessagesSend,
     TicketsVoid,
+    CustomersAct,
+    PaymentsWrite,
 }
 
 impl Scope {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 12] = [
         Self::EventsRead,
         Self::EventsWrite,
         Self::BookingsRead,
@@ -28,6 +30,8 @@ impl Scope {
         Self::BookingsImport,
         Self::MessagesSend,
         Self::TicketsVoid,
+        Self::CustomersAct,
+        Self::PaymentsWrite,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -42,6 +46,8 @@ impl Scope {
             Self::BookingsImport => "bookings:import",
             Self::MessagesSend => "messages:send",
             Self::TicketsVoid => "tickets:void",
+            Self::CustomersAct => "customers:act",
+            Self::PaymentsWrite => "payments:write",
         }
     }
 

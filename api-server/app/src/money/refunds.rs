@@ -13,6 +13,7 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::order::OrderAccess;
+use crate::access::shop::is_paid_externally;
 use crate::app::{App, Call};
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::money::payment::after_restore;
@@ -133,8 +134,22 @@ pub async fn settle(
     let missing = || Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund");
     let number: u32 = number.parse().map_err(|_| missing())?;
     check_text("reference", &reference, REASON_BYTES_MAX)?;
-    let refund = movements::refund(&booking, number).ok_or_else(missing)?;
-    let is_desk = refund.is_at_desk();
+    let refund = movements::refund(&booking, number);
+    // No server asks a shop's own provider, so there is no retry to wait for.
+    let is_external = is_paid_externally(&booking) && refund.is_none_or(|it| !it.is_at_desk());
+    if caller.shop.is_some() && (!is_external || tender.is_some()) {
+        let detail = "a shop settles only what its own provider pays; this requires a manager, and the scope refunds:write";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    }
+    if is_external && tender.is_none() {
+        let by = caller.principal(caller.shop.is_none());
+        return Ok(app
+            .inventory
+            .settle_refund(booking.id, number, &reference, by, request.key())
+            .await?);
+    }
+    let refund = refund.ok_or_else(missing)?;
+    let is_desk = refund.is_at_desk() || is_external;
     let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
     // A refund that the provider pays may be settled manually only after a day of retries. By then
     // the provider has reported whether it paid, so nobody is refunded twice.

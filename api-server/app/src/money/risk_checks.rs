@@ -18,7 +18,7 @@ use api_domain::owner::buyer_email;
 use api_payments::provider::with_timeout;
 use http::Method;
 use rowlock_client::risk::{Reason, RiskLimits};
-use rowlock_client::types::{Booking, BookingState, EventId, UserId};
+use rowlock_client::types::{Booking, BookingState, EventId};
 use rowlock_client::{Answered, CLUSTER, Error};
 use rowlock_proto::ErrorCode;
 
@@ -87,8 +87,10 @@ pub async fn limit_code_guesses<T>(
 
 /// Refuses a hold if the user's unpaid holds give a risk score at or above the organiser's limit. Makes no call to the
 /// cluster for users with a score of zero.
-pub async fn before_hold(app: &App, user: UserId, event: EventId) -> Result<(), Problem> {
-    if let Some(prefix) = client_prefix() {
+pub async fn before_hold(app: &App, caller: &Caller, event: EventId) -> Result<(), Problem> {
+    let user = caller.user;
+    // All customers of a shop come from the shop's address.
+    if let Some(prefix) = client_prefix().filter(|_| caller.shop.is_none()) {
         app.risk.tracker.record_address(user, prefix);
     }
     let score = total_score(&reasons(&app.risk.tracker.signals(user, event)));

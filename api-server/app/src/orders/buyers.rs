@@ -37,9 +37,11 @@ pub async fn rules_best_effort(app: &App, event: EventId) -> BuyerRules {
     read.ok().and_then(Result::ok).unwrap_or_default()
 }
 
-/// True if the caller has confirmed their email address, or is staff and needs none.
+/// True if the caller has confirmed their email address, or needs none: staff, and a shop's own customers.
 pub async fn is_verified(app: &App, caller: &Caller) -> Result<bool, Problem> {
-    if !matches!(caller.role, Role::Customer | Role::Founder) || caller.organisation_role.is_some()
+    if !matches!(caller.role, Role::Customer | Role::Founder)
+        || caller.organisation_role.is_some()
+        || caller.shop.is_some()
     {
         return Ok(true);
     }

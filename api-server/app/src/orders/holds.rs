@@ -135,7 +135,7 @@ pub async fn hold(
     let (size, key) = (cart_size(&cart), request.key());
     let checks = async {
         require_eligible(app, caller, event).await?;
-        risk_checks::before_hold(app, caller.user, event).await?;
+        risk_checks::before_hold(app, caller, event).await?;
         GuestPlaces::reserve(app, caller, (event, None), key, size).await
     };
     let reserved = match checks.await {

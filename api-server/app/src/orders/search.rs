@@ -13,6 +13,7 @@ use rowlock_client::types::{Booking, BookingId, BookingState, EventId, UserId};
 use rowlock_client::user_lists::LISTINGS_MAX;
 
 use crate::access::booking_pages::{PAGE_BOOKINGS, read_page};
+use crate::access::shop;
 use crate::app::App;
 use crate::tickets::people::PersonView;
 
@@ -59,6 +60,9 @@ impl OrderSearch {
         let receipts = movements::payments(booking).filter_map(|payment| payment.receipt);
         let mut codes: Vec<&str> = receipts.map(|receipt| receipt.reference.as_str()).collect();
         codes.push(&reference);
+        codes.extend(
+            [&buyer.customer, &buyer.order_reference].into_iter().filter_map(Option::as_deref),
+        );
         if self.words.matches(&texts, &codes) {
             return true;
         }
@@ -86,9 +90,14 @@ pub async fn with_buyers(
     let read: Vec<Result<_, Error>> =
         stream::iter(reads).buffered(CONCURRENT_READS_MAX).collect().await;
     let buyers: BTreeMap<UserId, PersonView> = read.into_iter().collect::<Result<_, _>>()?;
+    let mut of_shop = shop::facts_of_all(app, &bookings).await?;
     let with_buyer = |booking: Booking| {
         let buyer = PersonView::of_buyer(&booking);
-        Some((buyer.or_else(|| buyers.get(&booking.user).cloned())?, booking))
+        let mut buyer = buyer.or_else(|| buyers.get(&booking.user).cloned())?;
+        if let Some(facts) = of_shop.remove(&booking.id) {
+            (buyer.customer, buyer.order_reference) = (Some(facts.customer), facts.reference);
+        }
+        Some((buyer, booking))
     };
     let bookings = bookings.into_iter().filter_map(with_buyer);
     Ok(bookings.map(|(buyer, booking)| (booking, buyer)).collect())

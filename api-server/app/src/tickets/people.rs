@@ -28,6 +28,12 @@ pub struct PersonView {
     /// The postal address, with line breaks as on an envelope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
+    /// The buyer's id in the organisation's own shop.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
+    /// That shop's number of the buyer's order.
+    #[serde(skip)]
+    pub order_reference: Option<String>,
     /// The phone number of the user's account. It is searched, but not shown.
     #[serde(skip)]
     pub account_phone: Option<String>,

@@ -30,7 +30,10 @@ pub async fn enter(
 ) -> Result<Answered<QueuePlace>, Problem> {
     let Call { app, caller, request } = call;
     buyers::require_eligible(app, caller, event).await?;
-    app.proof_of_work.check(&app.tokens, (caller.user, event), proof)?;
+    // A shop tells its customers from bots itself.
+    if caller.shop.is_none() {
+        app.proof_of_work.check(&app.tokens, (caller.user, event), proof)?;
+    }
     match app.inventory.join_queue(event, caller.user, request.key()).await {
         Ok(joined) => Ok(joined),
         // The default message for this code is about seat limits, so replace it.

@@ -43,7 +43,7 @@ pub async fn enter(call: &Call, event: &Event, wish: Wish) -> Result<Answered<Wa
     let Call { app, caller, request } = call;
     buyers::require_eligible(app, caller, event.id).await?;
     match app.inventory.join_waitlist(event.id, wish, caller.user, request.key()).await {
-        Ok(joined) => Ok(joined),
+        Ok(joined) => access::shop::note_waiting(call).await.map(|()| joined),
         // The cluster also uses this code for the limit of seats per user. The value of `limit`
         // tells which limit was exceeded.
         Err(Error::Refused(Refusal { code: ErrorCode::LimitExceeded, limit, .. }))

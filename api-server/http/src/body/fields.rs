@@ -23,9 +23,8 @@ const NAME_CHARS_MAX: usize = 64;
 const EXAMPLE_CHARS_MAX: usize = 200;
 /// Header that names the ignored fields of the body, each encoded as in a query string.
 const IGNORED: HeaderName = HeaderName::from_static("rowlock-ignored-fields");
-/// Field by which some requests identify the caller. Other requests ignore it, without suggesting another route for
-/// it.
-const CALLER: &str = "userId";
+/// Fields that other requests ignore, without suggesting the route that takes them.
+const HARMLESS: [&str; 2] = ["userId", "amountMinor"];
 
 /// A function that returns the OpenAPI document.
 type Document = fn() -> &'static Value;
@@ -216,7 +215,7 @@ impl RequestSchema {
         let subject = self.path.split('/').nth(1)?;
         let (all, one) = (format!("/{subject}"), format!("/{subject}/{{"));
         let is_id = name.ends_with("Id") || name.ends_with("Ids");
-        let is_implied = name == CALLER || self.path.contains(&format!("{{{name}}}"));
+        let is_implied = HARMLESS.contains(&name) || self.path.contains(&format!("{{{name}}}"));
         if !parent_path.is_empty() || is_implied || !(self.path == all || is_id) {
             return None;
         }
@@ -226,6 +225,10 @@ impl RequestSchema {
         let mut taking = None;
         for (path, item) in others {
             for method in item.as_object()?.keys().filter(|method| *method != "get") {
+                // Releases ignored the fields of these routes, so they must not become mistakes elsewhere.
+                if item[method]["tags"][0] == "shops" {
+                    continue;
+                }
                 if camel_case(path.rsplit('/').next()?) == name {
                     return Some((method, path));
                 }

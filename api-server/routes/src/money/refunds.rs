@@ -27,8 +27,8 @@ use crate::views::booking::{BookingView, booking_response};
 
 endpoints! {
     list: EventManager, Scope(EventsRead), NoBody, Safe;
-    settle: BookingManager, Scope(RefundsWrite), KiB(64), Keyed;
-    refund: OwnerOrManager, Scope(RefundsWrite), KiB(64), Keyed;
+    settle: RefundPayer, Scope(RefundsWrite), KiB(64), Keyed, shops: AsPayer;
+    refund: OwnerOrManager, Scope(RefundsWrite), KiB(64), Keyed, shops: AsNamedCustomer;
 }
 
 /// Default and largest number of refunds on a page.
@@ -51,6 +51,9 @@ pub(crate) struct NewRefund {
     /// refunds are lower by it. Only organisers can set this.
     #[schema(value_type = Option<f64>, exclusive_minimum = 0)]
     amount: Option<Decimal>,
+    /// The same as `amount`, in minor units.
+    #[schema(minimum = 1)]
+    amount_minor: Option<u64>,
     /// If true, tickets that were used at a door are refunded too. Only organisers can set this.
     #[serde(default)]
     include_used: bool,
@@ -88,12 +91,19 @@ impl NewRefund {
     fn validate(self, booking: &Booking) -> Result<BookingRefund, Problem> {
         check_text("reason", &self.reason, REASON_BYTES_MAX)?;
         let mut order = BookingRefund::default();
-        if let Some(amount) = &self.amount {
+        if self.amount.is_some() && self.amount_minor.is_some() {
+            return Err(Problem::field(
+                "amountMinor",
+                "means the same as amount; send only one of them",
+            ));
+        }
+        if let Some(amount) =
+            self.amount.as_ref().map(|it| it.minor(&booking.currency)).or(self.amount_minor.map(Ok))
+        {
             if self.seat_ids.is_some() || self.places.is_some() || self.block || self.include_used {
                 let detail = "can't be combined with seatIds, places, block or includeUsed";
                 return Err(Problem::field("amount", detail));
             }
-            let amount = amount.minor(&booking.currency);
             order.amount = amount.map_err(|error| Problem::field("amount", error))?;
             if order.amount == 0 {
                 return Err(Problem::field("amount", "must be more than 0"));
@@ -228,7 +238,9 @@ pub(crate) struct RefundSettlement {
     tender: Option<RefundTender>,
 }
 
-/// Record that a refund was paid at the desk.
+/// Record that a refund was paid at the desk, or by your own provider.
+///
+/// A shop with its own provider settles each of a booking's `owedRefunds` at once, with the provider's id as `reference`.
 ///
 /// Refunds of card and PayPal payments are normally paid by the payment provider, but some providers don't refund
 /// payments older than half a year. If the provider has failed to pay a refund for a day, pay it in another way and

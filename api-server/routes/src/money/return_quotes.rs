@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 
 endpoints! {
-    get: RefundReader, Scope(BookingsRead), NoBody, Safe;
+    get: RefundReader, Scope(BookingsRead), NoBody, Safe, shops: AsCustomer;
 }
 
 #[derive(Serialize, ToSchema)]

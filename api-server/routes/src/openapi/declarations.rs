@@ -17,7 +17,7 @@ const NOT_FOUND: [(&str, &str); 5] = [
 
 pub(super) fn describe(document: &mut Value, route: &Declaration) {
     let operation = &mut document["paths"][route.api_path()][route.method.as_str().to_lowercase()];
-    let (keys, security) = match route.rules.keys {
+    let (keys, mut security) = match route.rules.keys {
         Keys::NoKeys => ("none", json!([{"bearer": []}])),
         Keys::AnyKey => ("any", json!([{"bearer": []}])),
         Keys::Scope(scope) => (
@@ -25,6 +25,9 @@ pub(super) fn describe(document: &mut Value, route: &Declaration) {
             scope.granted_by().map(|it| json!({"bearer": [it.as_str()]})).collect(),
         ),
     };
+    if let (Some(scope), Some(choices)) = (customer_scope(route), security.as_array_mut()) {
+        choices.push(json!({"bearer": [scope]}));
+    }
     operation["x-audience"] = json!(route.audience);
     operation["x-api-keys"] = json!(keys);
     if route.token != Token::Optional {
@@ -44,6 +47,12 @@ pub(super) fn describe(document: &mut Value, route: &Declaration) {
     if !parameters.is_empty() {
         operation["parameters"] = json!(parameters);
     }
+}
+
+/// Returns the scope with which a shop may call a route that is not only for shops.
+fn customer_scope(route: &Declaration) -> Option<&'static str> {
+    let scope = route.rules.shops.scope()?;
+    (route.rules.keys != Keys::Scope(scope)).then(|| scope.as_str())
 }
 
 fn path_parameters(route: &Declaration) -> impl Iterator<Item = &str> {
@@ -69,6 +78,13 @@ fn parameters(route: &Declaration, listed: &[Value]) -> Vec<Value> {
     {
         let description = "Makes it safe to repeat the request";
         all.push(json!({"name": IDEMPOTENCY_KEY, "in": "header", "description": description, "required": false}));
+    }
+    if let Some(scope) = customer_scope(route) {
+        let description = format!(
+            "The customer for whom an organisation's own shop acts. Its API key needs the scope {scope}"
+        );
+        let schema = json!({"type": "string"});
+        all.push(json!({"name": "customer", "in": "query", "description": description, "required": false, "schema": schema}));
     }
     all
 }

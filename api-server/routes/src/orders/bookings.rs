@@ -22,8 +22,8 @@ use crate::views::booking::{BookingView, hold_response, order_response};
 endpoints! {
     create: Buyer, Scope(BookingsWrite), KiB(512), Keyed, session: Cached, rate_limit: Guests, compares_bodies: false,
         on_repeat: ByHandler;
-    get: BookingReader, Scope(BookingsRead), NoBody, Safe;
-    release: BookingOwner, Scope(BookingsWrite), NoBody, KeyedWithBody, session: Cached, on_repeat: ByHandler;
+    get: BookingReader, Scope(BookingsRead), NoBody, Safe, shops: AsCustomer;
+    release: BookingOwner, Scope(BookingsWrite), NoBody, KeyedWithBody, session: Cached, on_repeat: ByHandler, shops: AsCustomer;
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -59,6 +59,9 @@ struct EventBookingView {
     /// The order's number in the system that sold it. Only imported bookings have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_order_number: Option<String>,
+    /// The order's number in the organisation's own shop.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reference: Option<String>,
     #[schema(value_type = values::BookingStatus)]
     status: BookingStatus,
     /// Present, and true, if the booking is REFUNDED because its places were moved to another date.
@@ -82,6 +85,7 @@ impl EventBookingView {
             old_order_number: booking.old_order_number().map(str::to_owned),
             status: BookingStatus::of(booking.state),
             moved: moved.contains(&booking.id),
+            reference: buyer.order_reference.clone(),
             buyer,
             seats: BookedSeatView::list_of_booking(&booking, layout),
             areas: areas::of_booking(&booking, layout),
@@ -192,7 +196,8 @@ impl CsvExport {
 #[utoipa::path(get, path = "/events/{eventId}/bookings", tag = "events",
     params(("status" = Option<values::BookingStatus>, Query, description = "Only bookings in this state"),
         ("q" = Option<String>, Query, description = "Only bookings that have each of these words, or a part of it, in their \
-            reference, the reference of a desk payment, or their buyer's name, email address or postal address. Case, \
+            reference, the reference of a desk payment, a shop's `reference` or `customer`, \
+            or their buyer's name, email address or postal address. Case, \
             accents, punctuation and order don't matter. A phone number is found by its digits, in national or \
             international form; that of an account only whole. A page can have fewer than `limit`, or none, and more may follow"),
         ("seatId" = Option<String>, Query, description = "Only bookings that have this seat. Pages are as for `q`"),

@@ -15,10 +15,10 @@ use crate::endpoint::endpoints;
 use crate::views::booking::{BookingView, booking_response};
 
 endpoints! {
-    extend: BookingOwner, Scope(BookingsWrite), NoBody, Keyed, session: Cached;
-    release: BookingOwner, Scope(BookingsWrite), KiB(64), Keyed, session: Cached;
-    apply: BookingOwner, Scope(BookingsWrite), KiB(64), Keyed, rate_limit: Guests;
-    remove: BookingOwner, Scope(BookingsWrite), NoBody, KeyedWithBody;
+    extend: BookingOwner, Scope(BookingsWrite), NoBody, Keyed, session: Cached, shops: AsCustomer;
+    release: BookingOwner, Scope(BookingsWrite), KiB(64), Keyed, session: Cached, shops: AsCustomer;
+    apply: BookingOwner, Scope(BookingsWrite), KiB(64), Keyed, rate_limit: Guests, shops: AsCustomer;
+    remove: BookingOwner, Scope(BookingsWrite), NoBody, KeyedWithBody, shops: AsCustomer;
 }
 
 /// Extend a hold.

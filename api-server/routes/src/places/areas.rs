@@ -19,11 +19,11 @@ const ECHOED_ID_CHARS_MAX: usize = 64;
 #[serde(rename_all = "camelCase")]
 pub(crate) struct AreaRequest {
     /// An id from `areas` of `GET /events/{eventId}/seats`. Each area at most once.
-    area_id: String,
+    pub(crate) area_id: String,
     #[schema(minimum = 1, maximum = 100)]
-    quantity: u32,
+    pub(crate) quantity: u32,
     /// Names of ticket types, one for each place. If omitted, all places get the event's first ticket type.
-    ticket_types: Option<Vec<String>>,
+    pub(crate) ticket_types: Option<Vec<String>>,
 }
 
 /// Area index, number of places, and the ticket type of each place.

@@ -45,7 +45,8 @@ values! {
     OrganisationKeyRole = [Member::Manager, Member::Seller, Member::Door].map(member);
     /// A permission that an API key can have. `events:write` is wide: it grants `events:edit` (create, change and cancel
     /// events and venues), `bookings:import` (create orders with valid tickets), `messages:send` (email all ticket holders)
-    /// and `tickets:void`. Prefer those.
+    /// and `tickets:void`. Prefer those. `customers:act` and `payments:write` are for an organisation's own shop: the first holds
+    /// seats and reads tickets for its customers, and the second reports what its provider has charged and refunded.
     Scope = KeyScope::ALL.map(KeyScope::as_str);
     /// Role of an API key. A user's key is customer, organiser, door or admin. An organisation's key is manager, seller
     /// or door.

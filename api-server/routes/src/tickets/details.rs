@@ -17,7 +17,7 @@ use crate::schema::values;
 use crate::views::ticket::{TicketView, ticket_view};
 
 endpoints! {
-    get: TicketHolder, Scope(BookingsRead), NoBody, Safe;
+    get: TicketHolder, Scope(BookingsRead), NoBody, Safe, shops: AsCustomer;
     transfer: TicketSender, Scope(BookingsWrite), KiB(64), Keyed;
 }
 

@@ -22,8 +22,8 @@ use crate::endpoint::endpoints;
 use crate::schema::values;
 
 endpoints! {
-    download_ticket: TicketHolder, Scope(BookingsRead), NoBody, Safe;
-    download_booking: BookingHolder, Scope(BookingsRead), NoBody, Safe;
+    download_ticket: TicketHolder, Scope(BookingsRead), NoBody, Safe, shops: AsCustomer;
+    download_booking: BookingHolder, Scope(BookingsRead), NoBody, Safe, shops: AsCustomer;
 }
 
 /// Download a ticket.

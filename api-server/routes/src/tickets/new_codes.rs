@@ -12,7 +12,7 @@ use crate::endpoint::endpoints;
 use crate::views::booking::{BookingView, order_view};
 
 endpoints! {
-    create: BookingHolder, Scope(BookingsWrite), NoBody, Keyed, order_links: OrderLinks::Renewal;
+    create: BookingHolder, Scope(BookingsWrite), NoBody, Keyed, order_links: OrderLinks::Renewal, shops: AsCustomer;
 }
 
 /// Get new codes for my tickets of a booking.

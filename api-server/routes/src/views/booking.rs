@@ -2,6 +2,7 @@
 //! chargebacks and refunds.
 
 use api_app::access::order::VisibleOrder;
+use api_app::access::shop::is_paid_externally;
 use api_app::access::{find, linked, load};
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
@@ -9,6 +10,7 @@ use api_app::layout::{Layout, SeatLabel};
 use api_app::money::tender::TenderKind;
 use api_app::orders::details;
 use api_app::orders::holds::NewHold;
+use api_app::shops::payments::{Attempt, OwedRefund, Purchase, intent_of};
 use api_app::tickets::people::PersonView;
 use api_base::money::Amount;
 use api_base::problem::Problem;
@@ -27,6 +29,7 @@ use rowlock_client::Answered;
 use rowlock_client::types::{Booking, BookingState, Chargeback, Receipt, UserId};
 use rowlock_proto::SeatId;
 use serde::Serialize;
+use serde_json::{Map, Value};
 use utoipa::ToSchema;
 
 use crate::places::areas::{self, BookedAreaView};
@@ -43,6 +46,20 @@ pub(crate) struct BookingView {
     pub(crate) booking_reference: String,
     event_id: String,
     user_id: String,
+    /// The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next four.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    customer: Option<String>,
+    /// The shop's own order number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reference: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<std::collections::HashMap<String, Value>>)]
+    metadata: Option<Map<String, Value>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    payment: Option<Box<Attempt>>,
+    /// Refunds that the shop has to pay through its provider, and then settle.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    owed_refunds: Vec<OwedRefund>,
     /// The buyer's details. They are shown to the event's sellers, and to buyers without an account.
     #[serde(skip_serializing_if = "Option::is_none")]
     buyer: Option<PersonView>,
@@ -71,6 +88,8 @@ pub(crate) struct BookingView {
     /// are released. If everything was refunded, it is the price of the places that were refunded last.
     #[schema(value_type = f64)]
     total_amount: Amount,
+    /// `totalAmount` in minor units, such as cents.
+    total_minor: u64,
     /// Total paid for the booking, including amounts that were refunded since. This field and `remainingAmount` are
     /// missing if nothing was paid.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -212,6 +231,11 @@ impl BookingView {
             booking_reference: booking.id.reference().to_string(),
             event_id: booking.event.to_string(),
             user_id,
+            customer: None,
+            reference: None,
+            metadata: None,
+            payment: None,
+            owed_refunds: Vec::new(),
             buyer: None,
             status: BookingStatus::of(booking.state),
             seats: BookedSeatView::list_of_booking(booking, layout),
@@ -221,6 +245,7 @@ impl BookingView {
             cash_rounding: None,
             price_reduction: None,
             total_amount: Amount::new(booking.total, &booking.currency),
+            total_minor: booking.total,
             paid_amount: amount(paid_minor),
             remaining_amount: amount(paid_minor)
                 .map(|_| Amount::new(remaining_minor, &booking.currency)),
@@ -338,6 +363,47 @@ pub(crate) async fn build_view(
     caller: &Caller,
     booking: &Answered<Booking>,
 ) -> Result<BookingView, Problem> {
+    // A shop's data are for the shop and the organiser's staff.
+    if caller.shop.is_some() || caller.user != booking.value.user {
+        match Box::pin(Purchase::read(app, &booking.value)).await {
+            Ok(Some(purchase)) => return Box::pin(purchase_view(app, caller, purchase)).await,
+            // A view without `owedRefunds` would say that none are owed.
+            Err(problem) if caller.shop.is_some() || is_paid_externally(&booking.value) => {
+                return Err(problem);
+            }
+            Ok(None) | Err(_) => {}
+        }
+    }
+    plain_view(app, caller, booking).await
+}
+
+/// Builds the view of an order of a shop's customer.
+pub(crate) async fn purchase_view(
+    app: &App,
+    caller: &Caller,
+    purchase: Purchase,
+) -> Result<BookingView, Problem> {
+    let view = Box::pin(plain_view(app, caller, &purchase.booking())).await?;
+    let Purchase { order, facts } = purchase;
+    Ok(BookingView {
+        payment: Attempt::latest(&order, &facts).map(Box::new),
+        owed_refunds: OwedRefund::all(&order, &facts),
+        payment_id: view.payment_id.map(|stored| intent_of(&order).unwrap_or(stored)),
+        buyer: view
+            .buyer
+            .map(|buyer| PersonView { customer: Some(facts.customer.clone()), ..buyer }),
+        customer: Some(facts.customer),
+        reference: facts.reference,
+        metadata: facts.metadata,
+        ..view
+    })
+}
+
+async fn plain_view(
+    app: &App,
+    caller: &Caller,
+    booking: &Answered<Booking>,
+) -> Result<BookingView, Problem> {
     let layout = find::layout_of(app, booking.value.event).await?;
     let now_ms = time::now(booking.at).ms();
     let is_manager = details::shows_manager_details(app, caller, &booking.value).await;
@@ -421,6 +487,8 @@ pub(crate) struct RefundView {
     number: u32,
     #[schema(value_type = f64)]
     amount: Amount,
+    /// `amount` in minor units.
+    amount_minor: u64,
     #[schema(value_type = values::RefundStatus)]
     status: RefundStatus,
     #[schema(value_type = values::RefundPayer)]
@@ -472,6 +540,7 @@ impl RefundView {
             counterpart: None,
             carried: None,
             amount: Amount::new(refund.amount, currency),
+            amount_minor: refund.amount,
             status: refund.status,
             reason: refund.reason.clone(),
             decided_at: time::rfc3339(refund.decided_ms),

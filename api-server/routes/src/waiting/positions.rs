@@ -29,11 +29,11 @@ use crate::events::live::{not_a_websocket, sse_response, until_stopped, websocke
 use crate::schema::values;
 
 endpoints! {
-    join: EventCustomer, Scope(BookingsWrite), NoBody, Keyed, session: Cached;
-    mine: WaitingUser, Scope(BookingsRead), NoBody, Safe, session: Cached;
-    leave: EventCustomer, Scope(BookingsWrite), NoBody, KeyedWithBody, session: Cached;
-    stream: WaitingUser, Scope(BookingsRead), NoBody, Safe, session: Cached;
-    socket: WaitingUser, Scope(BookingsRead), NoBody, Safe, session: Cached;
+    join: EventCustomer, Scope(BookingsWrite), NoBody, Keyed, session: Cached, shops: AsCustomer;
+    mine: WaitingUser, Scope(BookingsRead), NoBody, Safe, session: Cached, shops: AsCustomer;
+    leave: EventCustomer, Scope(BookingsWrite), NoBody, KeyedWithBody, session: Cached, shops: AsCustomer;
+    stream: WaitingUser, Scope(BookingsRead), NoBody, Safe, session: Cached, shops: AsCustomer;
+    socket: WaitingUser, Scope(BookingsRead), NoBody, Safe, session: Cached, shops: AsCustomer;
 }
 
 #[derive(Serialize, ToSchema)]

@@ -28,11 +28,11 @@ use crate::schema::values;
 use crate::views::booking::{self, BookingView};
 
 endpoints! {
-    join: EventCustomer, Scope(BookingsWrite), KiB(64), Keyed, compares_bodies: false;
-    mine: EventCustomer, Scope(BookingsRead), NoBody, Safe;
-    leave: EventCustomer, Scope(BookingsWrite), NoBody, KeyedWithBody;
+    join: EventCustomer, Scope(BookingsWrite), KiB(64), Keyed, compares_bodies: false, shops: AsCustomer;
+    mine: EventCustomer, Scope(BookingsRead), NoBody, Safe, shops: AsCustomer;
+    leave: EventCustomer, Scope(BookingsWrite), NoBody, KeyedWithBody, shops: AsCustomer;
     set: EventManager, Scope(EventsEdit), KiB(64), KeyedWithBody;
-    accept: EventCustomer, Scope(BookingsWrite), NoBody, Keyed;
+    accept: EventCustomer, Scope(BookingsWrite), NoBody, Keyed, shops: AsCustomer;
     entries: EventManager, Scope(EventsRead), NoBody, Safe;
 }
 

@@ -17,6 +17,8 @@ const SCOPES = [
   ["messages:send", t("Write to all ticket holders")],
   ["tickets:redeem", t("Scan tickets")],
   ["tickets:void", t("Cancel single tickets")],
+  ["customers:act", t("Hold seats and read tickets for customers of your own shop")],
+  ["payments:write", t("Report payments and refunds of your own shop")],
   ["events:write", t("Change events, import orders, write to holders and cancel tickets")],
 ];
 

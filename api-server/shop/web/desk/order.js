@@ -48,6 +48,7 @@ export default async function order({ order: id, me }) {
           ),
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference !== `desk ${booking.bookingReference}` && receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
+          booking.customer && el("p.small.soft", [t("Your own shop"), t("Customer {0}", booking.customer), booking.reference].filter(Boolean).join(" · ")),
           booking.paymentId && el("p.small.soft", t("Paid online · {0}", booking.paymentId)),
           me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Refund an amount"), () => refundAmount(booking))),
         ),
@@ -76,7 +77,7 @@ function receipts(papers) {
 
 function actions(booking, event, me, buyer) {
   const isOwn = booking.atDesk || booking.userId === me.id;
-  const hasAddress = !booking.atDesk || Boolean(buyer?.email);
+  const hasAddress = (!booking.atDesk && !booking.customer) || Boolean(buyer?.email);
   return el(
     "section.card.stack",
     el("h2", t("Tickets")),

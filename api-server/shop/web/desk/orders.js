@@ -19,7 +19,7 @@ export const orderRow = (booking, timeZone, event) =>
     "a.row",
     { href: `#/orders/${booking.bookingReference}` },
     el("span.line.apart", el("strong", personName(booking.buyer)), el("span.number", money(booking.totalAmount, booking.currency))),
-    el("span.small.soft", [event, booking.buyer?.email !== personName(booking.buyer) && booking.buyer?.email, placesOf(booking).map(({ words }) => words).join("; ")].filter(Boolean).join(" · ")),
+    el("span.small.soft", [event, booking.reference, booking.buyer?.email !== personName(booking.buyer) && booking.buyer?.email, placesOf(booking).map(({ words }) => words).join("; ")].filter(Boolean).join(" · ")),
     el("span.line.small.soft", bookingBadge(booking.status, booking.moved), `${booking.bookingReference} · ${when(booking.createdAt, timeZone)}`),
   );
 

@@ -136,7 +136,7 @@ export function refundList(booking, event, manages) {
   const state = (refund) => {
     if (isMoved(refund)) return badge(t("Moved"), "");
     if (refund.status === "PAID") return badge(t("Paid"), "good");
-    if (refund.paidBy !== "DESK") return badge(t("On its way"), "warn");
+    if (refund.paidBy !== "DESK") return badge(booking.owedRefunds ? t("Your shop pays it") : t("On its way"), "warn");
     return manages ? doing(t("Refund now"), () => settle(booking, refund)) : badge(t("Owed"), "warn");
   };
   const details = ({ decidedAt, tender, amount, cashRounding }) =>

@@ -39,4 +39,4 @@ export async function who() {
 }
 
 export const personName = (person) =>
-  person?.name || [person?.firstName, person?.lastName].filter(Boolean).join(" ") || person?.email || t("No name");
+  person?.name || [person?.firstName, person?.lastName].filter(Boolean).join(" ") || person?.email || (person?.customer ? t("Customer {0}", person.customer) : t("No name"));

@@ -120,7 +120,9 @@ async fn send(world: &World, ask: &RouteCase, token: &str) -> Reply {
 /// Each route that needs a token is opened by exactly one scope, or by none.
 #[tokio::test]
 async fn each_route_needs_its_scope() {
-    for ask in route_cases().iter().filter(|ask| ask.audience != Audience::All) {
+    for ask in
+        route_cases().iter().filter(|ask| !matches!(ask.audience, Audience::All | Audience::Shop))
+    {
         let what = format!("{} {}", ask.method, ask.path);
         let who = ask.audience.sample_caller();
         let (mut opened, mut passed) = (Vec::new(), World::new().await);

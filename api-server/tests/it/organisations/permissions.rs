@@ -50,7 +50,7 @@ fn refusal(case: &RouteCase, subject: &str, token: Role) -> Option<u16> {
             Audience::Seller => is(&[Owner, Manager, Seller]),
             Audience::Door => is(&[Owner, Manager, Door]),
             Audience::Founder => organises,
-            Audience::Admin => false,
+            Audience::Admin | Audience::Shop => false,
             Audience::Member => role.is_some(),
             Audience::Leader => is(&[Owner]),
             Audience::Manager => is(&[Owner, Manager]),
@@ -62,6 +62,7 @@ fn refusal(case: &RouteCase, subject: &str, token: Role) -> Option<u16> {
         // Administrators buy nothing for others.
         Audience::Owner | Audience::Holder if subject != "alice" => Some(404),
         Audience::Addressee if subject != "alice" => Some(422),
+        Audience::Shop => Some(403),
         _ if passes => None,
         Audience::OwnerOrOrganiser | Audience::Member => Some(404),
         Audience::Leader | Audience::Manager if role.is_none() => Some(404),

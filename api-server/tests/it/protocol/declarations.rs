@@ -41,7 +41,10 @@ fn declarations_fit_their_methods_and_the_openapi_document() {
         assert_eq!(has_body, rules.body != BodyLimit::NoBody, "{method} {path}");
     }
     let refund = &api_routes::openapi()["paths"]["/bookings/{bookingId}/refund"]["post"];
-    assert_eq!(refund["security"], json!([{"bearer": ["refunds:write"]}]));
+    assert_eq!(
+        refund["security"],
+        json!([{"bearer": ["refunds:write"]}, {"bearer": ["customers:act"]}])
+    );
 }
 
 #[tokio::test]
@@ -63,8 +66,11 @@ async fn body_one_byte_over_the_declared_limit_is_refused() {
 async fn api_key_without_the_declared_scope_is_refused() {
     let world = World::new().await;
     for missing in Scope::ALL {
+        // A shop's scopes stand in for others, which `own_shops` tests.
+        let is_of_shop = |scope| matches!(scope, Scope::CustomersAct | Scope::PaymentsWrite);
         let others: Vec<_> = Scope::ALL
             .iter()
+            .filter(|it| is_of_shop(missing) || !is_of_shop(**it))
             .filter(|it| missing.granted_by().all(|by| by != **it))
             .map(|it| it.as_str())
             .collect();

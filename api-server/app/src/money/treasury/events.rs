@@ -62,7 +62,7 @@ pub async fn find(
 }
 
 /// Returns a shard's events of an organisation, or those that belong to none.
-async fn of_organisation(
+pub(crate) async fn of_organisation(
     app: &App,
     shard: ShardId,
     owner: Option<OrganisationId>,

@@ -1,0 +1,129 @@
+//! Finds the payments and refunds that a shop has to finish, such as after a crash.
+//!
+//! Every read is linearizable, so a walk through all pages finds whatever stays open from its start to its end.
+
+use std::fmt;
+use std::str::FromStr;
+
+use api_base::place_counts::count_places;
+use api_base::problem::Problem;
+use rowlock_client::engine::Order;
+use rowlock_client::types::{BookingId, EventId, ShardId};
+
+use super::payments::{Purchase, is_open, problem_of};
+use crate::access::shop::{Shop, is_paid_here, order_facts};
+use crate::app::App;
+use crate::money::treasury;
+
+/// Most events that one request looks at, and most pages of their orders.
+const EVENTS_MAX: usize = 200;
+const PAGES_MAX: usize = 20;
+
+#[derive(Clone, Copy, Debug)]
+pub enum Filter {
+    Attempts,
+    OpenAttempts,
+    OwedRefunds,
+}
+
+impl Filter {
+    /// Reads an event's counts, which spares most events the reading of their orders.
+    async fn may_match(self, app: &App, event: EventId) -> Result<bool, Problem> {
+        Ok(match self {
+            Self::Attempts => true,
+            Self::OpenAttempts => count_places(&app.inventory.event(event).await?.value).held > 0,
+            Self::OwedRefunds => app.inventory.event_money(event).await?.value.owed > 0,
+        })
+    }
+
+    fn matches(self, order: &Order) -> bool {
+        !is_paid_here(&order.details)
+            && match self {
+                Self::Attempts => order.attempt.is_some(),
+                Self::OpenAttempts => is_open(order),
+                Self::OwedRefunds => !order.owed.is_empty(),
+            }
+    }
+}
+
+/// The event with which a list continues, and the last of its orders that was read.
+#[derive(Clone, Copy, Debug)]
+pub struct Cursor {
+    event: EventId,
+    after: Option<BookingId>,
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}", self.event)?;
+        self.after.map_or(Ok(()), |after| write!(formatter, ".{after}"))
+    }
+}
+
+impl FromStr for Cursor {
+    type Err = Problem;
+
+    fn from_str(text: &str) -> Result<Self, Problem> {
+        let wrong = |_| Problem::field("cursor", "must be the nextCursor of an earlier response");
+        let (event, after) =
+            text.split_once('.').map_or((text, None), |(event, after)| (event, Some(after)));
+        Ok(Self {
+            event: event.parse().map_err(wrong)?,
+            after: after.map(str::parse).transpose().map_err(wrong)?,
+        })
+    }
+}
+
+/// Returns the ids of all the shop's events, in order.
+pub async fn events_of(app: &App, shop: Shop) -> Result<Vec<EventId>, Problem> {
+    let mut events = Vec::new();
+    for shard in (0..app.inventory.shard_count()).map(ShardId) {
+        let found =
+            Box::pin(treasury::events::of_organisation(app, shard, Some(shop.organisation)))
+                .await?;
+        events.extend(found.into_iter().map(|it| it.id));
+    }
+    events.sort_unstable();
+    Ok(events)
+}
+
+/// Returns up to `limit` orders of the sorted `events`. A page may be empty although more follow.
+pub async fn page(
+    app: &App,
+    events: &[EventId],
+    filter: Filter,
+    from: Option<Cursor>,
+    limit: usize,
+) -> Result<(Vec<Purchase>, Option<Cursor>), Problem> {
+    let events = &events[from.map_or(0, |from| events.partition_point(|it| *it < from.event))..];
+    let (mut found, mut pages) = (Vec::new(), 0);
+    for &id in events.iter().take(EVENTS_MAX) {
+        if !filter.may_match(app, id).await? {
+            continue;
+        }
+        let event = Box::pin(app.engine.event(id)).await.map_err(problem_of)?;
+        let mut cursor =
+            from.filter(|it| it.event == id).unwrap_or(Cursor { event: id, after: None });
+        let mut has_more = true;
+        while has_more {
+            if pages == PAGES_MAX {
+                return Ok((found, Some(cursor)));
+            }
+            let page = Box::pin(event.orders(cursor.after)).await.map_err(problem_of)?;
+            (pages, has_more) = (pages + 1, page.more);
+            for order in page.items {
+                let after = Some(order.id);
+                if filter.matches(&order)
+                    && let Some(facts) = Box::pin(order_facts(app, &order.details)).await?
+                {
+                    if found.len() == limit {
+                        return Ok((found, Some(cursor)));
+                    }
+                    found.push(Purchase { order, facts });
+                }
+                cursor.after = after;
+            }
+        }
+    }
+    Ok((found, events.get(EVENTS_MAX).map(|&event| Cursor { event, after: None })))
+}

@@ -1,0 +1,120 @@
+//! Lists of the payments and refunds that a shop has to finish.
+
+use api_app::access::shop::Shop;
+use api_app::app::{App, Call};
+use api_app::shops::payments::{Attempt, OwedRefund, Purchase};
+use api_app::shops::recovery::{self, Filter};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_http::reply;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::types::EventId;
+use serde::Serialize;
+use utoipa::{IntoParams, ToSchema};
+
+use crate::endpoint::endpoints;
+
+endpoints! {
+    of_event: EventShop, Scope(PaymentsWrite), NoBody, Safe;
+    of_organisation: OrganisationShop, Scope(PaymentsWrite), NoBody, Safe;
+    owed_refunds: OrganisationShop, Scope(PaymentsWrite), NoBody, Safe;
+}
+
+const LIMIT: usize = 100;
+const LIMIT_MAX: usize = 500;
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "describes what `read_page` reads")]
+struct PageParams {
+    /// Most bookings on a page; 100 by default
+    #[param(minimum = 1, maximum = 500)]
+    limit: Option<u32>,
+    /// nextCursor of the previous page
+    cursor: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct Attempts {
+    attempts: Vec<Attempt>,
+    /// Send this value as `cursor` to get the next page, even if this one is empty. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OwedRefunds {
+    refunds: Vec<OwedRefund>,
+    /// Send this value as `cursor` to get the next page, even if this one is empty. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+async fn read_page(
+    app: &App,
+    events: &[EventId],
+    filter: Filter,
+    query: &Query,
+) -> Result<(Vec<Purchase>, Option<String>), Problem> {
+    let from = query.get("cursor").map(str::parse).transpose()?;
+    let (found, next) =
+        Box::pin(recovery::page(app, events, filter, from, query.limit(LIMIT, LIMIT_MAX)?)).await?;
+    Ok((found, next.map(|it| it.to_string())))
+}
+
+async fn attempts(app: &App, events: &[EventId], query: &Query) -> Result<Response, Problem> {
+    let filter = if query.flag("open")? { Filter::OpenAttempts } else { Filter::Attempts };
+    let (found, next_cursor) = read_page(app, events, filter, query).await?;
+    let attempts = found.iter().map(|it| Attempt::of(&it.order, &it.facts)).collect();
+    Ok(reply::json(StatusCode::OK, &Attempts { attempts, next_cursor }))
+}
+
+/// List your shop's payment attempts for an event.
+///
+/// Has the latest attempt of each booking. Ask your provider about each open one, and confirm or fail it.
+#[utoipa::path(get, path = "/events/{eventId}/attempts", tag = "shops",
+    params(("open" = Option<bool>, Query, description = "true: only those that are OPEN or AUTHORIZED"), PageParams),
+    responses((status = 200, description = "One page", body = Attempts)))]
+pub(crate) async fn of_event(
+    call: Call,
+    event: EventId,
+    query: Query,
+) -> Result<Response, Problem> {
+    attempts(&call.app, &[event], &query).await
+}
+
+/// List your shop's payment attempts for all events.
+///
+/// Has the latest attempt of each booking. Ask your provider about each open one, and confirm or fail it.
+#[utoipa::path(get, path = "/organisations/{organisationId}/attempts", tag = "shops",
+    params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation"),
+        ("open" = Option<bool>, Query, description = "true: only those that are OPEN or AUTHORIZED"), PageParams),
+    responses((status = 200, description = "One page", body = Attempts)))]
+pub(crate) async fn of_organisation(
+    call: Call,
+    shop: Shop,
+    query: Query,
+) -> Result<Response, Problem> {
+    attempts(&call.app, &recovery::events_of(&call.app, shop).await?, &query).await
+}
+
+/// List the refunds that your shop has to pay.
+///
+/// They come from refunds, returns, cancelled events and late charges. Pay each under its `key`, and record that with
+/// `POST /bookings/{bookingId}/refunds/{number}/settle`.
+#[utoipa::path(get, path = "/organisations/{organisationId}/owed-refunds", tag = "shops",
+    params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation"), PageParams),
+    responses((status = 200, description = "One page", body = OwedRefunds)))]
+pub(crate) async fn owed_refunds(
+    call: Call,
+    shop: Shop,
+    query: Query,
+) -> Result<Response, Problem> {
+    let events = recovery::events_of(&call.app, shop).await?;
+    let (found, next_cursor) = read_page(&call.app, &events, Filter::OwedRefunds, &query).await?;
+    let refunds = found.iter().flat_map(|it| OwedRefund::all(&it.order, &it.facts)).collect();
+    Ok(reply::json(StatusCode::OK, &OwedRefunds { refunds, next_cursor }))
+}
