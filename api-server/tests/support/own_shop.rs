@@ -22,7 +22,7 @@ pub(crate) struct OwnShop {
 impl OwnShop {
     /// Creates the organisation, whose owner is Sue, and an event that differs from the usual one in `changes`.
     pub(crate) async fn open(server: &Server, changes: Value) -> Self {
-        let organisation = Self::organisation(server).await;
+        let organisation = Self::organisation(server, "sue").await;
         let owner = json!({"organisationId": organisation});
         let venue =
             http!(server, "sue" POST "/venues" with changed(venue_with_floor(), &owner) => 201)
@@ -31,10 +31,10 @@ impl OwnShop {
         Self { organisation, venue, event }
     }
 
-    pub(crate) async fn organisation(server: &Server) -> String {
+    pub(crate) async fn organisation(server: &Server, owner: &str) -> String {
         let id = server
             .cluster
-            .add_organisation(72, &[(subject::user_id("sue"), MemberRole::Owner)])
+            .add_organisation(72, &[(subject::user_id(owner), MemberRole::Owner)])
             .await;
         let key = http!(server, "admin" POST "/organisations/{id}/api-keys" key "k"
             {"name": "Shop", "role": "seller", "scopes": SCOPES} => 201);

@@ -14,7 +14,8 @@ use rowlock_client::types::ShardId;
 use serde_json::{Value, json};
 
 use super::model::{Date, Holder, Order, Origin};
-use crate::harness::{Reply, Server, venue_with_floor};
+use crate::harness::{Reply, Server, until, venue_with_floor};
+use crate::support::own_shop::OwnShop;
 
 pub(super) const ANN: &str = "ann@example.com";
 const BOB: &str = "bob@example.com";
@@ -32,6 +33,7 @@ impl Mailer for Inbox {
 pub(super) struct Theatre {
     pub(super) server: Server,
     pub(super) venue: String,
+    pub(super) shop: OwnShop,
     /// Access tokens.
     pub(super) staff: String,
     pub(super) ann: String,
@@ -44,6 +46,7 @@ impl Theatre {
     pub(super) async fn open() -> Self {
         let inbox = Arc::new(Inbox::default());
         let server = Server::with(|it| it.mailer = Arc::<Inbox>::clone(&inbox)).without_search();
+        let email_permits = server.app.email_permits.available_permits().try_into().unwrap();
         for who in ["organiser", "ann", "bob"] {
             server.add_user(who).await;
         }
@@ -56,9 +59,14 @@ impl Theatre {
         hall["seatMapCompanion"]["areas"][0]["capacity"] = json!(40);
         hall["seatMapCompanion"]["wheelchair"] = json!([]);
         let venue = http!(server, "organiser" POST "/venues" with hall => 201).id();
+        let organisation = OwnShop::organisation(&server, "organiser").await;
+        http!(server, "organiser" PATCH "/organisations/{organisation}" {"legalName": "Apex Ltd", "address": "1 Road"} => 200);
+        let own = http!(server, "organiser" POST "/venues" {..hall, "organisationId": organisation} => 201);
+        let shop = OwnShop { organisation, venue: own.id(), ..OwnShop::default() };
+        // The owner is told of the new key.
+        until("the email about the key", async || inbox.0.lock().unwrap().pop().is_some()).await;
         let [staff, ann, bob] = ["organiser", "ann", "bob"].map(|who| server.token_of(who));
-        let email_permits = server.app.email_permits.available_permits().try_into().unwrap();
-        Self { server, venue, staff, ann, bob, inbox, email_permits }
+        Self { server, venue, shop, staff, ann, bob, inbox, email_permits }
     }
 }
 
@@ -92,6 +100,8 @@ pub(super) struct History<'a> {
     pub(super) receipts: BTreeMap<String, (i64, i64)>,
     /// The length of the provider's ledger before this history.
     pub(super) ledger_bytes: usize,
+    /// Charges less refunds at the shop's own provider.
+    pub(super) shop_balance: i64,
     emailed_revision: u64,
 }
 
@@ -129,6 +139,7 @@ impl<'a> History<'a> {
             must_be_silent: false,
             receipts: BTreeMap::new(),
             ledger_bytes: std::fs::read(theatre.server.ledger()).unwrap().len(),
+            shop_balance: 0,
             emailed_revision: theatre.server.cluster.revision().await,
         }
     }
@@ -227,6 +238,15 @@ impl<'a> History<'a> {
     /// Does the server's background work, and returns the emails since the last call.
     pub(super) async fn settle(&mut self) -> Vec<Email> {
         let Theatre { server, inbox, email_permits, .. } = self.theatre;
+        if self.origin == Origin::Shop {
+            for refund in
+                http!(server, "shop" GET "/organisations/me/owed-refunds" => 200).list("/refunds")
+            {
+                self.shop_balance -= refund["amountMinor"].as_i64().unwrap();
+                let (id, number) = (refund["bookingId"].as_str().unwrap(), &refund["number"]);
+                http!(server, "shop" POST "/bookings/{id}/refunds/{number}/settle" {"reference": refund["key"]} => 200);
+            }
+        }
         for order in &self.orders {
             let id = order.id.parse().unwrap();
             assert!(

@@ -1,7 +1,7 @@
 //! Seeded histories of one order over HTTP, compared with a model after each step.
 //!
 //! ```text
-//! start.rs    a run of two dates, and a guest's, account's, desk or imported order
+//! start.rs    a run of two dates, and a guest's, account's, shop's, desk or imported order
 //! steps.rs    draws an operation, predicts whether it is accepted, and applies it to model.rs
 //! tickets.rs  compares the API, the order page, the emails just sent, the door list and the door's answer
 //! money.rs    compares the API, receipts with tax, both reports and the provider's ledger

@@ -11,6 +11,8 @@ pub(super) enum Origin {
     Account,
     Desk,
     Imported,
+    /// Sold by an organisation's own shop, which names the buyer's address.
+    Shop,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -53,7 +53,11 @@ impl History<'_> {
             lines.iter().filter(|it| it["op"] == op).map(|it| count(&it["amount"])).sum::<i64>()
         };
         let on_card: i64 = self.orders.iter().map(|it| it.on_card).sum();
-        assert_eq!(total("succeed") - total("refund"), on_card, "the provider's ledger");
+        assert_eq!(
+            total("succeed") - total("refund") + self.shop_balance,
+            on_card,
+            "the provider's ledger"
+        );
     }
 
     async fn check_order(&self, order: &Order) {

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use super::history::{ANN, History, dollars};
 use super::model::{Date, Holder, Kind, Order, Origin, RETURN_FEE, Tax, Terms, Ticket};
-use crate::harness::event_body;
+use crate::harness::{changed, event_body};
+use crate::support::own_shop::seat;
 
 pub(super) fn start_time(day: u32) -> String {
     format!("2099-12-{day}T19:00:00Z")
@@ -25,19 +26,26 @@ impl Order {
 
 impl History<'_> {
     pub(super) async fn start(&mut self) {
-        self.origin = self.pick([Origin::Guest, Origin::Account, Origin::Desk, Origin::Imported]);
+        self.origin = self.pick([
+            Origin::Guest,
+            Origin::Account,
+            Origin::Desk,
+            Origin::Imported,
+            Origin::Shop,
+        ]);
         self.log.push(format!("{:?}", self.origin));
         self.create_run().await;
         let count = self.pick([2, 3, 3]);
         let kinds = self.kinds(count);
         let address = match self.origin {
             Origin::Account => ANN.to_owned(),
-            Origin::Guest | Origin::Desk | Origin::Imported => {
+            Origin::Guest | Origin::Desk | Origin::Imported | Origin::Shop => {
                 format!("buyer{}@example.org", self.seed)
             }
         };
         let order = match self.origin {
             Origin::Guest | Origin::Account => self.buy(kinds, &address).await,
+            Origin::Shop => self.sell_in_own_shop(kinds, &address).await,
             Origin::Desk => self.sell(&kinds, &address).await,
             Origin::Imported => self.import(kinds, &address).await,
         };
@@ -46,6 +54,10 @@ impl History<'_> {
 
     async fn create_run(&mut self) {
         let mut event = event_body(&self.theatre.venue);
+        if self.origin == Origin::Shop {
+            event["venueId"] = json!(self.theatre.shop.venue);
+            event["organisationId"] = json!(self.theatre.shop.organisation);
+        }
         event["prices"] = json!({"Balcony": 40, "Floor": 24});
         event["maxSeatsPerUser"] = json!(50);
         let id = self.staff("POST /events", "", event).await.id();
@@ -178,6 +190,47 @@ impl History<'_> {
         let paying = json!({"paymentMethodId": card, "amount": dollars(order.total())});
         self.ask(&token, "POST /bookings/{}/payment", &id, paying).await;
         order
+    }
+
+    async fn sell_in_own_shop(&mut self, kinds: Vec<Kind>, address: &str) -> Order {
+        let (key, event) = (self.theatre.server.token_of("shop"), self.dates[0].id.clone());
+        let seats = (1..).zip(&kinds).filter(|it| !it.1.is_standing).map(|(number, kind)| {
+            changed(seat(number), &json!({"ticketType": kind.ticket_type()}))
+        });
+        let cart = json!({"customer": "4711", "reference": event, "seats": Vec::from_iter(seats),
+            "areas": self.cart(0, &kinds)["areas"], "buyer": {"name": "Sam Holm", "email": address}});
+        let id = self.ask(&key, "POST /events/{}/holds", &event, cart).await.id();
+        let order = self.order(id.clone(), 0, &kinds);
+        let (repeatable, attempts) = (self.accepted.len(), self.pick([1, 2]));
+        for attempt in 1..=attempts {
+            let ids = format!("{id} {attempt}");
+            self.ask(
+                &key,
+                "POST /bookings/{}/attempts",
+                &id,
+                json!({"amountMinor": order.total()}),
+            )
+            .await;
+            self.ask(&key, "PUT /bookings/{}/attempts/{}/intent", &ids, json!({"intent": ids}))
+                .await;
+            if self.one_in(2) {
+                self.ask(&key, "POST /bookings/{}/attempts/{}/authorize", &ids, Value::Null).await;
+            }
+            if attempt < attempts {
+                self.ask(&key, "POST /bookings/{}/attempts/{}/fail", &ids, Value::Null).await;
+            }
+        }
+        // Late repeats of these steps are fenced, since a success would allow another charge.
+        self.accepted.truncate(repeatable);
+        self.shop_balance = order.total();
+        self.ask(
+            &key,
+            "POST /bookings/{}/attempts/{}/confirm",
+            &format!("{id} {attempts}"),
+            Value::Null,
+        )
+        .await;
+        Order { on_card: order.total(), ..order }
     }
 
     pub(super) async fn hold_at_desk(

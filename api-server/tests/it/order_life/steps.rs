@@ -191,7 +191,7 @@ impl History<'_> {
         let place = self.any(order.places())?;
         let token = self.buyer_token(&order)?;
         let is_own = self.origin == Origin::Account
-            || (self.origin == Origin::Guest && !order.is_paid_at_desk);
+            || (matches!(self.origin, Origin::Guest | Origin::Shop) && !order.is_paid_at_desk);
         (is_own || self.one_in(5)).then_some(())?;
         let is_allowed = is_own
             && order.terms.allows_returns
