@@ -34,7 +34,7 @@ impl OwnShop {
     pub(crate) async fn organisation(server: &Server, owner: &str) -> String {
         let id = server
             .cluster
-            .add_organisation(72, &[(subject::user_id(owner), MemberRole::Owner)])
+            .add_organisation(86, &[(subject::user_id(owner), MemberRole::Owner)])
             .await;
         let key = http!(server, "admin" POST "/organisations/{id}/api-keys" key "k"
             {"name": "Shop", "role": "seller", "scopes": SCOPES} => 201);

@@ -459,7 +459,9 @@ pub async fn authorise_owner(
     caller: &Caller,
     named: Option<&str>,
 ) -> Result<Option<OrganisationId>, Problem> {
-    authorise_organisation(app, caller, Permission::Manage, named).await
+    // An organisation's key can create nothing elsewhere, so it need not name its own.
+    let own = caller.organisation_role.map(|(id, _)| id.to_string());
+    authorise_organisation(app, caller, Permission::Manage, named.or(own.as_deref())).await
 }
 
 /// Returns the organisation that a request names (`None` if it names none). Fails unless the caller has the permission

@@ -20,8 +20,10 @@ endpoints! {
     fail: ShopPayer, Scope(PaymentsWrite), KiB(64), Keyed, shops: AsPayer, is_essential: true, on_repeat: ByHandler;
 }
 
-/// The booking and the number of its attempt.
-type AttemptPath = Path<(String, u32)>;
+#[derive(Deserialize)]
+pub(crate) struct AttemptPath {
+    attempt: u32,
+}
 
 /// An attempt and its booking, as they are after a step.
 #[derive(Serialize, ToSchema)]
@@ -94,14 +96,14 @@ pub(crate) struct NewIntent {
 pub(crate) async fn attach(
     call: Call,
     purchase: Box<Purchase>,
-    Path((_, attempt)): AttemptPath,
+    Path(path): Path<AttemptPath>,
     body: Json<NewIntent>,
 ) -> Result<Response, Problem> {
     let NewIntent { intent, provider } = body.value;
     respond(
         StatusCode::OK,
         &call,
-        Box::pin(purchase.attach(attempt, provider.as_deref(), intent)).await?,
+        Box::pin(purchase.attach(path.attempt, provider.as_deref(), intent)).await?,
     )
     .await
 }
@@ -124,13 +126,13 @@ pub(crate) struct AttemptIntent {
 pub(crate) async fn authorize(
     call: Call,
     purchase: Box<Purchase>,
-    Path((_, attempt)): AttemptPath,
+    Path(path): Path<AttemptPath>,
     body: Option<Json<AttemptIntent>>,
 ) -> Result<Response, Problem> {
     respond(
         StatusCode::OK,
         &call,
-        Box::pin(purchase.authorize(attempt, body.and_then(|it| it.value.intent))).await?,
+        Box::pin(purchase.authorize(path.attempt, body.and_then(|it| it.value.intent))).await?,
     )
     .await
 }
@@ -146,13 +148,13 @@ pub(crate) async fn authorize(
 pub(crate) async fn confirm(
     call: Call,
     purchase: Box<Purchase>,
-    Path((_, attempt)): AttemptPath,
+    Path(path): Path<AttemptPath>,
     body: Option<Json<AttemptIntent>>,
 ) -> Result<Response, Problem> {
     respond(
         StatusCode::OK,
         &call,
-        Box::pin(purchase.confirm(attempt, body.and_then(|it| it.value.intent))).await?,
+        Box::pin(purchase.confirm(path.attempt, body.and_then(|it| it.value.intent))).await?,
     )
     .await
 }
@@ -178,11 +180,15 @@ pub(crate) struct AttemptFailure {
 pub(crate) async fn fail(
     call: Call,
     purchase: Box<Purchase>,
-    Path((_, attempt)): AttemptPath,
+    Path(path): Path<AttemptPath>,
     body: Option<Json<AttemptFailure>>,
 ) -> Result<Response, Problem> {
     let AttemptFailure { reason, without_intent } = body.map(|it| it.value).unwrap_or_default();
     let reason = reason.unwrap_or_else(|| "declined".to_owned());
-    respond(StatusCode::OK, &call, Box::pin(purchase.fail(attempt, reason, without_intent)).await?)
-        .await
+    respond(
+        StatusCode::OK,
+        &call,
+        Box::pin(purchase.fail(path.attempt, reason, without_intent)).await?,
+    )
+    .await
 }

@@ -11,7 +11,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::types::EventId;
 use serde::Serialize;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 
@@ -24,7 +24,7 @@ endpoints! {
 const LIMIT: usize = 100;
 const LIMIT_MAX: usize = 500;
 
-#[derive(IntoParams)]
+#[derive(utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `read_page` reads")]
 struct PageParams {

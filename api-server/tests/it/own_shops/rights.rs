@@ -8,6 +8,7 @@ use rowlock_client::{CLUSTER, subject};
 use serde_json::json;
 
 use super::open;
+use crate::harness::{event_body, venue_body};
 use crate::route_cases::{Audience, route_cases};
 use crate::schemas;
 use crate::support::own_shop::{OwnShop, SCOPES, order};
@@ -80,6 +81,14 @@ async fn key_without_the_new_scopes_gains_nothing() {
     http!(server, token_in(old) GET "/bookings/{sold}" => 200, .tickets[0] omits "code");
     http!(server, token_in(old) GET "/bookings/{sold}?customer=c-1" => 403 "not-allowed");
     http!(server, token_in(old) POST "{event}/holds" with order(2) => 403 "not-allowed");
+}
+
+#[tokio::test]
+async fn key_creates_events_in_its_organisation_without_naming_it() {
+    let (server, shop, _) = open().await;
+    let key = shop.key(&server, "manager", &["events:edit"]).await;
+    let venue = http!(server, token_in(key) POST "/venues" with venue_body() => 201);
+    http!(server, token_in(key) POST "/events" with event_body(&venue.id()) => 201, .organisationId == shop.organisation);
 }
 
 #[tokio::test]
