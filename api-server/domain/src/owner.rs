@@ -10,11 +10,9 @@ pub type StoredOrder = rowlock_client::buyers::Order;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
-    /// A customer who is known only as the order's user.
-    Account(UserId),
-    /// A customer whose email address is in the order, and who gets its secret link. The order does not store its user's kind, so an
-    /// account that names an address is one too, and a guest is none before they have entered theirs.
-    Guest(UserId),
+    /// The user who bought it online, with an account or as a guest. Both have the same rights to an order, and an
+    /// address in it says only where its emails go.
+    Customer(UserId),
     /// The organiser, for a customer at the desk. The order's user is only the clerk.
     Desk { clerk: UserId },
     /// The organiser, for a customer of another system. There is no clerk.
@@ -45,15 +43,14 @@ impl Owner {
         match order.user {
             IMPORTED if order.desk => Self::Imported,
             clerk if order.desk => Self::Desk { clerk },
-            user if buyer_email(order).is_some() => Self::Guest(user),
-            user => Self::Account(user),
+            user => Self::Customer(user),
         }
     }
 
     /// Returns the user who bought the order for themselves.
     pub const fn customer(self) -> Option<UserId> {
         match self {
-            Self::Account(user) | Self::Guest(user) => Some(user),
+            Self::Customer(user) => Some(user),
             Self::Desk { .. } | Self::Imported => None,
         }
     }
@@ -65,9 +62,9 @@ impl Owner {
     /// Returns the right of a user who comes without the order's secret link.
     pub fn claim_of(self, user: UserId) -> Claim {
         match self {
-            Self::Account(own) | Self::Guest(own) if own == user => Claim::Own,
+            Self::Customer(own) if own == user => Claim::Own,
             Self::Desk { clerk } if clerk == user => Claim::WhileSeller,
-            Self::Account(_) | Self::Guest(_) | Self::Desk { .. } | Self::Imported => Claim::None,
+            Self::Customer(_) | Self::Desk { .. } | Self::Imported => Claim::None,
         }
     }
 

@@ -289,7 +289,7 @@ pub async fn void(call: &Call, ticket: &StaffTicket, reason: &str) -> Result<Pos
     Ok(app.inventory.void_ticket(booking, place, reason, caller.user, request.key()).await?.at)
 }
 
-/// Counts who came and who is inside.
+/// Counts who came and who is inside. The shard takes the later of this server's clock and its own.
 pub async fn attendance(app: &App, event: EventId) -> Result<Answered<Attendance>, Problem> {
     Ok(app.inventory.attendance(event, time::now_ms()).await?)
 }

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use api_base::problem::Problem;
 use api_base::ticket_days::{DaysByType, TicketDays};
+use api_base::time;
+use api_domain::now::Now;
 use api_domain::owner::Owner;
 use api_domain::status::BookingStatus;
 use api_domain::ticket::Ticket;
-use rowlock_client::Error;
 use rowlock_client::types::{BookingId, Event, TicketId, UserId};
+use rowlock_client::{Answered, Error};
 
 use super::moved::{NewDate, new_dates};
 use crate::app::App;
@@ -47,6 +49,7 @@ pub struct Listed {
     pub ticket_count: usize,
     pub days: TicketDays,
     pub new_dates: Vec<NewDate>,
+    pub now: Now,
 }
 
 impl Overview {
@@ -105,9 +108,9 @@ impl Overview {
 
     /// Adds an order, unless it ended unpaid or has nothing to show.
     async fn add(&mut self, app: &App, id: BookingId, relation: Relation) -> Result<(), Problem> {
-        let booking = match app.inventory.order(id).await {
+        let Answered { value: booking, at } = match app.inventory.order(id).await {
             Err(Error::Refused(_)) => return Ok(()),
-            found => found?.value,
+            found => found?,
         };
         let mut tickets: Vec<_> = Ticket::as_stored(&booking).collect();
         if let Relation::Holder(user) = relation {
@@ -135,6 +138,7 @@ impl Overview {
                 ticket_count,
                 days,
                 new_dates,
+                now: time::now(at),
             });
         }
         Ok(())

@@ -80,7 +80,7 @@ fn guest_help(visitor: &Visitor, has_orders: bool) -> Markup {
 }
 
 fn entry(listed: Listed) -> Entry {
-    let Listed { id, relation, status, event, first_ticket, ticket_count, days, new_dates } =
+    let Listed { id, relation, status, event, first_ticket, ticket_count, days, new_dates, now } =
         listed;
     let (label, class) = match status {
         BookingStatus::Pending => (t!("Not paid yet"), "warn"),
@@ -118,6 +118,6 @@ fn entry(listed: Listed) -> Entry {
             @if let Some(poster) = Poster::of(&spec.image_url) { img src=(poster.card()) alt="" loading="lazy"; }
         }
     };
-    let is_upcoming = is_valid && ends_ms.saturating_add(LINGER_MS) >= time::now_ms();
+    let is_upcoming = is_valid && ends_ms.saturating_add(LINGER_MS) >= now.ms();
     Entry { starts_ms, is_upcoming, card }
 }
