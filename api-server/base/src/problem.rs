@@ -159,6 +159,13 @@ impl Problem {
                 Self::new(code, what)
                     .with("refundable", json!(Amount::new(limit, &booking.currency)))
             }
+            ErrorCode::ChargebackTooMuch => {
+                let (left, currency) = (decimal(limit, &booking.currency), &booking.currency);
+                let what = format!(
+                    "only {left} {currency} of the payment is neither refunded nor charged back; record at most that"
+                );
+                Self::new(code, what).with("disputable", json!(Amount::new(limit, currency)))
+            }
             ErrorCode::RefundLimitReached => {
                 Self::new(code, format!("a booking can have at most {limit} refunds by amount"))
             }

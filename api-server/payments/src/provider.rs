@@ -154,6 +154,10 @@ pub struct SharedCharge {
     pub others: Vec<String>,
     /// Sum of all their chargebacks that were not reversed.
     pub charged_back: u64,
+    /// Sum of the other bookings' refunds that precede the one to be paid.
+    pub earlier_amount: u64,
+    /// The keys of those refunds, and their ids at the provider.
+    pub earlier_names: Vec<String>,
 }
 
 /// A refund in a provider's ledger.

@@ -15,8 +15,8 @@
 //! - A larger amount was refused, and the provider replays that refusal: the remainder is requested under a new key.
 //! - A restore lost a refund, and a new one has its key: the lost one counts for the refund that has recorded it. If
 //!   none has, it counts only with its amount, and the rest is requested under a new key.
-//! - Several bookings share the charge: each counts only its own refunds. A manual refund could be meant for any of
-//!   them, so nothing more is paid, and staff decide.
+//! - Several bookings share the charge: their refunds form one sequence, so a manual refund is deducted from the next
+//!   ones of any of them, and a fraction is paid with a later one.
 //!
 //! Invariants:
 //! - Our payments never bring the refunded amount above what was decided.
@@ -36,8 +36,6 @@ pub(crate) enum Next {
     /// The provider has accepted the refund with this id, but not paid it yet.
     Wait(String),
     Request(RefundRequest),
-    /// The refund must not be requested, for this reason.
-    Refuse(&'static str),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,13 +84,15 @@ impl Charge {
     /// Returns the next step to pay `new`. `refused` is true if the provider has just refused this refund.
     pub(crate) fn next_step(&self, new: &NewRefund, refused: bool) -> Next {
         let Some(shared) = &new.shared else { return self.next_own_step(new, refused) };
-        match self.share(shared).next_own_step(new, refused) {
+        let mut until_now = self.clone();
+        until_now.refunds.retain(|it| {
+            !shared.others.iter().any(|of| it.name.starts_with(of))
+                || shared.earlier_names.iter().any(|name| [&it.name, &it.id].contains(&name))
+        });
+        match until_now.next_own_step(new, refused) {
             Next::Request(_) if self.refunded() >= self.amount => {
                 Next::Settle(ELSEWHERE.to_owned())
             }
-            Next::Request(_) if self.has_unknown_refunds(shared) => Next::Refuse(
-                "several orders share the charge, and a part was refunded manually; settle this refund manually",
-            ),
             next => next,
         }
     }
@@ -153,9 +153,13 @@ impl Charge {
     /// can pay. Returns `None` if `new` refunds the whole charge.
     fn decided_totals(&self, new: &NewRefund) -> Option<(u64, u64)> {
         let amount = new.amount?;
-        let mut before = new.before.refunded;
-        if self.lists_chargebacks && new.shared.is_none() {
-            before = before.saturating_add(new.before.charged_back);
+        let (of_others, charged_back) = new
+            .shared
+            .as_ref()
+            .map_or((0, new.before.charged_back), |it| (it.earlier_amount, it.charged_back));
+        let mut before = new.before.refunded.saturating_add(of_others);
+        if self.lists_chargebacks {
+            before = before.saturating_add(charged_back);
         }
         let payable = |sum: u64| sum - sum % self.amount_step;
         Some((payable(before), payable(before.saturating_add(amount))))
@@ -167,11 +171,15 @@ impl Charge {
         let mut ids: Vec<&str> = paid.iter().map(|refund| refund.id.as_str()).collect();
         ids.sort_unstable();
         let (ids, amount) = (ids.join(", "), effective_total(paid.iter().copied()));
-        match self.decided_totals(new) {
-            Some((before, after)) if amount < after - before => {
-                format!("{ids}, the rest {ELSEWHERE}")
-            }
-            Some(_) | None => ids,
+        let expected = match new.shared {
+            // Which booking pays a fraction depends on the order in which their refunds are settled.
+            Some(_) => new.amount.map(|decided| decided - decided % self.amount_step),
+            None => self.decided_totals(new).map(|(before, after)| after - before),
+        };
+        if expected.is_some_and(|expected| amount < expected) {
+            format!("{ids}, the rest {ELSEWHERE}")
+        } else {
+            ids
         }
     }
 }

@@ -326,7 +326,6 @@ impl Ledger {
         let charge = self.charge_of(&new.intent)?;
         let planned = match charge.next_step(new, false) {
             Next::Settle(reference) | Next::Wait(reference) => return Ok(reference),
-            Next::Refuse(reason) => return Err(Error::Refused(reason.to_owned())),
             Next::Request(planned) => planned,
         };
         let left = charge.amount.saturating_sub(charge.refunded());

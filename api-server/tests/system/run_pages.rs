@@ -173,6 +173,7 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.click("Move the tickets").await;
     page.see("Moved from").await;
     page.see("Apr 3, 2099").await;
+    page.see("Paid online · €51.00").await;
     page.check("moved").await;
     let available = async |at: usize| http!(server, "alice" GET ("/events/{}", dates[at]));
     assert!(

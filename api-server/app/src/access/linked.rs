@@ -92,6 +92,17 @@ pub async fn descendants(
     Ok(found)
 }
 
+/// Returns all other orders that moves link to `order`, in either direction and over any number of steps.
+pub async fn relatives(app: &App, order: &StoredOrder) -> Result<Vec<StoredOrder>, Error> {
+    let mut first = order.clone();
+    for _ in 0..ORDERS_MAX {
+        let Some(earlier) = predecessor(app, &first, &first.ledger).await? else { break };
+        first = earlier.order;
+    }
+    let later = descendants(app, &first, |_| true).await?.into_iter().map(|it| it.order);
+    Ok(std::iter::once(first).chain(later).filter(|it| it.id != order.id).collect())
+}
+
 /// The order and the date at which moved places are now.
 #[derive(Debug)]
 pub struct Destination {

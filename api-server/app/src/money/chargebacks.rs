@@ -86,11 +86,8 @@ async fn holders(app: &App, id: BookingId) -> Result<Vec<Holder>, Error> {
     let first = app.inventory.order(id).await?.value;
     let later = linked::descendants(app, &first, |link| link.credited > 0).await?;
     let mut all = vec![Holder { order: first, credited: u64::MAX }];
-    for Linked { link, mut order } in later {
-        if order.pending_move().is_some() {
-            Box::pin(shares::finish_move(app, &order)).await?;
-            order = app.inventory.order(order.id).await?.value;
-        }
+    for Linked { link, order } in later {
+        let order = shares::after_move(app, order).await?;
         all.push(Holder { order, credited: link.credited });
     }
     Ok(all)
@@ -150,33 +147,27 @@ pub(crate) async fn mark(
     by: Principal,
     key: RequestKey,
 ) -> Result<Answered<Booking>, Error> {
+    let inventory = &app.inventory;
+    let mark_parts = || async {
+        let all = holders(app, id).await?;
+        if all.len() == 1 {
+            return inventory.mark_chargeback(id, order.clone(), by, key).await;
+        }
+        let version = inventory.cluster_version(inventory.shard_of(id.slot())).await?;
+        for (holder, amount) in missing_parts(&all, order, version >= ClusterVersion::V3)? {
+            inventory
+                .mark_chargeback(holder, ChargebackOrder { amount, ..order.clone() }, by, key)
+                .await?;
+        }
+        inventory.booking(id).await
+    };
     for _ in 1..ATTEMPTS_MAX {
-        match mark_parts(app, id, order, by, key).await {
+        match mark_parts().await {
             Err(error) if error.code() == Some(ErrorCode::ChargebackTooMuch) => {}
             done => return done,
         }
     }
-    mark_parts(app, id, order, by, key).await
-}
-
-async fn mark_parts(
-    app: &App,
-    id: BookingId,
-    order: &ChargebackOrder,
-    by: Principal,
-    key: RequestKey,
-) -> Result<Answered<Booking>, Error> {
-    let (inventory, all) = (&app.inventory, holders(app, id).await?);
-    if all.len() == 1 {
-        return inventory.mark_chargeback(id, order.clone(), by, key).await;
-    }
-    let version = inventory.cluster_version(inventory.shard_of(id.slot())).await?;
-    for (holder, amount) in missing_parts(&all, order, version >= ClusterVersion::V3)? {
-        inventory
-            .mark_chargeback(holder, ChargebackOrder { amount, ..order.clone() }, by, key)
-            .await?;
-    }
-    inventory.booking(id).await
+    mark_parts().await
 }
 
 /// Reverses all parts of a chargeback, and returns booking `id`.

@@ -5,7 +5,7 @@ use api_domain::moves::moved_from;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use rowlock_client::buyers::Correction;
 use rowlock_client::types::{Booking, BookingState, Buyer};
-use rowlock_client::{Answered, Error, Position, key};
+use rowlock_client::{Answered, Error, Position, Principal, key};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
@@ -19,6 +19,7 @@ use crate::identity::caller::Caller;
 use crate::limits::rate_limit::{self, Policy};
 use crate::notify;
 use crate::orders::corrections::{self, Choice};
+use crate::orders::linked_buyers::{LinkedBuyers, changed_buyer};
 use crate::orders::personal_data;
 use crate::tickets::{friends, new_codes};
 
@@ -120,10 +121,11 @@ async fn set_guest_buyer(
     let event = app.cached_event(booking.event).await?;
     rate_limit::check_account(&app.limiter, Policy::GuestAccount, &buyer.email).await?;
     orders::check_purchase_limit(app, &buyer.email, &event, booking).await?;
-    Ok(app.inventory.set_buyer(booking.id, Some(buyer), booking.user).await?)
+    Ok(app.inventory.set_buyer_if_held(booking, Some(buyer)).await?)
 }
 
-/// Sets the buyer of an order. A guest also gets a new token, since it depends on the email address.
+/// Sets the buyer of an order, and of those that moves link to it. A guest also gets a new token, since it depends on
+/// the email address.
 pub async fn set(
     call: &Call,
     access: OrderAccess,
@@ -134,39 +136,107 @@ pub async fn set(
     let (found, is_staff) = access.resolve(false)?;
     let before = found.value;
     let correction = Box::pin(choice.resolve(call, &before)).await?;
-    let recalls = correction == Some(Correction::RecallTickets);
-    if recalls && !Owner::of(&before).is_organiser() {
-        require_email(&buyer)?;
-    }
     if caller.order.is_some() {
         require_email(&buyer)?;
         let updated = set_guest_buyer(app, &before, buyer).await?;
         let token = orders::token(app, before.id, buyer_email(&updated.value).unwrap_or(""));
         return Ok((updated, Some(token)));
     }
-    if !is_staff && before.state != BookingState::Held {
-        Box::pin(check_handover(call, &before, &buyer)).await?;
+    let change = Box::new(Change { before, buyer, is_staff, correction, is_named: true });
+    Box::pin(change.check(call)).await?;
+    let mut linked = LinkedBuyers::new(call, &change.before, Some(&change.buyer));
+    let has_begun = Box::pin(change.apply_to_linked(call, &mut linked)).await?;
+    let done = Box::pin(change.apply(call)).await.map_err(after_change(has_begun))?;
+    Box::pin(change.apply_to_linked(call, &mut linked))
+        .await
+        .map_err(Problem::after_side_effect)?;
+    Ok((done, None))
+}
+
+fn after_change(has_begun: bool) -> impl Fn(Problem) -> Problem {
+    move |problem| if has_begun { problem.after_side_effect() } else { problem }
+}
+
+/// The new buyer of one order.
+struct Change {
+    before: StoredOrder,
+    buyer: Buyer,
+    is_staff: bool,
+    correction: Option<Correction>,
+    /// False for an order that a move links to the one which the request names.
+    is_named: bool,
+}
+
+impl Change {
+    /// Refuses what the caller may not do, and counts the emails that will follow.
+    async fn check(&self, call: &Call) -> Result<(), Problem> {
+        let Call { app, caller, .. } = call;
+        let &Self { ref before, ref buyer, is_staff, correction, is_named } = self;
+        let recalls = correction == Some(Correction::RecallTickets);
+        let (is_sold, is_online) =
+            (before.state == BookingState::Confirmed, !Owner::of(before).is_organiser());
+        if recalls && is_online {
+            require_email(buyer)?;
+        }
+        if !is_staff && (is_sold || (is_named && before.state != BookingState::Held)) {
+            Box::pin(check_handover(call, before, buyer)).await?;
+        }
+        let is_new = !buyer.email.is_empty() && buyer_email(before) != Some(buyer.email.as_str());
+        if !is_staff && is_new && is_sold {
+            // Every change of address sends an email to the new one, so the rate limit is per booking
+            // rather than per address.
+            rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())
+                .await?;
+        }
+        let has_no_address = is_online && buyer_email(before).is_none();
+        if is_staff
+            && before.user != caller.user
+            && has_no_address
+            && (is_new || before.extras.buyer.is_none())
+        {
+            require_no_account(app, before).await?;
+        }
+        if is_staff && (is_new || recalls) && is_sold {
+            let event = app.cached_event(before.event).await?;
+            app.email_budget.spend_on_booking(&event, before.id, BookingEmail::NewAddress).await?;
+        }
+        Ok(())
     }
-    let is_new = !buyer.email.is_empty() && buyer_email(&before) != Some(buyer.email.as_str());
-    if !is_staff && is_new && before.state == BookingState::Confirmed {
-        // Every change of address sends an email to the new one, so the rate limit is per booking
-        // rather than per address.
-        rate_limit::check_account(&app.limiter, Policy::MailAccount, &before.id.to_string())
-            .await?;
+
+    async fn apply(&self, call: &Call) -> Result<Answered<Booking>, Problem> {
+        let set = Box::pin(store(call, self)).await?;
+        Box::pin(follow_change(call, self, set)).await.map_err(Problem::after_side_effect)
     }
-    let has_budget = is_staff;
-    let is_staff = is_staff && before.user != caller.user;
-    let has_no_address = !Owner::of(&before).is_organiser() && buyer_email(&before).is_none();
-    if is_staff && has_no_address && (is_new || before.extras.buyer.is_none()) {
-        require_no_account(app, &before).await?;
+
+    /// Returns true if an order was changed.
+    async fn apply_to_linked(
+        &self,
+        call: &Call,
+        linked: &mut LinkedBuyers<'_>,
+    ) -> Result<bool, Problem> {
+        let mut changes = Vec::new();
+        for (before, is_staff) in Box::pin(linked.find()).await? {
+            let buyer = changed_buyer(&before, &self.before, &self.buyer);
+            let fits =
+                |it: &Correction| *it != Correction::KeepCodes || Owner::of(&before).is_organiser();
+            let correction = self.correction.filter(|it| is_staff && fits(it));
+            let change = Self { before, buyer, is_staff, correction, is_named: false };
+            Box::pin(change.check(call)).await?;
+            changes.push(change);
+        }
+        for (done, change) in changes.iter().enumerate() {
+            // Two of the orders may be of one event, which takes a key once.
+            let request = call.request.for_part(change.before.id);
+            let call = Call { app: call.app.clone(), caller: call.caller.clone(), request };
+            change.apply(&call).await.map_err(after_change(done > 0))?;
+        }
+        Ok(!changes.is_empty())
     }
-    if has_budget && (is_new || recalls) && before.state == BookingState::Confirmed {
-        let event = app.cached_event(before.event).await?;
-        app.email_budget.spend_on_booking(&event, before.id, BookingEmail::NewAddress).await?;
-    }
-    let set = Box::pin(store(call, &before, buyer, is_staff, correction)).await?;
-    let done = Box::pin(follow_change(call, &before, set, correction)).await;
-    Ok((done.map_err(Problem::after_side_effect)?, None))
+}
+
+/// Returns the principal that changes the buyer of an order to which the caller has a right.
+fn principal(caller: &Caller, order: &Booking, is_staff: bool) -> Principal {
+    if is_staff && order.user != caller.user { caller.principal(true) } else { order.user.into() }
 }
 
 /// Refuses a customer's new name or email address while transfers are off: it hands the tickets to somebody else.
@@ -188,12 +258,10 @@ async fn check_handover(
 
 async fn store(
     Call { app, caller, request }: &Call,
-    order: &StoredOrder,
-    buyer: Buyer,
-    is_staff: bool,
-    correction: Option<Correction>,
+    change: &Change,
 ) -> Result<Answered<Booking>, Problem> {
-    let id = order.id;
+    let &Change { before: ref order, is_staff, correction, .. } = change;
+    let (id, buyer) = (order.id, change.buyer.clone());
     if let Some(correction) = correction {
         app.inventory
             .correct_buyer(id, buyer, correction, caller.principal(true), request.key())
@@ -204,11 +272,12 @@ async fn store(
             .await
             .map_err(|error| Problem::from(error).after_side_effect());
     }
-    match app.inventory.set_buyer(id, Some(buyer.clone()), caller.principal(is_staff)).await {
+    match app.inventory.set_buyer(id, Some(buyer.clone()), principal(caller, order, is_staff)).await
+    {
         // Before version 3, and after a move, the cluster lets only the order's user replace a deleted buyer.
         Err(error)
             if error.code() == Some(ErrorCode::NotAllowed)
-                && was_address_deleted(app, order).await? =>
+                && was_address_deleted(app, order, &buyer.email).await? =>
         {
             Ok(app.inventory.set_buyer(id, Some(buyer), order.user).await?)
         }
@@ -216,16 +285,18 @@ async fn store(
     }
 }
 
-/// True if the buyer's email address was deleted from this order, or from one that it was moved from.
-async fn was_address_deleted(app: &App, order: &StoredOrder) -> Result<bool, Problem> {
+/// True if the buyer's email address was deleted from this order, or from one that it was moved from. That one
+/// may have got the `new` address already.
+async fn was_address_deleted(app: &App, order: &StoredOrder, new: &str) -> Result<bool, Problem> {
     const MOVES_FOLLOWED_MAX: usize = 16;
+    let was_deleted = |it: &StoredOrder| it.access.address_deleted || buyer_email(it) == Some(new);
     let mut order = Box::new(order.clone());
     for _ in 0..MOVES_FOLLOWED_MAX {
         let earlier = moved_from(&order, &order.ledger).and_then(|link| link.id);
-        let Some(id) = earlier.filter(|_| !order.access.address_deleted) else { break };
+        let Some(id) = earlier.filter(|_| !was_deleted(&order)) else { break };
         *order = app.inventory.order(id).await?.value;
     }
-    Ok(order.access.address_deleted)
+    Ok(was_deleted(&order))
 }
 
 /// Refuses to send the tickets of an account elsewhere. Its booking may name a buyer just for the receipt.
@@ -242,16 +313,15 @@ async fn require_no_account(app: &App, booking: &Booking) -> Result<(), Problem>
 /// Writes to the old and the new address of a buyer, updates their lists, and returns the booking as it is then.
 async fn follow_change(
     call: &Call,
-    before: &StoredOrder,
+    &Change { ref before, correction, is_named, .. }: &Change,
     set: Answered<Booking>,
-    correction: Option<Correction>,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
     let recalls = correction == Some(Correction::RecallTickets);
     let after = &set.value;
     let (old, new) = (buyer_email(before), buyer_email(after));
     let is_sold = after.state == BookingState::Confirmed;
-    if old != new {
+    if old != new && (is_named || is_sold) {
         report_change(app, caller, before, after, correction == Some(Correction::KeepCodes));
     }
     let shard = app.inventory.shard_of(after.id.slot());
@@ -312,18 +382,39 @@ pub async fn resend_tickets(call: &Call, access: OrderAccess) -> Result<(), Prob
     Ok(())
 }
 
-/// Deletes the buyer of a booking that the caller owns or sells.
+/// Deletes the buyer of a booking that the caller owns or sells, and of those that moves link to it.
 pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Problem> {
-    let Call { app, caller, .. } = call;
     let (found, is_staff) = access.resolve(false)?;
-
     let before = &found.value;
     if before.extras.buyer.is_none() {
         return Ok(found.at);
     }
-    let principal = caller.principal(is_staff && before.user != caller.user);
-    let deleted = personal_data::delete_buyer(app, before, principal).await?;
-    if buyer_email(before).is_some() {
+    let mut linked = LinkedBuyers::new(call, before, None);
+    let has_begun = Box::pin(delete_linked(call, &mut linked)).await?;
+    let at = delete_one(call, before, is_staff, true).await.map_err(after_change(has_begun))?;
+    Box::pin(delete_linked(call, &mut linked)).await.map_err(Problem::after_side_effect)?;
+    Ok(at)
+}
+
+/// Returns true if an order was changed.
+async fn delete_linked(call: &Call, linked: &mut LinkedBuyers<'_>) -> Result<bool, Problem> {
+    let orders = Box::pin(linked.find()).await?;
+    for (done, (order, is_staff)) in orders.iter().enumerate() {
+        let has_tickets = order.state == BookingState::Confirmed;
+        delete_one(call, order, *is_staff, has_tickets).await.map_err(after_change(done > 0))?;
+    }
+    Ok(!orders.is_empty())
+}
+
+async fn delete_one(
+    Call { app, caller, .. }: &Call,
+    before: &StoredOrder,
+    is_staff: bool,
+    reports: bool,
+) -> Result<Position, Problem> {
+    let deleted =
+        personal_data::delete_buyer(app, before, principal(caller, before, is_staff)).await?;
+    if reports && buyer_email(before).is_some() {
         report_change(app, caller, before, &deleted.value, false);
     }
     Ok(deleted.at)
@@ -371,7 +462,7 @@ pub async fn set_at_checkout(
     let is_new = |it: &Buyer| !it.email.is_empty() && Some(&*it.email) != buyer_email(booking);
     let saved = match buyer {
         Some(buyer) if is_new(&buyer) => set_guest_buyer(app, booking, buyer).await?,
-        buyer => app.inventory.set_buyer(booking.id, buyer, booking.user).await?,
+        buyer => app.inventory.set_buyer_if_held(booking, buyer).await?,
     };
     Ok(saved.value)
 }

@@ -61,7 +61,7 @@ pub async fn exchange(
     if !is_staff && booking.user != caller.user {
         return Err(Permission::Manage.not_allowed());
     }
-    submit(call, &booking, order, caller.principal(is_staff), call.request.key()).await
+    submit(call, &booking, order, Some(caller.principal(is_staff)), call.request.key()).await
 }
 
 /// Exchanges the places `give` of the caller's hold, or all if it is empty, for those of the cart.
@@ -72,14 +72,15 @@ pub async fn change_hold(
     take: Cart,
 ) -> Result<Booking, Problem> {
     let order = ExchangeOrder { give, take, ..ExchangeOrder::default() };
-    Ok(submit(call, hold, order, call.caller.user.into(), call.request.step_key()).await?.value)
+    Ok(submit(call, hold, order, None, call.request.step_key()).await?.value)
 }
 
+/// Without a `principal`, the booking's user asks, and only for as long as it is unpaid.
 async fn submit(
     Call { app, caller, .. }: &Call,
     booking: &Booking,
     order: ExchangeOrder,
-    principal: Principal,
+    principal: Option<Principal>,
     key: RequestKey,
 ) -> Result<Answered<Booking>, Problem> {
     let Booking { id, event, .. } = *booking;
@@ -89,7 +90,10 @@ async fn submit(
         0
     };
     let reserved = GuestPlaces::reserve(app, caller, (event, Some(id)), key, held).await?;
-    let done = app.inventory.exchange_places(id, event, order, principal, key).await;
+    let done = match principal {
+        Some(principal) => app.inventory.exchange_places(id, event, order, principal, key).await,
+        None => app.inventory.exchange_if_held(booking, order, key).await,
+    };
     let done = done.map_err(|error| match error.code() {
         Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
         Some(_) | None => Problem::of_booking(error, booking),

@@ -10,6 +10,7 @@ pub mod exchanges;
 pub mod fraud;
 pub mod holds;
 pub mod imports;
+mod linked_buyers;
 pub mod moves;
 pub mod own;
 pub mod personal_data;

@@ -28,7 +28,6 @@ impl Charge {
     fn pay(&mut self, new: &NewRefund) -> String {
         match self.next_step(new, false) {
             Next::Settle(reference) | Next::Wait(reference) => reference,
-            Next::Refuse(reason) => panic!("{reason}"),
             Next::Request(ask) => {
                 let left = self.amount - self.refunded();
                 let made = self.record(&new.key, ask.amount.unwrap_or(left), true);
@@ -92,7 +91,6 @@ fn remainder_uses_a_new_key_after_the_first_is_refused() {
     let ask = |charge: &Charge, refused| match charge.next_step(&new, refused) {
         Next::Request(ask) => (ask.amount, ask.key, ask.is_remainder),
         Next::Settle(name) | Next::Wait(name) => panic!("asked for before, as {name}"),
-        Next::Refuse(reason) => panic!("{reason}"),
     };
     let key = |end: &str| format!("bkg:refund:0{end}");
     assert_eq!(ask(&charge, false), (Some(8_000), key(""), false));
@@ -182,4 +180,32 @@ fn p6_lost_refund_recorded_under_another_number_pays_only_that_one() {
     assert_eq!((charge.pay(&new(0)).as_str(), charge.refunded()), ("re_0", 80));
     assert_eq!((charge.pay(&new(1)).as_str(), charge.refunded()), ("re_1", 160));
     assert_eq!((charge.pay(&new(1)).as_str(), charge.refunded()), ("re_1", 160));
+}
+
+#[test]
+fn p6_owed_refunds_of_shares_total_the_decided_amount_in_either_order() {
+    let prefix = |at: usize| format!("bkg{at}:refund:");
+    let share = |at: usize, is_second: bool| NewRefund {
+        key: prefix(at) + "0",
+        amount: Some(4_050),
+        shared: Some(SharedCharge {
+            own: prefix(at),
+            others: vec![prefix(1 - at)],
+            charged_back: 0,
+            earlier_amount: if is_second { 4_050 } else { 0 },
+            earlier_names: Vec::from_iter(is_second.then(|| prefix(1 - at) + "0")),
+        }),
+        ..NewRefund::default()
+    };
+    // In the last order, the later refund is settled first, and then precedes the other.
+    let orders = [[(0, false), (1, true)], [(1, true), (0, false)], [(1, true), (0, true)]];
+    for (order, manual) in orders.into_iter().flat_map(|it| [(it, 0), (it, 3_000), (it, 5_000)]) {
+        let mut charge = Charge { amount_step: 100, ..charge(16_000) };
+        charge.record("", manual, true);
+        for (at, is_second) in order.repeat(2) {
+            let reference = charge.pay(&share(at, is_second));
+            assert!(manual > 0 || !reference.contains(ELSEWHERE), "{reference}");
+        }
+        assert_eq!(charge.refunded(), 8_100, "{order:?}, {manual}");
+    }
 }

@@ -365,7 +365,6 @@ impl Stripe {
             let planned = match charge.next_step(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
-                Next::Refuse(reason) => return Err(Error::Refused(reason.to_owned())),
                 Next::Request(planned) => planned,
             };
             let mut form = Form::default()

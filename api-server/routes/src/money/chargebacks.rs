@@ -47,7 +47,7 @@ pub(crate) struct NewChargeback {
     params(("Idempotency-Key" = Option<String>, Header, description = "Makes it safe to repeat the request, as the reference does")),
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 409, description = "booking-state-conflict, chargeback-limit-reached"),
-        (status = 422, description = "chargeback-too-much, idempotency-key-reused, invalid")))]
+        (status = 422, description = "chargeback-too-much: `disputable` is what is left; idempotency-key-reused, invalid")))]
 pub(crate) async fn record(
     call: Call,
     booking: Answered<Booking>,

@@ -76,7 +76,8 @@ impl NewBuyer {
 /// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
 /// after the sale, the tickets are sent to it. If it replaces another, the unused tickets get new codes, and the link in
-/// earlier emails stops working. An address that is replaced or left out is told so.
+/// earlier emails stops working. An address that is replaced or left out is told so. Bookings that moves link
+/// to this one change too, if they have the same buyer.
 ///
 /// Guests can correct their own details before they pay. The response then has a new `orderToken`. While transfers
 /// are off, only staff can set another name or email address after the payment.
@@ -122,7 +123,7 @@ pub(crate) async fn resend(call: Call, access: OrderAccess) -> Result<StatusCode
 ///
 /// The booking and its tickets stay as they are, and so do receipts that were issued. The link in the buyer's emails
 /// stops working. Guests and buyers at the desk can call this with their `orderToken`. If somebody else does, the buyer
-/// is told.
+/// is told. The same buyer is deleted from the bookings that moves link to this one.
 #[utoipa::path(delete, path = "/bookings/{bookingId}/buyer", tag = "bookings",
     responses((status = 204, description = "Nothing is known of the buyer any more")))]
 pub(crate) async fn remove(call: Call, access: OrderAccess) -> Result<Response, Problem> {

@@ -117,6 +117,10 @@ pub(crate) struct BookingView {
     /// even after a refund.
     #[serde(skip_serializing_if = "Option::is_none")]
     payment_id: Option<String>,
+    /// The part of the payment `paymentId` that a move carried to this booking.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    carried_online: Option<Amount>,
     #[serde(skip_serializing_if = "Option::is_none")]
     confirmed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -272,6 +276,7 @@ impl BookingView {
             refunds: refunds.collect(),
             moved_to: Vec::new(),
             moved_from: None,
+            carried_online: None,
             selling_clerk: None,
             refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
             risk: extras.risk.as_deref().filter(|_| is_manager).map(RiskView::of),
@@ -298,6 +303,14 @@ impl BookingView {
                 view.tender = Some(TenderKind::of(payout.tender));
                 view.cash_rounding = amount(i128::from(payout.amount) - i128::from(refund.amount));
             }
+        }
+        let (online, at_desk): (Vec<_>, Vec<_>) = movements::payments(booking)
+            .filter(|it| !it.is_imported)
+            .partition(|it| it.receipt.is_none());
+        self.carried_online =
+            online.iter().find(|it| it.is_carried(&ledger)).and_then(|it| amount(it.amount.into()));
+        for (view, payment) in self.receipts.iter_mut().zip(at_desk) {
+            view.carried = payment.is_carried(&ledger).then_some(true);
         }
         let to = Box::pin(linked::successors(app, booking, &ledger)).await.unwrap_or_default();
         let from = Box::pin(linked::predecessor(app, booking, &ledger)).await.unwrap_or_default();
@@ -435,6 +448,9 @@ pub(crate) struct ReceiptView {
     /// Why the tickets were complimentary. Only shown to organisers.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
+    /// True if nothing was taken: a move carried the amount from the booking `movedFrom`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    carried: Option<bool>,
 }
 
 impl ReceiptView {
@@ -446,6 +462,7 @@ impl ReceiptView {
             at: time::rfc3339(it.at_ms),
             reference: non_empty(&it.reference),
             reason: non_empty(&it.reason).filter(|_| is_manager),
+            carried: None,
         };
         movements::desk_payments(booking).map(view).collect()
     }

@@ -2,7 +2,8 @@
 //!
 //! The code handles these failures:
 //! - The order has changed since the page was shown: the form carries a digest of its places, prices and date, and stops
-//!   on any difference. The places are compared again once the payment has begun, when they can no longer change.
+//!   on any difference. Places and buyer are compared again once the payment has begun, when no form can change them.
+//!   A free order has no such step, so the command that confirms it compares them, from cluster version 3 on.
 //! - The form's own ticket types change the total: it carries the total that it showed, and no other is charged.
 //! - Another tab has paid: the buyer gets to the tickets. If that tab is still paying, for another address, this stops.
 //! - A step before the payment is refused: nothing is charged, and the page keeps what was entered.
@@ -25,7 +26,8 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
 use rowlock_client::key::normal_email;
-use rowlock_client::types::BookingState;
+use rowlock_client::types::{Booking, BookingState};
+use rowlock_proto::ErrorCode;
 
 use crate::checkout::{buyer, card_form, shown, ticket_types};
 use crate::layout::feedback::Part;
@@ -71,7 +73,7 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
                 .show(Flash::new(StatusCode::UNPROCESSABLE_ENTITY, question).in_part(Part::Buyer));
         }
         if let Err((part, problem)) = Box::pin(complete(app, order)).await {
-            return order.respond::<()>(part, Err(problem));
+            return refusal(app, order, part, problem).await;
         }
     }
     let BookingForm { booking, caller, form_data } = &*order;
@@ -91,8 +93,24 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
                 .with("secret", action.client_secret.reveal());
             flash.at(&format!("{}/bank", order.path()))
         }
-        done => order.respond(Part::Payment, done),
+        Ok(Paid::Done(_)) => redirect(&order.path()),
+        Err(problem) => refusal(app, order, Part::Payment, problem).await,
     }
+}
+
+/// Explains a refusal. After a conflict with another tab, the words depend on what that tab has done.
+async fn refusal(app: &App, order: &mut BookingForm, part: Part, problem: Problem) -> Response {
+    if problem.code() == ErrorCode::BookingStateConflict
+        && let Ok(now) = Box::pin(find::order(app, &order.booking.id.to_string())).await
+        && now.value.state != BookingState::Released
+    {
+        if buyer_email(&now.value) != buyer_email(&order.booking) {
+            // The token of the former address must not replace the one that the other tab has stored.
+            order.booking.extras.buyer = None;
+        }
+        return order.show(changed_order(&now.value));
+    }
+    order.respond::<()>(part, Err(problem))
 }
 
 /// Returns the answer to a form that showed another order than the booking is now.
@@ -107,17 +125,21 @@ async fn stale_form(app: &App, order: &BookingForm) -> Result<Option<Flash>, Pro
     if !has_other_address && !shown::order(booking, &event).differs_from(form_data) {
         return Ok(None);
     }
+    Ok(Some(changed_order(booking)))
+}
+
+fn changed_order(booking: &Booking) -> Flash {
     if booking.state == BookingState::Confirmed {
-        return Ok(Some(Flash::success(t!(
+        return Flash::success(t!(
             "This order is already paid, as shown here. You were charged only once."
-        ))));
+        ));
     }
     let text = if booking.state == BookingState::Held {
         t!("Your order has changed, and you haven't been charged. Check it, then pay.")
     } else {
         t!("Your order has changed since that page was shown. Please check it.")
     };
-    Ok(Some(Flash::new(StatusCode::CONFLICT, text).in_part(Part::ChangedOrder)))
+    Flash::new(StatusCode::CONFLICT, text).in_part(Part::ChangedOrder)
 }
 
 /// Applies the form's ticket types and buyer to the hold, and prepares its payment.

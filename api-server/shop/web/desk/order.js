@@ -22,6 +22,7 @@ export default async function order({ order: id, me }) {
   const buyer = booking.buyer ?? (booking.userId === me.id && !booking.atDesk ? me : null);
   const isSold = booking.status === "CONFIRMED";
   const amount = (value) => money(value, booking.currency);
+  const origin = booking.movedFrom && t("Moved from {0}", booking.movedFrom.bookingReference);
   const used = new Map((booking.tickets ?? []).map((ticket) => [ticket.place, ticket.status === "REDEEMED" || Boolean(ticket.leftAt)]));
   const row = ({ words, price, places }) =>
     el("tr", el("td", words, places.some((place) => used.get(place)) && [" ", badge(t("Used"), "")]), el("td.number", amount(price)));
@@ -46,10 +47,10 @@ export default async function order({ order: id, me }) {
             el("tbody", placesOf(booking).map(row), extrasOf(booking).map(([words, value]) => extra(words, value))),
             el("tfoot", booking.refunds && booking.paidAmount ? [end(t("Paid in all"), booking.paidAmount), end(booking.movedTo ? t("Left on this order") : t("Left after refunds"), booking.remainingAmount)] : end(t("Total"), booking.totalAmount)),
           ),
-          (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.reference !== `desk ${booking.bookingReference}` && receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
+          (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.carried ? origin : receipt.reference !== `desk ${booking.bookingReference}` && receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
           booking.customer && el("p.small.soft", [t("Your own shop"), t("Customer {0}", booking.customer), booking.reference].filter(Boolean).join(" · ")),
-          booking.paymentId && el("p.small.soft", t("Paid online · {0}", booking.paymentId)),
+          booking.paymentId && el("p.small.soft", [t("Paid online"), booking.carriedOnline && amount(booking.carriedOnline), booking.paymentId, booking.carriedOnline && origin].filter(Boolean).join(" · ")),
           me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Refund an amount"), () => refundAmount(booking))),
         ),
         (booking.refunds ?? []).length > 0 && refundList(booking, event, me.manages(event)),
@@ -105,7 +106,8 @@ async function renewCodes({ bookingId }) {
 function contact(booking, event, buyer, me) {
   const isEditable = booking.buyer !== undefined || booking.atDesk || booking.userId === me.id;
   const change = doing(t("Edit"), async () => {
-    const isSold = booking.status === "CONFIRMED";
+    const isMoved = Boolean(booking.movedTo ?? booking.movedFrom);
+    const isSold = booking.status === "CONFIRMED" || isMoved;
     const { keepCodes } = isSold && booking.atDesk && event.organisationId ? await api.get(`/organisations/${event.organisationId}`) : {};
     const choices = isSold && [
       ["replace", t("New codes if the email address changes. Printed tickets then stop working.")],
@@ -113,7 +115,7 @@ function contact(booking, event, buyer, me) {
       me.manages(event) && ["recall", t("Take back tickets that were sent on, and replace all codes.")],
     ].filter(Boolean).map(([value, words]) => el("label.check", el("input", { type: "radio", name: "codes", value, checked: value === (keepCodes ? "keep" : "replace") }), words));
     const done = await dialog(t("Who bought this"), (close) => [
-      el("p.soft", t("If the email address changes, the tickets are sent to the new address.")),
+      el("p.soft", t("If the email address changes, the tickets are sent to the new address."), isMoved && [" ", t("The change also applies to the buyer's orders before and after a move.")]),
       form(
         {
           action: t("Save"),

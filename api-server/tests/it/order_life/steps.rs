@@ -317,13 +317,14 @@ impl History<'_> {
         Some(())
     }
 
+    /// Moves link all orders of a history, so they all change.
     async fn change_buyer(&mut self, at: usize) -> Option<()> {
         let order = self.orders[at].clone();
         self.any(order.renewable())?;
         let is_allowed = self.origin != Origin::Account;
         if is_allowed && order.address.is_some() && self.one_in(4) {
             self.staff("DELETE /bookings/{}/buyer", &order.id, Value::Null).await;
-            self.orders[at].address = None;
+            self.orders.iter_mut().for_each(|order| order.address = None);
         } else {
             let address = format!("buyer{}.{}@example.org", self.seed, self.log.len());
             let recalls = self.one_in(3);
@@ -339,16 +340,19 @@ impl History<'_> {
                 is_allowed,
             )
             .await?;
-            self.orders[at].address = Some(address);
-            // A visitor who has left may have read the wrong address's email, and must not come back with that code.
-            for ticket in &mut self.orders[at].tickets {
-                let is_meant = recalls || (!keeps_codes && ticket.holder == Holder::Buyer);
-                if is_meant && order.status(ticket) == "VALID" {
-                    ticket.give_to(Holder::Buyer);
+            for order in &mut self.orders {
+                order.address = Some(address.clone());
+                let before = order.clone();
+                // A visitor who has left may have read the wrong address's email, and must not come back with that code.
+                for ticket in &mut order.tickets {
+                    let is_meant = recalls || (!keeps_codes && ticket.holder == Holder::Buyer);
+                    if is_meant && before.status(ticket) == "VALID" {
+                        ticket.give_to(Holder::Buyer);
+                    }
                 }
             }
         }
-        self.orders[at].end_link();
+        self.orders.iter_mut().for_each(Order::end_link);
         Some(())
     }
 

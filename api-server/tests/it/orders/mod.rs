@@ -10,6 +10,7 @@ mod fraud;
 pub(crate) mod guests;
 mod import_layouts;
 mod imports;
-mod moves;
+mod moved_buyers;
+pub(crate) mod moves;
 mod search;
 mod user_bookings;

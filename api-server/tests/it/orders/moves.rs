@@ -25,7 +25,7 @@ const V2: ClusterVersion = ClusterVersion::V2;
 const V3: ClusterVersion = ClusterVersion::V3;
 const LATER: Duration = Duration::from_secs(60);
 /// The versions and request fields with which a move can be made.
-const WAYS: [(ClusterVersion, bool); 3] = [(V3, true), (V3, false), (V2, false)];
+pub(super) const WAYS: [(ClusterVersion, bool); 3] = [(V3, true), (V3, false), (V2, false)];
 
 /// Returns a server, and Alice's order of two seats at 80.00.
 async fn sold(version: ClusterVersion) -> (Psp, Server, Reply) {
@@ -37,7 +37,7 @@ async fn sold(version: ClusterVersion) -> (Psp, Server, Reply) {
 }
 
 /// Holds seats of a new date at the desk. Seats 0 to 2 cost 80.00, and the others 250.00.
-async fn hold(server: &Server, seats: &[usize]) -> Reply {
+pub(super) async fn hold(server: &Server, seats: &[usize]) -> Reply {
     let date = json!({"date": "2099-04-03T19:30:00Z"});
     let event = server.event_with(&server.venue().await, date).await;
     server.set(&event, "refund-policy", json!({"hoursBefore": 1})).await;
@@ -52,21 +52,21 @@ fn body(new: &Reply, carries: bool) -> Value {
 }
 
 /// Moves an order with its payment, and returns the hold that became the new order.
-async fn carry(server: &Server, old: &Reply, seats: &[usize], more: Value) -> Reply {
+pub(crate) async fn carry(server: &Server, old: &Reply, seats: &[usize], more: Value) -> Reply {
     let new = hold(server, seats).await;
     let body = changed(body(&new, true), &more);
     http!(server, "organiser" POST "/bookings/{old}/move" with body => 200, .moved == true);
     new
 }
 
-async fn moved(server: &Server, old: &Reply, carries: bool) -> Reply {
+pub(super) async fn moved(server: &Server, old: &Reply, carries: bool) -> Reply {
     let new = hold(server, &[0, 1]).await;
     let body = body(&new, carries);
     http!(server, "organiser" POST "/bookings/{old}/move" with body => 200);
     new
 }
 
-async fn refund(server: &Server, order: &Reply) -> Reply {
+pub(crate) async fn refund(server: &Server, order: &Reply) -> Reply {
     http!(server, "organiser" POST "/bookings/{order}/refund" {"reason": "ill"} => 200)
 }
 
@@ -201,7 +201,8 @@ async fn p6_refunds_of_a_shared_charge_all_go_to_the_first_card() {
     http!(server, "alice" GET "/bookings/{old}" => .movedTo[0].bookingId == between.id(), .movedTo[0].carried == 80.0,
         .refunds[0].kind == "MOVE", .refunds[0].places == [1], .refunds[0].counterpart == between.at("/bookingReference"));
     http!(server, "alice" GET "/bookings/{new}"
-        => .movedFrom.bookingId == between.id(), .paymentId == "pi_0", .receipts[*].amount == [170.0]);
+        => .movedFrom.bookingId == between.id(), .paymentId == "pi_0", .receipts[*].amount == [170.0],
+            .carriedOnline == 80.0, .receipts[0].reference lacks "moved", .receipts[0] omits "carried");
     assert_eq!(psp.account(&old.id()).refunded, 0);
     check!(refund(&server, &old).await => .refunds[1].kind == "PLACES", .refunds[1].places == [0]);
     http!(server, "alice" POST "/bookings/{new}/refund" {"reason": "ill"} => 200, .refunds[0].kind == "RETURN",
@@ -221,12 +222,40 @@ async fn p6_surplus_and_cancellation_of_the_new_date_go_to_the_first_card() {
 }
 
 #[tokio::test]
-async fn p6_refund_of_a_shared_charge_stays_owed_after_one_in_the_dashboard() {
+async fn p6_refund_of_a_shared_charge_in_the_dashboard_is_deducted_once() {
+    for (manual, first) in [(3_000, 0), (3_000, 1), (8_000, 1), (11_000, 0), (16_000, 1)] {
+        let (psp, server, old) = sold(V3).await;
+        let orders = [&old, &carry(&server, &old, &[0], json!({"places": [1]})).await];
+        psp.refund_manually("pi_0", manual);
+        for (at, refunded) in [(first, manual.max(8_000)), (1 - first, 16_000)] {
+            check!(refund(&server, orders[at]).await => lacks "OWED");
+            assert_eq!(psp.account(&old.id()).refunded, refunded);
+        }
+    }
+}
+
+#[tokio::test]
+async fn dispute_of_the_whole_charge_after_a_refunded_surplus_takes_the_rest() {
     let (psp, server, old) = sold(V3).await;
-    let new = carry(&server, &old, &[0], json!({"places": [1]})).await;
-    psp.refund_manually("pi_0", 8_000);
-    check!(refund(&server, &new).await => .refunds[*].status == ["OWED"]);
-    assert_eq!(psp.account(&old.id()).refunded, 8_000);
+    let new = carry(&server, &old, &[0], json!({})).await;
+    for (status, is_won) in
+        [("needs_response", false), ("under_review", false), ("won", true), ("won", true)]
+    {
+        psp.dispute("dp_1", "pi_0", 16_000, status);
+        check!(tell(&server, &psp.events().pop().unwrap()).await => 200);
+        let found =
+            http!(server, "organiser" GET "/bookings/{new}" => .chargebacks[*].amount == [80.0]);
+        assert_eq!(found.json["chargebacks"][0]["reversedAt"].is_string(), is_won);
+    }
+}
+
+#[tokio::test]
+async fn chargeback_above_the_rest_of_a_payment_names_the_rest() {
+    let (_psp, server, old) = sold(V3).await;
+    for order in [&old, &carry(&server, &old, &[0], json!({})).await] {
+        http!(server, "organiser" POST "/bookings/{order}/chargebacks" {"reference": "c", "amount": 160, "reason": "r"}
+            => 422 "chargeback-too-much", .detail has "80.00 USD", .disputable == 80.0);
+    }
 }
 
 #[tokio::test]
@@ -235,7 +264,8 @@ async fn desk_sale_keeps_its_tender_and_counts_once() {
     let (old, sale) = (hold(&server, &[0]).await, cash(80));
     http!(server, "organiser" POST "/bookings/{old}/confirm-direct" with sale => 200);
     let new = carry(&server, &old, &[3], json!({"tender": "card"})).await;
-    http!(server, "organiser" GET "/bookings/{new}" => .atDesk == true, .receipts[*].tender == ["cash", "card"]);
+    http!(server, "organiser" GET "/bookings/{new}" => .atDesk == true, .receipts[*].tender == ["cash", "card"],
+        .receipts[0].carried == true, .receipts[1] omits "carried", json omits "carriedOnline");
     for (order, sum) in [(&old, 0.0), (&new, 80.0)] {
         http!(server, "organiser" GET ("/events/{}/money", order.text_at("/eventId")) => .cash == sum, .refunded == 0.0);
     }

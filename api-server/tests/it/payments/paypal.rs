@@ -17,6 +17,7 @@ use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server, listen};
+use crate::orders::moves;
 use crate::psp::Account;
 use crate::shop::pages::{Browser, held};
 use crate::support::saga::{Bank, FaultCount, Scenario, over_all};
@@ -531,6 +532,52 @@ async fn paypal_disputes_are_recorded_and_reversed_when_won() {
     assert!(!server.metrics().await.contains("refunded_elsewhere"));
     fake.dispute("RESOLVED", "CHARGEBACK", "RESOLVED_SELLER_FAVOUR");
     assert!(tell("RESOLVED").await.unwrap().chargebacks[0].reversed_ms.is_some());
+}
+
+/// Returns an order of 160.00, and the one that half of it was moved to.
+async fn paid_and_moved() -> (Fake, Server, [Reply; 2]) {
+    let (fake, server, booking) = paid().await;
+    let old = http!(server, "alice" GET "/bookings/{booking}");
+    let new = moves::carry(&server, &old, &[0], json!({"places": [1]})).await;
+    (fake, server, [old, new])
+}
+
+#[tokio::test]
+async fn p6_carried_payment_is_refunded_once_from_the_first_capture() {
+    for manual in [None, Some("30.00")] {
+        let (fake, server, [old, new]) = paid_and_moved().await;
+        if let Some(amount) = manual {
+            fake.refund_by_hand(amount);
+        }
+        for (order, refunded) in [(&new, 8_000), (&old, 16_000)] {
+            check!(moves::refund(&server, order).await => lacks "OWED");
+            assert_eq!(fake.account(&old.id()).await.refunded, refunded);
+        }
+        report_refund(&server, "PAYMENT.CAPTURE.REFUNDED").await;
+        assert!(!server.metrics().await.contains("refunded_elsewhere"));
+    }
+}
+
+#[tokio::test]
+async fn dispute_of_a_carried_payment_reaches_both_orders() {
+    let (fake, server, orders) = paid_and_moved().await;
+    fake.dispute("WAITING_FOR_SELLER_RESPONSE", "CHARGEBACK", "");
+    http!(server, anyone POST "/webhooks/paypal"
+        {"event_type": "CUSTOMER.DISPUTE.CREATED", "resource": {"dispute_id": "PP-D-1"}} => 200);
+    for order in orders {
+        http!(server, "organiser" GET "/bookings/{order}" => .chargebacks[*].amount == [80.0]);
+    }
+}
+
+#[tokio::test]
+async fn p6_listed_chargeback_of_a_carried_payment_is_not_deducted_as_a_refund() {
+    let (fake, server, [old, new]) = paid_and_moved().await;
+    fake.refund_by_hand("40.00");
+    http!(server, "organiser" POST "/bookings/{old}/chargebacks" {"reference": "c", "amount": 40, "reason": "r"} => 200);
+    for (order, refunded) in [(&new, 10_000), (&old, 16_000)] {
+        check!(moves::refund(&server, order).await => lacks ["OWED", "elsewhere"]);
+        assert_eq!(fake.account(&old.id()).await.refunded, refunded);
+    }
 }
 
 #[tokio::test]

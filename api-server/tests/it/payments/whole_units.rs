@@ -90,3 +90,18 @@ async fn shop_names_provider_that_cannot_charge_fractional_total() {
     let shown = held(&mut browser, &event(&server, 40.25).await).await;
     http!(browser, GET shown => has "take exactly HUF\u{a0}80.50", lacks "with PayPal");
 }
+
+#[tokio::test]
+async fn p6_refunds_of_shares_with_fractions_total_the_charge() {
+    let fake = Fake::start().await;
+    let server = Server::with_provider(fake.client(true).await);
+    let old = paid(&fake, &server, &event(&server, 40.5).await).await;
+    let date = event(&server, 40.5).await;
+    let seats = server.seats(&date).await;
+    let new =
+        http!(server, "organiser" POST "/events/{date}/bookings" {"seatIds": [seats[0]]}).id();
+    http!(server, "organiser" POST "/bookings/{old}/move" {"toBookingId": new, "places": [0], "carryPayment": true} => 200);
+    check!(back(&server, "organiser", &new, 0).await => .refundId == "R0");
+    check!(back(&server, "organiser", &old, 1).await => .refundId == "R1");
+    assert_eq!(fake.account(&old).await.refunded, 8_100);
+}

@@ -1,5 +1,6 @@
 //! Full prices, and the checkout as a browser without scripts meets it.
 
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -9,6 +10,7 @@ use crate::harness::{Reply, Server};
 use crate::shop::pages::{Browser, field, location, sign_up};
 
 /// A guest at an event with three seats at $80 and two at $250.
+#[derive(Clone)]
 struct Guest<'a> {
     server: &'a Server,
     browser: Browser<'a>,
@@ -245,7 +247,7 @@ async fn seats_that_change_just_before_the_payment_begins_are_not_paid() {
         check!(tab.choose("1").await => redirects checkout.0);
         gate.open();
     });
-    check!(refused => 409, has "nothing was charged");
+    check!(refused => 409, has ["Your order has changed", "been charged"]);
     assert_eq!(guest.states().await, "ARAAA");
     check!(guest.pay(&(checkout.0.clone(), refused), "").await => redirects checkout.0);
     assert_eq!((guest.states().await.as_str(), server.ledger_lines("succeed")), ("ASAAA", 1));
@@ -304,4 +306,106 @@ async fn clock_of_a_reservation_follows_a_cluster_that_is_ahead() {
     check!(page => lacks "data-clock>1:");
     let age: u64 = page.header("set-cookie").rsplit_once('=').unwrap().1.parse().unwrap();
     assert!(age <= 600, "{age}");
+}
+
+#[tokio::test]
+async fn order_is_an_earlier_one_once_the_clusters_clock_has_passed_its_date() {
+    const CENTURY_MS: u64 = 100 * 365 * 24 * 60 * 60 * 1_000;
+    let server = Server::new();
+    let mut guest = Guest::new(&server).await;
+    let checkout = guest.checkout("0").await;
+    guest.pay(&checkout, "email=bea%40example.org").await;
+    http!(guest.browser, GET "/bookings" => has "1 ticket", lacks "Earlier orders");
+    server.cluster.advance(CENTURY_MS);
+    // The clock advances with the next command.
+    server.venue().await;
+    http!(guest.browser, GET "/bookings" => has "Earlier orders");
+}
+
+/// Returns two tabs of an account, and their checkout of the first seat.
+async fn two_tabs(server: &Server, price: u32) -> (Guest<'_>, Guest<'_>, (String, Reply)) {
+    let prices = json!({"prices": {"Balcony": price, "Floor": 250}});
+    let event = server.event_with(&server.venue().await, prices).await;
+    let mut tab = Guest { server, browser: Browser::new(server), seats: Vec::new(), event };
+    sign_up(&mut tab.browser, "ann", "/").await;
+    let checkout = tab.checkout("0").await;
+    (tab.clone(), tab, checkout)
+}
+
+/// Runs `quick` after `slow` has read the order, and before it changes it. Returns the response to `slow`.
+async fn overtaken(
+    server: &Server,
+    slow: impl Future<Output = Reply>,
+    quick: impl Future<Output = Reply>,
+) -> Reply {
+    let gate = CrashPoint::new(0);
+    *server.cluster.faults.before_order_change.lock().unwrap() = Some(gate.clone());
+    let (reply, ()) = tokio::join!(slow, async {
+        gate.stopped().await;
+        check!(quick.await => 303);
+        gate.open();
+    });
+    reply
+}
+
+#[tokio::test]
+async fn payment_that_another_tab_has_just_begun_for_other_seats_is_not_joined() {
+    let server = Server::new();
+    let (mut slow, mut quick, checkout) = two_tabs(&server, 80).await;
+    let bank = "method=pm_card_threeDSecure2Required";
+    let other = async {
+        let checkout = quick.checkout("1").await;
+        quick.pay(&checkout, bank).await
+    };
+    check!(overtaken(&server, slow.pay(&checkout, bank), other).await => 409, has "Your order has changed");
+}
+
+#[tokio::test]
+async fn free_order_whose_seats_another_tab_has_just_changed_is_not_confirmed() {
+    let server = Server::new();
+    let (mut slow, mut quick, checkout) = two_tabs(&server, 0).await;
+    let page = check!(overtaken(&server, slow.pay(&checkout, ""), quick.choose("1")).await
+        => 409, has "Your order has changed");
+    assert_eq!(slow.states().await, "ARAAA");
+    check!(slow.pay(&(checkout.0, page), "").await => 303);
+    assert_eq!(slow.states().await, "ASAAA");
+}
+
+#[tokio::test]
+async fn order_whose_address_another_tab_has_just_changed_is_not_paid() {
+    for price in [80, 0] {
+        let server = Server::new();
+        let (mut slow, mut quick, checkout) = two_tabs(&server, price).await;
+        let path = format!("{}/buyer", checkout.0);
+        let change = quick.browser.submit(&checkout.1, &path, "email=cy%40example.org");
+        check!(overtaken(&server, slow.pay(&checkout, ""), change).await => 409, has "Your order has changed");
+        assert_eq!(slow.states().await, "RAAAA");
+    }
+}
+
+#[tokio::test]
+async fn seats_that_another_tab_has_just_paid_are_not_exchanged() {
+    let server = Server::new();
+    let (mut slow, mut quick, checkout) = two_tabs(&server, 80).await;
+    check!(overtaken(&server, slow.choose("1"), quick.pay(&checkout, "")).await => 303);
+    assert_eq!(slow.states().await, "SRAAA");
+}
+
+#[tokio::test]
+async fn order_that_another_tab_has_just_paid_keeps_its_address() {
+    let server = Server::new();
+    let (mut slow, mut quick, checkout) = two_tabs(&server, 80).await;
+    let first = quick.pay(&checkout, "email=bea%40example.org");
+    let page = overtaken(&server, slow.pay(&checkout, "email=cy%40example.org"), first).await;
+    http!(server, "organiser" GET (checkout.0) => .buyer.email == "bea@example.org");
+    check!(page => has "already paid");
+}
+
+#[tokio::test]
+async fn free_order_is_changed_and_confirmed_before_version_3() {
+    let server = Server::resumed(Cluster::at_version(ClusterVersion::V2), "");
+    let (mut tab, ..) = two_tabs(&server, 0).await;
+    let checkout = tab.checkout("1").await;
+    check!(tab.pay(&checkout, "email=bea%40example.org").await => redirects checkout.0);
+    assert_eq!(tab.states().await, "ASAAA");
 }

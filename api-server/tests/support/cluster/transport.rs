@@ -57,6 +57,8 @@ pub(crate) struct Faults {
     pub(crate) before_sale_end: Mutex<Option<Arc<CrashPoint>>>,
     /// The next step or outcome of a request with a key stops here before it is sent.
     pub(crate) before_step: Mutex<Option<Arc<CrashPoint>>>,
+    /// The next command that sets a buyer, begins a payment or moves money stops here before it is sent.
+    pub(crate) before_order_change: Mutex<Option<Arc<CrashPoint>>>,
     /// While set, the outcomes of requests can't be stored.
     pub(crate) lose_outcomes: AtomicBool,
     /// Largest number of changes that feeds send together.
@@ -77,6 +79,7 @@ impl Default for Faults {
             late: Mutex::new(None),
             before_sale_end: Mutex::new(None),
             before_step: Mutex::new(None),
+            before_order_change: Mutex::new(None),
             lose_outcomes: AtomicBool::new(false),
             maps_down: AtomicBool::new(false),
             readable: AtomicU32::new(u32::MAX),
@@ -143,11 +146,16 @@ pub(super) struct FaultyTransport {
     lists: tokio::sync::Mutex<Lists>,
 }
 
-/// Returns the command of a call, also if it is sent as a step of a request.
+/// Returns the command of a call, also if it is sent as a step of a request or under a condition.
 fn command_of(body: &Body) -> Option<&Command> {
     let Body::Command(command) = body else { return None };
+    innermost(command)
+}
+
+fn innermost(command: &v1::Command) -> Option<&Command> {
     match command.kind.as_ref()? {
-        Command::RequestStep(step) => step.command.as_ref()?.kind.as_ref(),
+        Command::RequestStep(step) => innermost(step.command.as_ref()?),
+        Command::IfHeld(condition) => innermost(condition.command.as_ref()?),
         kind => Some(kind),
     }
 }
@@ -233,6 +241,14 @@ impl FaultyTransport {
         }
         if matches!(command_of(body), Some(Command::SetSaleEnd(_))) {
             let gate = self.cluster.faults.before_sale_end.lock().unwrap().take();
+            if let Some(gate) = gate {
+                gate.pass().await;
+            }
+        }
+        if let Some(Command::SetBuyer(_) | Command::BeginPayment(_) | Command::Money(_)) =
+            command_of(body)
+        {
+            let gate = self.cluster.faults.before_order_change.lock().unwrap().take();
             if let Some(gate) = gate {
                 gate.pass().await;
             }

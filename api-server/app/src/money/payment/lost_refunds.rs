@@ -141,7 +141,7 @@ pub(super) async fn record(
     charge: &Charge,
     since_ms: u64,
 ) -> Result<Outcome, Error> {
-    let Some(shared) = shares::of(app, &booking).await? else {
+    let Some(shared) = shares::of(app, &booking, None).await? else {
         return record_own(app, booking, charge, since_ms).await;
     };
     let id = booking.id;

@@ -41,7 +41,7 @@ pub struct Payment {
     pub method: String,
     /// The amount that the customer expects to pay; `None` accepts the booking's total unchecked.
     pub amount: Option<Decimal>,
-    /// The hold as the customer saw it. Nothing is charged if it has other places by now.
+    /// The hold as the customer saw it. Nothing is charged if it has other places or another buyer by now.
     pub shown: Option<Box<Booking>>,
     pub request: Request,
     pub fingerprint: [u8; 32],
@@ -101,6 +101,7 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
     let mut may_have_begun = false;
     loop {
         let booking = &found.value;
+        check_shown(&payment, booking)?;
         match booking.state {
             BookingState::Confirmed => return Ok(Paid::Done(found)),
             BookingState::Expired => return Err(expired_problem(app)),
@@ -130,6 +131,7 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
         match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
             // A concurrent request has already paid the booking, so nothing may be charged again.
             Ok(begun) if begun.value.booking.state == BookingState::Confirmed => {
+                check_shown(&payment, &begun.value.booking)?;
                 return Ok(Paid::Done(begun.map(|begun| begun.booking)));
             }
             // An earlier call with this key began an attempt, which has ended. A new attempt needs a new key.
@@ -194,7 +196,10 @@ async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result
     let (reference, reason) = (String::new(), String::new());
     let free = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
     let key = payment.request.with_body(&payment.fingerprint).key();
-    let taken = app.inventory.confirm_direct(booking.id, free, payment.user, key).await;
+    let taken = match &payment.shown {
+        Some(shown) => app.inventory.confirm_unchanged(shown, free, key).await,
+        None => app.inventory.confirm_direct(booking.id, free, payment.user, key).await,
+    };
     taken.map(Paid::Done).map_err(|error| Problem::of_booking(error, booking))
 }
 
@@ -242,6 +247,7 @@ async fn join_attempt(
     loop {
         let found = own_booking_in_payment(app, payment).await?;
         let booking = &found.value;
+        check_shown(payment, booking)?;
         match booking.state {
             BookingState::Confirmed => return Ok(Some(Paid::Done(found))),
             BookingState::Held
@@ -364,8 +370,15 @@ fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Proble
 /// Refuses a booking that is not what the customer agreed to pay for.
 fn check_order(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
     check_amount(payment, booking)?;
+    check_shown(payment, booking)
+}
+
+/// Refuses a booking that another tab has changed, so that its payment is neither begun nor joined.
+fn check_shown(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
     let tickets = |it| places(it).map(|place| (place.kind, place.ticket_type));
-    if payment.shown.as_deref().is_none_or(|shown| tickets(shown).eq(tickets(booking))) {
+    if payment.shown.as_deref().is_none_or(|shown| {
+        tickets(shown).eq(tickets(booking)) && shown.extras.buyer == booking.extras.buyer
+    }) {
         return Ok(());
     }
     let detail = "the order has changed, and nothing was charged; check it, and pay again";

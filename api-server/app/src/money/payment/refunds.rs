@@ -88,8 +88,9 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
     let number = refund.number;
     // The note describes the booking as it is now, which is its state after its latest refund.
     let is_latest = provider_refunds(booking).all(|it| it.number <= number || it.amount == 0);
-    let shared =
-        shares::of(app, booking).await.map_err(|error| Error::no_response(error.to_string()))?;
+    let shared = shares::of(app, booking, Some(refund))
+        .await
+        .map_err(|error| Error::no_response(error.to_string()))?;
     let new = NewRefund {
         key: format!("{}{number}", key_prefix(booking)),
         note: if is_latest { Note::of(booking).to_string() } else { String::new() },

@@ -263,7 +263,13 @@ impl Move<'_> {
             Some(tender) => tender,
         };
         let amount = Self::in_tender(Some(tender), due, &self.new_event);
-        let reference = origin(self.instruction.reference.as_deref());
+        let reference = match self.instruction.reference.as_deref() {
+            // The difference is new money.
+            own if self.carried(returned) > 0 => {
+                own.map_or_else(|| format!("desk {}", self.new.id.reference()), str::to_owned)
+            }
+            own => origin(own),
+        };
         Ok(Some(DirectSale { tender, amount, reference, reason: String::new() }))
     }
 
