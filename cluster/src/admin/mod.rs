@@ -14,6 +14,7 @@ pub mod members;
 pub(crate) mod nodes;
 pub mod rebalance;
 pub(crate) mod repair;
+mod shares;
 pub(crate) mod status;
 pub mod token;
 pub mod upgrade;

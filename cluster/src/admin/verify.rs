@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use rowlock_proto::v1;
 use serde::Serialize;
 
-use crate::admin::{self, integrity, majority};
+use crate::admin::{self, integrity, majority, shares};
 use crate::context::Context;
 use crate::error::causes;
 
@@ -56,6 +56,11 @@ pub(crate) async fn run(context: &Context) -> anyhow::Result<Report> {
     for (shard, problems) in futures_util::future::join_all(checks).await {
         report.shards.push(shard);
         report.problems.extend(problems);
+    }
+    // A shard that is missing or damaged would make the shares of the others look wrong.
+    if report.problems.is_empty() {
+        report.problems =
+            shares::check(&endpoints).await.unwrap_or_else(|error| vec![causes(&error)]);
     }
     report.ok = report.problems.is_empty();
     if !report.ok {

@@ -1,6 +1,9 @@
 //! The whole lifecycle of a booking over HTTP, through two API servers in turn and three nodes: found, chosen, held,
 //! paid at the third try, transferred, admitted once, and refunded in two parts.
 
+use rowlock_client::key::request_key;
+use rowlock_client::moves::MovePlan;
+use rowlock_client::{CLUSTER, subject};
 use rowlock_testing::Deadline;
 use serde_json::{Value, json};
 
@@ -95,4 +98,32 @@ async fn p6_booking_lifecycle_works_over_two_servers_and_three_nodes() {
     let sums = [&money["provider"], &money["refunded"], &money["owed"]];
     assert_eq!(sums, [&json!(160.0), &json!(160.0), &json!(0.0)]);
     assert_eq!(cluster.json("verify")["ok"], true);
+}
+
+#[tokio::test]
+async fn verify_accepts_each_step_of_a_move_and_names_a_share_that_does_not_add_up() {
+    let (cluster, shop) = Shop::open();
+    let organiser = cluster.token("organiser", "organiser");
+    let (first, second) = (event(&shop, &organiser).await, event(&shop, &organiser).await);
+    let anna = signed_in(&shop, "anna@example.org").await;
+    let paid = bought(&shop, &first, &shop.seats(&first).await, &anna).await;
+    let wanted = json!({"seatIds": [shop.seats(&second).await[0]]});
+    let held = shop.post(&format!("/events/{second}/bookings"), &organiser, wanted, 201).await;
+    let [old, new] = [paid, held].map(|it| text(&it, "/bookingId").parse().unwrap());
+    let client = cluster.client().await;
+    let mut plan = MovePlan::new(old, new, 1, subject::user_id("organiser"));
+    (plan.places, plan.value, plan.carried) = (vec![0], 8_000, 8_000);
+
+    let hold = client.begin_move(new, plan.clone(), CLUSTER, request_key()).await.unwrap();
+    cluster.run("verify").exits(0);
+    client.move_out(old, plan.clone(), CLUSTER, request_key()).await.unwrap();
+    cluster.run("verify").exits(0);
+    assert!(client.finish_move(&hold.value).await.unwrap().is_none());
+    cluster.run("verify").exits(0);
+
+    // Now both bookings could refund the same money.
+    client.refund_move(old, plan, CLUSTER, request_key()).await.unwrap();
+    let verify = cluster.run("verify").exits(1);
+    let problem = format!("from booking {old} to {new} was received but not given up: 8000");
+    assert!(verify.stdout.contains(&problem), "{verify}");
 }

@@ -16,6 +16,7 @@ use rowlock_raft_store::types::Entry;
 use rowlock_types::accounts::COLLECT_ACCOUNTS_MAX;
 use rowlock_types::attributes::{AttributePatch, Holder};
 use rowlock_types::money::DirectSale;
+use rowlock_types::moves::MovePlan;
 use rowlock_types::shifts::{Opening, Till};
 use rowlock_types::{
     AccountCommand, Batch, COLLECT_MAX, Command, CommandKind, LifeCommand, MoneyCommand,
@@ -371,5 +372,35 @@ fn collection_walks_all_pages_and_leaves_a_busy_account_in_the_cache() {
         let again = pair.replica.state.account_page(UserId(0), pair.now_ms).unwrap();
         assert!(again.scanned > 0 && again.with_garbage.is_empty());
         pair.compare_all();
+    });
+}
+
+#[test]
+fn shares_of_an_archived_event_are_listed_without_loading_it() {
+    run(async {
+        let mut pair = Pair::new(0).await;
+        pair.apply(vec![system(CommandKind::RaiseVersion { version: 3 })]).await;
+        pair.apply(opening()).await;
+        let hold = CommandKind::HoldSeats { event: EVENT, seats: vec![1] };
+        let held = fixture::booking(Ok(pair.apply(vec![keyed(UserId(1), 1, hold)]).await));
+        let (booking, amount) = (held.booking, held.total);
+        let (reference, reason) = (String::new(), String::new());
+        let sale = Box::new(DirectSale { tender: Tender::Cash, amount, reference, reason });
+        let mut plan = Box::new(MovePlan::new(booking, BookingId(7), 1, UserId(2)));
+        (plan.value, plan.carried) = (amount, amount);
+        let steps = [
+            MoneyCommand::ConfirmDirect { booking, sale },
+            MoneyCommand::MoveOut { booking, plan },
+        ];
+        pair.apply(steps.map(|it| system(CommandKind::Money(it))).into()).await;
+        let shares = pair.replica.state.shares().unwrap();
+        assert_eq!(Vec::from_iter(shares.given.iter().map(|it| it.total)), [amount]);
+
+        pair.now_ms = pair.plain.event(EVENT).unwrap().spec.date_ms + ARCHIVE_AFTER_MS;
+        let archive = LifeCommand::Collect { event: EVENT, max: COLLECT_MAX };
+        pair.apply(vec![system(CommandKind::Life(archive))]).await;
+        let pair = pair.restarted();
+        assert_eq!(pair.replica.state.shares().unwrap(), shares);
+        assert_eq!(pair.replica.state.read(|it| it.cold_events().len()).unwrap(), 1);
     });
 }

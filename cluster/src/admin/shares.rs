@@ -1,0 +1,155 @@
+//! Checks that the shares of each charge add up: every booking has received exactly what another has given up.
+//!
+//! Each shard's audit checks that a booking gives and refunds no more than it has. These cases are no problems:
+//! - A move is in progress: its hold lists the share as pending, whether or not the old booking has given it yet.
+//! - A move finishes between the reads of two shards, or a replica lags: a difference counts only if a second round
+//!   shows it too. That round reads the most advanced replica of each shard.
+//! - One of the two events is archived: nodes list those too.
+//! - A restore lost the giver, and the receiver was refunded since: nothing is left to repair.
+//! - A node of an earlier release does not know the call: its cluster has no shares.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, anyhow};
+use futures_util::future::try_join_all;
+use rowlock_proto::BookingId;
+use rowlock_proto::v1::{self, ChargeShare};
+use tonic::Code;
+
+use crate::admin;
+
+/// Limit of one shard's list. It allows more than ten million shares.
+const REPLY_BYTES_MAX: usize = 1 << 30;
+const PROBLEMS_MAX: usize = 100;
+const ADVICE: &str = "A restore can divide a move. API servers repair that when they start, so verify again then. \
+                      If a booking still has money that it was not given, refund it.";
+
+/// Returns the problems.
+pub(super) async fn check(endpoints: &[String]) -> anyhow::Result<Vec<String>> {
+    let first = differences(&read(endpoints, 1).await?);
+    if first.is_empty() {
+        return Ok(Vec::new());
+    }
+    let second = differences(&read(endpoints, usize::MAX).await?);
+    let mut problems = Vec::from_iter(first.intersection(&second).take(PROBLEMS_MAX).cloned());
+    if !problems.is_empty() {
+        problems.push(ADVICE.to_owned());
+    }
+    Ok(problems)
+}
+
+/// Returns each shard's latest list among the first `replicas_max` that answer. A replica may just have moved away.
+async fn read(endpoints: &[String], replicas_max: usize) -> anyhow::Result<Vec<v1::SharesReply>> {
+    let map = &admin::map(endpoints).await?;
+    let reads = map.shards.iter().map(|entry| async move {
+        let (mut replies, mut failure) = (Vec::new(), anyhow!("it has no replica"));
+        for node in &map.nodes {
+            if replies.len() < replicas_max && entry.replicas.iter().any(|it| it.node == node.node)
+            {
+                match list(&node.addr, entry.shard).await {
+                    Ok(reply) => replies.push(reply),
+                    Err(error) => failure = error,
+                }
+            }
+        }
+        let latest = replies.into_iter().max_by_key(|it| it.revision).ok_or(failure);
+        latest.with_context(|| format!("list the shares of charges in shard {}", entry.shard))
+    });
+    try_join_all(reads).await
+}
+
+async fn list(addr: &str, shard: u32) -> anyhow::Result<v1::SharesReply> {
+    let mut node = admin::node(addr).await?.max_decoding_message_size(REPLY_BYTES_MAX);
+    match node.list_shares(v1::SharesRequest { shard }).await {
+        Err(status) if status.code() == Code::Unimplemented => Ok(v1::SharesReply::default()),
+        reply => Ok(reply.map_err(admin::status_error)?.into_inner()),
+    }
+}
+
+fn differences(shards: &[v1::SharesReply]) -> BTreeSet<String> {
+    // A booking receives at most one share.
+    let mut received =
+        BTreeMap::from_iter(shards.iter().flat_map(|it| &it.received).map(|it| (&it.to, it)));
+    let mut found = BTreeSet::new();
+    for given in shards.iter().flat_map(|it| &it.given) {
+        if received.get(&given.to).is_some_and(|it| accounts_for(it, given)) {
+            received.remove(&given.to);
+        } else {
+            found.insert(describe(given, "given up but not received"));
+        }
+    }
+    let open = received.into_values().filter(|it| !it.is_pending && !it.is_refunded);
+    found.extend(open.map(|it| describe(it, "received but not given up")));
+    found
+}
+
+fn accounts_for(received: &ChargeShare, given: &ChargeShare) -> bool {
+    let is_same_charge =
+        (received.provider, &received.charged_for) == (given.provider, &given.charged_for);
+    (&received.from, received.total) == (&given.from, given.total)
+        && (is_same_charge || received.is_pending || received.is_refunded)
+}
+
+fn describe(share: &ChargeShare, fault: &str) -> String {
+    let name = |id: &[u8]| BookingId::from_slice(id).map(|id| id.to_string()).unwrap_or_default();
+    let charge = match share.provider {
+        0 => String::new(),
+        part => format!(", of which {part} were charged for {}", name(&share.charged_for)),
+    };
+    format!(
+        "the share from booking {} to {} was {fault}: {} minor units{charge}",
+        name(&share.from),
+        name(&share.to),
+        share.total
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn share(from: u8, to: u8, amount: u64) -> ChargeShare {
+        let [from, to, charged_for] = [from, to, 1].map(|it| vec![it; 16].into());
+        ChargeShare {
+            from,
+            to,
+            total: amount,
+            provider: amount,
+            charged_for,
+            ..ChargeShare::default()
+        }
+    }
+
+    fn count(given: Vec<ChargeShare>, received: Vec<ChargeShare>) -> usize {
+        let none = v1::SharesReply::default;
+        differences(&[v1::SharesReply { given, ..none() }, v1::SharesReply { received, ..none() }])
+            .len()
+    }
+
+    #[test]
+    fn shares_of_finished_and_running_moves_add_up() {
+        let chain = || vec![share(1, 2, 50), share(1, 3, 20), share(2, 4, 30)];
+        assert_eq!(count(chain(), chain()), 0);
+        let pending = || vec![ChargeShare { is_pending: true, provider: 0, ..share(1, 2, 50) }];
+        assert_eq!(count(Vec::new(), pending()), 0);
+        assert_eq!(count(vec![share(1, 2, 50)], pending()), 0);
+        assert_eq!(
+            count(Vec::new(), vec![ChargeShare { is_refunded: true, ..share(1, 2, 50) }]),
+            0
+        );
+    }
+
+    #[test]
+    fn share_that_is_lost_doubled_or_changed_is_reported() {
+        let one = || share(1, 2, 50);
+        assert_eq!(count(vec![one()], Vec::new()), 1);
+        assert_eq!(count(Vec::new(), vec![one()]), 1);
+        assert_eq!(count(vec![one(), one()], vec![one()]), 1);
+        let other_charge = ChargeShare { charged_for: vec![9; 16].into(), ..one() };
+        for changed in
+            [share(1, 2, 51), share(3, 2, 50), ChargeShare { provider: 49, ..one() }, other_charge]
+        {
+            assert_eq!(count(vec![one()], vec![changed]), 2);
+        }
+    }
+}
