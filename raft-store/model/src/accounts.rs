@@ -3,7 +3,7 @@
 use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
-    Account, AccountAction, AccountRequest, Link, Login, Model, Proof, Response, refuse,
+    Account, AccountAction, AccountRequest, Link, Login, Model, Proof, Response, UserKind, refuse,
 };
 
 const LOGINS_MAX: usize = 16;
@@ -125,7 +125,7 @@ impl Account {
 }
 
 impl Model {
-    fn register(&mut self, user: u64, email: u8, password: &str) -> Response {
+    fn register(&mut self, user: u64, email: u8, password: &str, kind: UserKind) -> Response {
         let has_email = |it: &&Account| !it.deleted && it.email == email;
         if let Some(account) = self.accounts.iter().find(has_email) {
             let same = account.user == user && account.password == password;
@@ -140,7 +140,8 @@ impl Model {
                     user,
                     email,
                     password,
-                    has_phone: true,
+                    has_phone: kind == UserKind::Account,
+                    kind,
                     ..Account::default()
                 });
                 Response::Done
@@ -190,7 +191,10 @@ impl Model {
     pub(super) fn apply_account(&mut self, request: &AccountRequest) -> Response {
         let (now, user) = (self.clock_ms, request.user);
         if let AccountAction::Register { email, password } = &request.action {
-            return self.register(user, *email, password);
+            return self.register(user, *email, password, UserKind::Account);
+        }
+        if let AccountAction::Add { name, kind } = request.action {
+            return self.register(user, name, "", kind);
         }
         if let AccountAction::Collect { other } = request.action {
             return self.collect_accounts([user, other]);
@@ -214,6 +218,7 @@ impl Model {
         };
         match &request.action {
             AccountAction::Register { .. }
+            | AccountAction::Add { .. }
             | AccountAction::Collect { .. }
             | AccountAction::SetApiKey { .. } => {
                 unreachable!("was answered above")

@@ -39,6 +39,7 @@ impl Model {
         match request {
             Request::Door(request) => self.apply_door(request),
             Request::Payment(request) => self.apply_payment(request),
+            Request::Seller { booking, user, action } => self.apply_seller(*booking, *user, action),
             Request::Terms { event_no, request } => self.apply_terms(*event_no, request),
             Request::Idempotent { key, request } => self.apply_idempotent(*key, request),
             Request::Step { id, is_replay, key, request, .. } => {
@@ -116,6 +117,7 @@ impl Model {
                             booking.state,
                             BookingState::Paying | BookingState::Capturing
                         ) && booking.attempt == *attempt
+                            && booking.pending_move().is_none()
                             && (booking.intent.is_empty() || booking.intent == *intent) =>
                     {
                         booking.intent.clone_from(intent);

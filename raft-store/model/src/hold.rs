@@ -51,10 +51,11 @@ impl Model {
         let granted =
             (1_u32..).zip(&event.bookings).find(|(_, booking)| booking.has_key(user, key));
         if let Some((number, booking)) = granted {
+            let booking = as_granted(booking);
             if booking.cart != *cart {
                 return refuse(ErrorCode::IdempotencyKeyReused);
             }
-            return Response::Booking((event_no, number, as_granted(booking)));
+            return Response::Booking((event_no, number, booking));
         }
         let refused = event.refusals.iter().rev().find(|(its_user, its_key, _, at, _)| {
             *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
@@ -163,6 +164,8 @@ impl Model {
             exchanges: Exchanges::default(),
             collected: false,
             cart: cart.clone(),
+            address: None,
+            link_version: 0,
             past_requests: PastRequests::default(),
         };
         event.bookings.push(booking.clone());
@@ -173,7 +176,12 @@ impl Model {
 
 /// Returns a booking as it was when it was granted, which is the response to a retry.
 fn as_granted(booking: &Booking) -> Booking {
+    let clerk = booking.ledger.held_by;
     Booking {
+        user: clerk.unwrap_or(booking.user),
+        cart: Cart { desk: booking.cart.desk || clerk.is_some(), ..booking.cart.clone() },
+        address: None,
+        link_version: 0,
         state: BookingState::Held,
         payment_until_ms: 0,
         attempt: 0,

@@ -9,6 +9,7 @@ const SUCCESS_TTL_MS: u64 = 86_400_000;
 const fn event_of(request: &Request) -> Option<usize> {
     match request {
         Request::Lifecycle { event_no, .. }
+        | Request::Seller { booking: (event_no, _), .. }
         | Request::Reprice { event_no, .. }
         | Request::UpdateEvent { event_no, .. }
         | Request::Block { event_no, .. }

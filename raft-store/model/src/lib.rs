@@ -22,6 +22,7 @@ mod exchange;
 mod hold;
 mod idempotency;
 mod lifecycle;
+mod moves;
 pub mod organisations;
 mod payments;
 mod refunds;

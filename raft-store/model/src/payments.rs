@@ -3,13 +3,23 @@
 use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
-    Booking, BookingState, Event, EventState, Ledger, Model, PAYMENT_EXTRA_MS, PaymentRequest,
-    Place, Response, Tender, refuse,
+    Booking, BookingState, Event, EventState, Funds, Ledger, Model, PAYMENT_EXTRA_MS,
+    PaymentRequest, Place, Refund, Response, Tender, refuse,
 };
 
 impl Ledger {
     pub(super) fn open_chargebacks(&self) -> u64 {
         self.chargebacks.iter().filter(|it| !it.3).map(|it| it.1).sum()
+    }
+
+    /// Returns all payments, less the money that moves have carried away.
+    pub(super) fn own_funds(&self) -> Funds {
+        let at_desk = |tender| self.desk.iter().filter(|it| it.0 == tender).map(|it| it.1).sum();
+        let paid =
+            [self.provider, at_desk(Tender::Cash), at_desk(Tender::Card), at_desk(Tender::Invoice)];
+        std::array::from_fn(|way| {
+            paid[way] - self.moves_out.iter().map(|it| it.funds[way]).sum::<u64>()
+        })
     }
 
     pub(super) fn voids_tickets(&self) -> bool {
@@ -18,6 +28,16 @@ impl Ledger {
 }
 
 impl Booking {
+    pub(super) fn start_attempt(&mut self, key: u64) {
+        self.state = BookingState::Paying;
+        self.attempt += 1;
+        self.past_requests.payment_keys.push(key);
+        self.payment_until_ms = self.expires_ms + PAYMENT_EXTRA_MS;
+        self.intent.clear();
+        self.ledger.requested = self.total();
+        self.decline_reason.clear();
+    }
+
     pub fn is_complimentary(&self) -> bool {
         self.ledger.direct.is_some()
             && self.ledger.desk.first().is_some_and(|it| it.0 == Tender::Complimentary)
@@ -28,17 +48,24 @@ impl Booking {
         self.state == BookingState::RefundDue && self.refunds.is_empty()
     }
 
+    /// Returns the provider's part of the booking's own money, less its chargebacks and the refunds that `count`.
+    pub(super) fn left_at_provider(&self, count: impl Fn(&Refund) -> bool) -> u64 {
+        let all = (0_u32..).zip(&self.refunds);
+        let refunds =
+            all.filter(|(number, it)| !self.ledger.desk_refunds.contains(number) && count(it));
+        let gone = refunds.map(|(_, it)| it.1).sum::<u64>() + self.ledger.open_chargebacks();
+        self.ledger.own_funds()[0].saturating_sub(gone)
+    }
+
     /// Refunds `price` less any chargebacks: through the provider as far as possible, and the rest at the desk.
     pub(super) fn add_refund(&mut self, key: u64, price: u64) {
+        self.split_refund(key, price, self.left_at_provider(|_| true));
+    }
+
+    pub(super) fn split_refund(&mut self, key: u64, price: u64, refundable: u64) {
         let unused_offset = self.ledger.open_chargebacks() - self.ledger.chargeback_offset;
         let amount = price.saturating_sub(unused_offset);
         self.ledger.chargeback_offset += price - amount;
-        let from_desk = &self.ledger.desk_refunds;
-        let refunded =
-            (0_u32..).zip(&self.refunds).filter(|(number, _)| !from_desk.contains(number));
-        let refunded =
-            refunded.map(|(_, refund)| refund.1).sum::<u64>() + self.ledger.open_chargebacks();
-        let refundable = self.ledger.provider.saturating_sub(refunded);
         let next = u32::try_from(self.refunds.len()).unwrap_or(u32::MAX);
         let direct = self.ledger.direct.is_some();
         let name = if amount == 0 && direct { "nothing to pay" } else { "" };
@@ -82,21 +109,17 @@ impl Event {
     pub fn revenue(&self) -> ([u64; 7], [u64; 3]) {
         let mut sums = ([0; 7], [0; 3]);
         for booking in &self.bookings {
-            sums.0[0] += booking.ledger.provider;
+            for (sum, own) in sums.0.iter_mut().zip(booking.ledger.own_funds()) {
+                *sum += own;
+            }
             sums.0[6] += booking.ledger.open_chargebacks();
             let open = booking.ledger.chargebacks.iter().filter(|it| !it.3);
             sums.1[2] += open.count() as u64;
-            for (tender, amount, _) in &booking.ledger.desk {
-                match tender {
-                    Tender::Free | Tender::Complimentary => {}
-                    Tender::Cash => sums.0[1] += amount,
-                    Tender::Card => sums.0[2] += amount,
-                    Tender::Invoice => sums.0[3] += amount,
-                }
-            }
             match booking.state {
                 BookingState::Confirmed | BookingState::Refunded => {
                     sums.0[4] += booking.refunds.iter().map(|it| it.1).sum::<u64>();
+                    sums.0[4] -=
+                        booking.ledger.moves_out.iter().flat_map(|it| it.funds).sum::<u64>();
                     let owed = booking.refunds.iter().filter(|it| it.2.is_empty());
                     sums.0[5] += owed.map(|it| it.1).sum::<u64>();
                     sums.1[0] += 1;
@@ -154,13 +177,7 @@ impl Model {
                 return Response::Refused(ErrorCode::AmountMismatch, Vec::new(), total);
             }
             BookingState::Held => {
-                booking.state = BookingState::Paying;
-                booking.attempt += 1;
-                booking.past_requests.payment_keys.push(key);
-                booking.payment_until_ms = booking.expires_ms + PAYMENT_EXTRA_MS;
-                booking.intent.clear();
-                booking.ledger.requested = total;
-                booking.decline_reason.clear();
+                booking.start_attempt(key);
                 Some(booking.attempt)
             }
         };
@@ -245,7 +262,7 @@ impl Model {
             return refuse(ErrorCode::BookingNotFound);
         };
         let paid = matches!(booking.state, BookingState::Confirmed | BookingState::Refunded);
-        if attempt == 0 || booking.attempt != attempt || paid {
+        if attempt == 0 || booking.attempt != attempt || paid || booking.pending_move().is_some() {
             return refuse(ErrorCode::PaymentFenced);
         }
         if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
@@ -348,7 +365,12 @@ impl Model {
         let received: u64 =
             booking.ledger.provider + booking.ledger.desk.iter().map(|it| it.1).sum::<u64>();
         let paid_back = booking.refunds.iter().filter(|it| !it.2.is_empty()).map(|it| it.1);
-        let max = received - paid_back.sum::<u64>() - booking.ledger.open_chargebacks();
+        let mut max =
+            received.saturating_sub(paid_back.sum::<u64>() + booking.ledger.open_chargebacks());
+        // The bank does not know of cash that the desk has paid out.
+        if !booking.ledger.payouts.is_empty() {
+            max = max.max(booking.left_at_provider(|it| !it.2.is_empty()));
+        }
         if amount > max {
             return Response::Refused(ErrorCode::ChargebackTooMuch, Vec::new(), max);
         }

@@ -10,7 +10,7 @@ const DAY_MS: u64 = 86_400_000;
 
 impl Booking {
     pub(super) fn has_key(&self, user: u64, key: u64) -> bool {
-        !self.collected && self.key == key && self.user == user
+        !self.collected && self.key == key && self.ledger.held_by.unwrap_or(self.user) == user
     }
 
     /// Returns true if the booking ended unpaid, and no payment was ever begun.

@@ -141,7 +141,20 @@ impl Model {
                 return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
             }
         }
+        let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        booking.link_version += u32::from(to == holder && to == booking.user);
         self.store_ticket(event_no, number, place, (Some(to), version + 1, ticket.2))
+    }
+
+    /// Gives a ticket to its buyer with a new code, unless it is void or its visitor is inside.
+    pub(super) fn recall(&mut self, (event_no, number, place): (usize, u32, u32), buyer: u64) {
+        let Ok((_, (_, version, scan))) = self.ticket(event_no, number, place) else { return };
+        if scan
+            .as_ref()
+            .is_none_or(|it| self.scan_is_from_earlier_day((event_no, number, place), it.1))
+        {
+            self.store_ticket(event_no, number, place, (Some(buyer), version + 1, scan));
+        }
     }
 
     pub(super) fn scan(

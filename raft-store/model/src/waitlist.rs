@@ -203,6 +203,8 @@ impl Event {
             ledger: Ledger::default(),
             exchanges: Exchanges::default(),
             collected: false,
+            address: None,
+            link_version: 0,
             cart: Cart {
                 seats_only: true,
                 seats: Vec::new(),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Amount, BookingTerms, Party, TaxLine};
+use super::{Amount, BookingNo, BookingTerms, Move, Party, TaxLine};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BookingState {
@@ -53,6 +53,10 @@ pub struct Booking {
     pub collected: bool,
     pub cart: Cart,
     pub past_requests: PastRequests,
+    /// The buyer's email address.
+    pub address: Option<String>,
+    /// Number of times that the booking's secret links were ended.
+    pub link_version: u32,
 }
 
 /// A booking in a response: event number, booking number (from 1), and the booking.
@@ -150,6 +154,15 @@ pub struct Ledger {
     pub reduction: u64,
     /// Taxes in each refund, by its number.
     pub refund_taxes: BTreeMap<u32, Vec<TaxLine>>,
+    /// Numbers of the refunds that were paid in cash.
+    pub payouts: Vec<u32>,
+    /// The move onto this booking, and those away from it.
+    pub move_in: Option<Move>,
+    pub moves_out: Vec<Move>,
+    /// The booking whose charge this one shares.
+    pub charged_for: Option<BookingNo>,
+    /// The clerk who held the booking, if it was given to a customer since.
+    pub held_by: Option<u64>,
 }
 
 #[derive(Clone, Debug)]

@@ -37,6 +37,17 @@ pub struct Account {
     pub has_phone: bool,
     /// True if the user opted in to SMS.
     pub sms_enabled: bool,
+    pub kind: UserKind,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum UserKind {
+    #[default]
+    Account,
+    Guest,
+    Friend {
+        sender: u64,
+    },
 }
 
 /// A user's API key: user, key number, secret and expiry. The user need not have an account.
@@ -53,6 +64,11 @@ pub enum AccountAction {
     Register {
         email: u8,
         password: String,
+    },
+    /// Adds a user without a password. Names and addresses share one index.
+    Add {
+        name: u8,
+        kind: UserKind,
     },
     LogIn {
         number: u8,

@@ -3,6 +3,7 @@
 mod booking;
 mod directory;
 mod event;
+mod moves;
 mod terms;
 mod waiting;
 
@@ -11,6 +12,7 @@ use rowlock_proto::error_code::ErrorCode;
 pub use self::booking::*;
 pub use self::directory::*;
 pub use self::event::*;
+pub use self::moves::*;
 pub use self::terms::*;
 pub use self::waiting::*;
 
@@ -54,6 +56,7 @@ pub struct JournalEntry {
 pub enum Request {
     Door(DoorRequest),
     Payment(PaymentRequest),
+    Seller { booking: BookingNo, user: u64, action: SellerAction },
     Terms { event_no: usize, request: TermsRequest },
     Idempotent { key: u64, request: Box<Request> },
     Step { id: u64, attempt: u64, is_replay: bool, key: u64, request: Box<Request> },

@@ -1,5 +1,6 @@
 //! Requests about accounts, sent to both the inventory and the model.
 
+use rowlock_types::access::UserKind as RealUserKind;
 use rowlock_types::accounts::{
     ApiKey as RealApiKey, Proof as RealProof, Purpose as LinkPurpose, SecretHash, SessionView,
 };
@@ -71,6 +72,34 @@ pub(super) fn account_history() -> BoxedStrategy<Vec<(i64, Op)>> {
     history.prop_map(move |steps| steps.into_iter().map(stretch).collect()).boxed()
 }
 
+/// Histories in which guests and friends compete with accounts for IDs and names.
+pub(super) fn guest_history() -> BoxedStrategy<Vec<(i64, Op)>> {
+    let kind = prop_oneof![
+        Just(UserKind::Guest),
+        (1..USERS).prop_map(|sender| UserKind::Friend { sender })
+    ];
+    let add = (1..USERS, 0_u8..3, kind).prop_map(|(user, name, kind)| AccountRequest {
+        user,
+        by: 0,
+        action: AccountAction::Add { name, kind },
+    });
+    let any = prop_oneof![1 => add, 8 => request()];
+    with_time_steps(prop_oneof![
+        20 => any.prop_map(|request| Op::Request(Request::Account(request))),
+        1 => Just(Op::Restart),
+    ])
+}
+
+fn real_kind(kind: UserKind) -> RealUserKind {
+    match kind {
+        UserKind::Account => RealUserKind::Account,
+        UserKind::Guest => RealUserKind::Guest,
+        UserKind::Friend { sender } => {
+            RealUserKind::Friend { sender: UserId(sender.into()), address: address(9) }
+        }
+    }
+}
+
 pub(super) fn address(number: u8) -> String {
     format!("{number}@example.org")
 }
@@ -97,6 +126,13 @@ pub(super) fn command_for(user: UserId, action: AccountAction) -> CommandKind {
                 created_ms: 0,
             };
             return CommandKind::RegisterUser { user, doc: Box::new(doc) };
+        }
+        AccountAction::Add { name, kind } => {
+            return CommandKind::AddUser {
+                user,
+                name: address(name),
+                kind: Box::new(real_kind(kind)),
+            };
         }
         AccountAction::Collect { other } => {
             let users = vec![user, UserId(other.into())];
@@ -184,6 +220,7 @@ pub(super) fn compare(model: &Model, state: &State) {
         let doc = doc.map(|doc| (doc.password_hash.clone(), !doc.phone.is_empty()));
         assert_eq!(doc, exists.then(|| (it.password.clone(), it.has_phone)));
         if exists {
+            assert_eq!(state.user_with_kind(user).unwrap().2, real_kind(it.kind));
             let email = address(it.email);
             assert_eq!(state.user_by_email(&email).map(|(id, _)| id), Some(user));
         }

@@ -13,16 +13,12 @@ const NOT_SENT: &[(&str, &[&str])] = &[
         &["put-venue", "update-user", "set-attributes", "set-cluster-record", "set-legal-details"],
     ),
     (
-        "the model has users, but no buyers' addresses",
-        &["set-buyer", "set-buyer-rules", "note-account-address", "correct-buyer", "add-user"],
+        "the model has no limits by a buyer's address",
+        &["set-buyer", "set-buyer-rules", "note-account-address"],
     ),
     ("the model has no fraud review", &["set-risk-limits", "note-risk", "judge-order"]),
     ("the model has no receipts", &["keep-paper", "number-paper"]),
     ("the model has no tills", &["open-till", "open-shift", "close-shift", "settle-at-desk"]),
-    (
-        "a move spans two shards, and has its own exhaustive model in the fault suite",
-        &["begin-move", "move-out", "abandon-move", "settle-move", "refund-move", "set-owner"],
-    ),
     ("it only adds to the feed, and decides no seat or amount", &["report-unresolved-payment"]),
     ("the model has no daily budgets", &["spend-budget"]),
     (
@@ -46,7 +42,9 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         assert!(unsent.remove(name), "{name} is not a command, or is listed twice");
     }
     let expected = unsent.clone();
-    let more: [fn() -> Histories; 5] = [
+    let more: [fn() -> Histories; 7] = [
+        moves::move_history,
+        accounts::guest_history,
         grace_periods::grace_history,
         terms::multi_day_history,
         terms::presale_history,

@@ -245,6 +245,12 @@ fn evicted_archived_event_is_unchanged_after_reload() {
 #[test]
 fn evicted_accounts_are_unchanged_after_reload() {
     check_row_eviction(&accounts::account_history());
+    check_row_eviction(&accounts::guest_history());
+}
+
+#[test]
+fn evicted_moves_are_unchanged_after_reload() {
+    check_eviction(350, &moves::move_history());
 }
 
 #[test]

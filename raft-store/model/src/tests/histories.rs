@@ -73,6 +73,12 @@ fn random_user_lists_match_the_model() {
 #[test]
 fn random_accounts_match_the_model() {
     compare_histories(0xacc_0047, 50_000, accounts::account_history);
+    compare_histories(0x9e57, 20_000, accounts::guest_history);
+}
+
+#[test]
+fn p4_p6_random_moves_match_the_model() {
+    compare_histories(0x30fe, 100_000, moves::move_history);
 }
 
 #[test]

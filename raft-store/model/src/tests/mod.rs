@@ -15,6 +15,7 @@ mod hall;
 mod histories;
 mod idempotency;
 mod injected_bugs;
+mod moves;
 mod normalise;
 mod ops;
 mod organisations;
@@ -327,6 +328,10 @@ impl Harness {
             Op::Booking { event_no, pick, by, action } => self.resolve(event_no, pick, by, action),
             Op::Door(op) => Request::Door(doors::resolve(&self.model, op)),
             Op::Payment(op) => Request::Payment(payments::resolve(&self.model, op)),
+            Op::Seller(dice) => match moves::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
             Op::Waitlist { event_no, op } => Request::Waitlist {
                 event_no,
                 request: waitlists::resolve(&self.model, event_no, op),
@@ -359,6 +364,10 @@ impl Harness {
         match request.clone() {
             Request::WaitingRoom { event_no, request } => waiting_rooms::command(event_no, request),
             Request::Payment(request) => payments::command(self, request),
+            Request::Seller { booking, user: by, action } => {
+                let (key, kind) = moves::command(self, booking, action);
+                (user(by), key, kind)
+            }
             Request::Consumer(request) => (SYSTEM, 0, consumers::command(request)),
             Request::Email(request) => (SYSTEM, 0, email_queue::command(request)),
             Request::UserList(request) => user_lists::command(request),
@@ -558,6 +567,7 @@ impl Harness {
         self.compare_waiting_rooms();
         self.compare_consumers();
         self.compare_emails();
+        moves::compare_shares(&self.model, &self.state);
         user_lists::compare(&self.model, &self.state);
         accounts::compare(&self.model, &self.state);
         organisations::compare(&self.model, &self.state);

@@ -27,7 +27,7 @@ pub(super) fn normalise(booking: &Booking) -> Booking {
     let mut normal = Booking {
         key: 0,
         past_requests: PastRequests::default(),
-        cart: seats_only_cart(Vec::new()),
+        cart: Cart { desk: booking.cart.desk, ..seats_only_cart(Vec::new()) },
         seats: Vec::new(),
         prices: Vec::new(),
         areas: Vec::new(),
@@ -159,7 +159,7 @@ pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
         (place, (holder, ticket.version, scan))
     };
     let event_no = usize::try_from(view.event.0 - event_id(0).0).unwrap();
-    let booking = Booking {
+    let mut booking = Booking {
         user: u64::try_from(view.user.0).unwrap(),
         key: 0,
         state,
@@ -192,9 +192,14 @@ pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
             ..BookingTerms::default()
         },
         collected: false,
-        cart: seats_only_cart(Vec::new()),
+        cart: Cart { desk: view.desk, ..seats_only_cart(Vec::new()) },
         past_requests: PastRequests::default(),
+        address: view.buyer.map(|it| it.email),
+        link_version: view.access.map_or(0, |it| it.link_version),
     };
+    if let Some(ledger) = view.ledger {
+        moves::add_from_view(&mut booking, view.booking, *ledger);
+    }
     (event_no, view.booking.locator().seq(), booking)
 }
 

@@ -16,6 +16,7 @@ pub(super) enum Op {
     WaitingRoom { event_no: usize, op: WaitingRoomOp },
     Door(DoorOp),
     Payment(PaymentOp),
+    Seller(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },

@@ -1,13 +1,12 @@
 //! Requests about payments, sent to both the inventory and the model.
 
+use rowlock_core::Revenue;
 use rowlock_types::money::{BookingRefund, Chargeback, ChargebackOrder, DirectSale, ReturnOrder};
 use rowlock_types::{MoneyCommand, MoneyView, Tender as RealTender};
 
-use super::exchanges;
-use super::exchanges::{ExchangeOp, random_exchange};
+use super::exchanges::{self, ExchangeOp, random_exchange};
 use super::ops::{intent, off_by, seats, with_time_steps};
 use super::*;
-use rowlock_core::Revenue;
 
 /// A payment operation whose booking is chosen later.
 #[derive(Clone, Debug)]
@@ -144,7 +143,7 @@ pub(super) fn real_tender(tender: Tender) -> RealTender {
     }
 }
 
-fn model_tender(tender: RealTender) -> Tender {
+pub(super) fn model_tender(tender: RealTender) -> Tender {
     match tender {
         RealTender::Free => Tender::Free,
         RealTender::Complimentary => Tender::Complimentary,

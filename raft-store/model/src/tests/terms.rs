@@ -165,6 +165,13 @@ fn real_tax((rate, on_top, scope): Tax) -> RealTax {
     RealTax { name: "VAT".into(), rate: share(rate), included: !on_top, categories, fees }
 }
 
+/// Sets fees, taxes or a refund policy.
+pub(super) fn pricing_op() -> impl Strategy<Value = TermsOp> {
+    let fees = prop::collection::vec((amount(), category()), 1..3).prop_map(TermsRequest::Fees);
+    let taxes = prop::collection::vec(tax(), 1..4).prop_map(TermsRequest::Taxes);
+    prop_oneof![fees, taxes, set_refund_policy()].prop_map(TermsOp::Request)
+}
+
 pub(super) fn terms_op() -> impl Strategy<Value = TermsOp> {
     let limits = (small_limit(4), small_limit(5), small_limit(4), any::<bool>());
     let access_codes = prop_oneof![

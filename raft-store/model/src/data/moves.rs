@@ -1,0 +1,66 @@
+//! Moves of places to another booking, and changes of a booking's owner and buyer.
+
+use super::Tender;
+
+/// An event's number, and a booking's number in it.
+pub type BookingNo = (usize, u32);
+
+/// An amount by the way it was first paid: through the provider, in cash, by card and on invoice.
+pub type Funds = [u64; 4];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MovePlan {
+    pub old: BookingNo,
+    pub new: BookingNo,
+    pub attempt: u32,
+    /// None stand for all.
+    pub places: Vec<u32>,
+    pub value: u64,
+    pub carried: u64,
+    pub sale: Option<(Tender, u64)>,
+    /// True if the refund is paid at once, in cash.
+    pub pays_out: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MoveState {
+    Pending,
+    Done,
+    Abandoned,
+    Refunded,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Move {
+    pub plan: MovePlan,
+    pub state: MoveState,
+    pub funds: Funds,
+}
+
+#[derive(Clone, Debug)]
+pub struct Handover {
+    pub funds: Funds,
+    pub intent: String,
+    pub charged_for: BookingNo,
+    pub owner: Option<u64>,
+    pub address: Option<String>,
+}
+
+/// A seller's request about one booking.
+#[derive(Clone, Debug)]
+pub enum SellerAction {
+    BeginMove(MovePlan),
+    MoveOut(MovePlan),
+    AbandonMove(MovePlan),
+    RefundMove(MovePlan),
+    SettleMove {
+        attempt: u32,
+        handover: Option<Handover>,
+    },
+    SetOwner(u64),
+    /// Keeps the codes, unless it `recalls` the tickets.
+    CorrectBuyer {
+        address: String,
+        recalls: bool,
+    },
+}
