@@ -20,6 +20,7 @@ use crate::config::{Config, PaymentProvider, StripeCapture};
 /// Returns the payment provider. `public_url` has no slash at its end.
 pub(crate) fn provider(config: &Config, public_url: &str) -> anyhow::Result<Arc<dyn Provider>> {
     let (current, former) = (&config.payment, &config.payment_former);
+    let current: &[_] = if *current == [PaymentProvider::None] { &[] } else { current };
     let mut named: Vec<_> = current.iter().chain(former).collect();
     let count = named.len();
     named.sort_unstable();
@@ -51,6 +52,9 @@ fn build_provider(
     public_url: &str,
 ) -> anyhow::Result<Arc<dyn Provider>> {
     Ok(match provider {
+        PaymentProvider::None => {
+            anyhow::bail!("none must be the only value of --payment, and is no former provider")
+        }
         PaymentProvider::Sandbox => {
             let ledger = config.sandbox_ledger.as_ref().context("read --sandbox-ledger")?;
             Arc::new(Sandbox::open(ledger).context("open the sandbox ledger")?)
@@ -171,6 +175,18 @@ mod tests {
         let former = ["--payment=stripe", "--payment-former=paypal", "--stripe-key-file=STRIPE"];
         let former = provider_for(&[&former[..], &PAYPAL].concat()).unwrap();
         assert!(!former.supports_method("paypal") && former.owns("test_5O190127TN364715T"));
+    }
+
+    #[test]
+    fn none_takes_no_payments_and_keeps_a_former_provider() {
+        let none = provider_for(&["--payment=none"]).unwrap();
+        assert!(!none.takes_payments() && !none.is_test() && none.health().is_empty());
+        let ledger = "--sandbox-ledger=LEDGER";
+        let former = provider_for(&["--payment=none", "--payment-former=sandbox", ledger]).unwrap();
+        assert!(!former.supports_method("pm_card_visa") && former.owns("pi_sandbox_1"));
+        assert!(
+            provider_for(&["--payment=none,sandbox", ledger]).unwrap_err().contains("only value")
+        );
     }
 
     #[test]

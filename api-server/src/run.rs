@@ -166,7 +166,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         call_timeout: CALL_TIME_MAX,
         connect_timeout: CONNECT_TIME_MAX,
     };
-    let client = Client::connect_with(cluster, tls).await.context("connect to the cluster")?;
+    let client = Client::connect_checked(cluster, tls).await.context("connect to the cluster")?;
     let identity = Identity { cluster: client.map().cluster, shards: client.shard_count() };
     let index = match &config.data {
         Some(dir) => Index::in_directory(&dir.join(SEARCH_DIR), identity)?,
@@ -199,7 +199,9 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     if config.public_url.is_none() && !config.listen.ip().is_loopback() {
         tracing::warn!("links in emails use the --listen address; set --public-url");
     }
-    if !config.rate_limit && config.payment != [PaymentProvider::Sandbox] {
+    let is_trial = config.payment == [PaymentProvider::Sandbox]
+        || (config.payment == [PaymentProvider::None] && config.listen.ip().is_loopback());
+    if !config.rate_limit && !is_trial {
         tracing::warn!("requests are not limited by user and address: --rate-limit is false");
     }
     tracing::info!(

@@ -340,3 +340,19 @@ tests:
             exp_annotations:
               summary: "Most sign-ins are refused: somebody may be trying passwords"
               runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
+
+  - name: a shop leaves a payment open, after many that it finished
+    interval: 1m
+    input_series:
+      - series: payments_unresolved_age_seconds
+        values: "90x30 150+60x30"
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: PaymentsUnresolved
+      - eval_time: 55m
+        alertname: PaymentsUnresolved
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "A payment at a shop's own provider has kept its seats for 20 minutes"
+              runbook: docs/operate/api-servers.md#stuck-payments-and-refunds

@@ -396,6 +396,16 @@ groups:
           summary: "{{ $value }} bookings have waited half an hour for money that goes back"
           runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
+      # By age, since a busy shop always has some customers at their banks.
+      - alert: PaymentsUnresolved
+        expr: |
+          max(payments_unresolved_age_seconds) > 1200
+        labels:
+          severity: warning
+        annotations:
+          summary: "A payment at a shop's own provider has kept its seats for 20 minutes"
+          runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
+
       - alert: RestoreNotReconciled
         expr: |
           max(rowlock_restore_pending) > 0

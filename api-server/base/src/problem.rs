@@ -120,7 +120,7 @@ impl Problem {
         match self.code {
             ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::DiskLow => Self::new(
                 ErrorCode::UnknownOutcome,
-                "the request may have taken effect; send it again with the same Idempotency-Key to get its result",
+                "the request may have taken effect; send it again with the same Idempotency-Key until it succeeds or is refused",
             ),
             _ => self,
         }
@@ -392,28 +392,37 @@ impl From<ticket::Refusal> for Problem {
     }
 }
 
+/// Returns the text of a 503. The server can't know whether an earlier try is still in a leader's log.
+fn not_done(cause: &str) -> String {
+    format!(
+        "{cause}; this try was not carried out, but an earlier one with an unknown outcome still may be: repeat the \
+         request with the same Idempotency-Key until it succeeds or is refused"
+    )
+}
+
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
         match error {
             Error::Refused(refusal) => Self::refused(refusal, None),
             Error::Unknown => Self::new(
                 ErrorCode::UnknownOutcome,
-                "the outcome of the request is unknown; send it again with the same Idempotency-Key",
+                "the outcome of the request is unknown; send it again with the same Idempotency-Key until it succeeds or is refused",
             ),
             Error::Unavailable { .. } if error.is_disk_low() => Self::new(
                 ErrorCode::DiskLow,
-                "the cluster is short of disk space and refuses new sales and accounts for now; nothing was changed",
+                not_done(
+                    "the cluster is short of disk space and refuses new sales and accounts for now",
+                ),
             )
             .retry_after(DISK_LOW_RETRY_AFTER_S),
-            Error::Unavailable { .. } if error.unavailable_code() == Some(UnavailableCode::Overloaded) => {
-                Self::new(ErrorCode::Overloaded, "the cluster is too busy; nothing was changed")
+            Error::Unavailable { .. }
+                if error.unavailable_code() == Some(UnavailableCode::Overloaded) =>
+            {
+                Self::new(ErrorCode::Overloaded, not_done("the cluster is too busy"))
             }
             Error::Unavailable { reason } => {
                 tracing::warn!(reason, "the cluster can't answer");
-                Self::new(
-                    ErrorCode::Unavailable,
-                    "the cluster can't answer now; nothing was changed",
-                )
+                Self::new(ErrorCode::Unavailable, not_done("the cluster can't answer now"))
             }
         }
     }

@@ -29,6 +29,7 @@ pub struct CardForm {
 pub struct Intent {
     pub id: String,
     pub state: IntentState,
+    /// Empty if another program made the intent, in the same account.
     pub booking: String,
     /// Amount in minor units.
     pub amount: u64,
@@ -293,6 +294,10 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn name(&self) -> &'static str;
     /// True if the provider is in test mode. Its tickets are then marked as test tickets.
     fn is_test(&self) -> bool;
+    /// False if the server has no provider for new payments.
+    fn takes_payments(&self) -> bool {
+        true
+    }
     fn supports_method(&self, method: &str) -> bool;
     /// Returns true if the provider can charge exactly `amount` minor units. Some providers accept certain currencies
     /// only in whole units.
@@ -303,8 +308,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn minimum_charge(&self, _method: &str, _currency: &str) -> u64 {
         0
     }
-    /// Returns true if this provider created the intent or dispute with this id. If a server has only one provider,
-    /// that one is called for all ids regardless.
+    /// Returns true if the id of an intent or dispute has this provider's form. Another program may have made it.
     fn owns(&self, _id: &str) -> bool {
         true
     }
@@ -346,7 +350,7 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
         })
     }
     /// Refunds money of a charge, and returns the provider's id of the refund. Never pays more than was charged, and
-    /// deducts what was refunded manually.
+    /// deducts what was refunded manually. Another program's charge is [`Error::NoIntent`].
     fn refund(&self, new: NewRefund) -> Answer<'_, String>;
 
     /// Returns how long to wait before calling the provider of this method, or `None` if it can be called now.

@@ -91,6 +91,9 @@ impl Provider for Routed {
     fn is_test(&self) -> bool {
         self.all.iter().any(|it| it.is_test())
     }
+    fn takes_payments(&self) -> bool {
+        self.current > 0
+    }
     fn supports_method(&self, method: &str) -> bool {
         self.provider_for_method(method).is_some()
     }

@@ -219,12 +219,14 @@ fn unavailable_description(method: &str, operation: &Map<String, Value>) -> &'st
     if method == "get" {
         "unavailable, overloaded: Retry-After says when to ask again"
     } else if parameters.any(|parameter| parameter["name"] == IDEMPOTENCY_KEY) {
-        "unavailable, overloaded: nothing was done; Retry-After says when to send it again. \
+        "unavailable, overloaded: this try was not carried out; Retry-After says when to send it again. Only success \
+         or a refusal settles an earlier try with an unknown outcome. \
          unknown-outcome: it may have been done; send the same request with the same Idempotency-Key \
          again, which tells and does it once. Without a key, look whether it was done before you send \
          it again"
     } else {
-        "unavailable, overloaded: nothing was done; Retry-After says when to send it again. \
+        "unavailable, overloaded: this try was not carried out; Retry-After says when to send it again. Only success \
+         or a refusal settles an earlier try with an unknown outcome. \
          unknown-outcome: it may have been done; the same request again does no more than one would"
     }
 }

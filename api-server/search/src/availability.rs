@@ -3,7 +3,7 @@
 //! Documents hold the rest of an event's data. The counts are added when a search is answered, so that a hold updates a
 //! number in memory instead of rewriting a document.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use api_base::place_counts::PlaceCounts;
 use rowlock_client::types::EventId;
@@ -81,6 +81,8 @@ pub(crate) struct LiveCounts {
     /// Organisations, with their ids as names.
     pub(crate) organisations: Names,
     pub(crate) runs: Runs,
+    /// Events that only an organiser's own shop sells.
+    pub(crate) sold_by_api: HashSet<EventId>,
 }
 
 impl LiveCounts {

@@ -14,8 +14,8 @@ use crate::availability::{LiveCounts, Names};
 use crate::cards::Cards;
 use crate::runs::Member;
 use crate::schema::{
-    CATEGORY, CITY, ORGANISATION, PRICES, decode_allocated, decode_position, decode_state,
-    decode_utc_offset, join_id, number,
+    CATEGORY, CITY, ORGANISATION, PRICES, SOLD_BY_API_BIT, decode_allocated, decode_position,
+    decode_state, decode_utc_offset, join_id, number,
 };
 
 /// Value in `Columns::live` for a deleted document whose event is not in [`LiveCounts`].
@@ -37,6 +37,7 @@ pub(crate) struct Columns {
     utc_offsets: Option<Vec<i32>>,
     pub(crate) positions: Vec<Option<(i32, i32)>>,
     pub(crate) states: Vec<EventState>,
+    sold_by_api: Vec<bool>,
     /// Number of each event's organisation. Events without one have a number too.
     pub(crate) organisations: Vec<u32>,
     pub(crate) sale_starts: Vec<u64>,
@@ -72,6 +73,7 @@ impl Columns {
         });
         let runs = numbers(number::RUN_HIGH)?.into_iter().zip(numbers(number::RUN_LOW)?);
         let runs = runs.map(|(high, low)| join_id(high, low)).enumerate();
+        let states = numbers(number::STATE)?;
         let mut columns = Self {
             dates: numbers(number::DATE)?,
             live: Vec::with_capacity(ids.len()),
@@ -86,7 +88,8 @@ impl Columns {
             )
             .filter(|ahead: &Vec<i32>| ahead.iter().any(|&minutes| minutes != 0)),
             positions: positions.collect(),
-            states: numbers(number::STATE)?.into_iter().map(decode_state).collect(),
+            sold_by_api: states.iter().map(|it| it & SOLD_BY_API_BIT != 0).collect(),
+            states: states.into_iter().map(decode_state).collect(),
             organisations: Vec::new(),
             sale_starts: numbers(number::SALE_START)?,
             sold_late: nonzero_times(numbers(number::SOLD_UNTIL)?),
@@ -117,6 +120,7 @@ impl Columns {
                     };
                     let listed = columns.is_public(index).then_some(place);
                     live.runs.put(id, columns.member(index));
+                    live.sold_by_api.extend(columns.is_sold_by_api(index).then_some(id));
                     live.restore(id, revision, counts, listed)
                 }
             };
@@ -127,7 +131,11 @@ impl Columns {
 
     /// Returns true if the document appears in public searches.
     pub(crate) fn is_public(&self, index: usize) -> bool {
-        self.states.get(index).is_some_and(|state| is_public(*state))
+        self.states.get(index).is_some_and(|state| is_public(*state)) && !self.is_sold_by_api(index)
+    }
+
+    fn is_sold_by_api(&self, index: usize) -> bool {
+        self.sold_by_api.get(index) == Some(&true)
     }
 
     pub(crate) const fn has_runs(&self) -> bool {

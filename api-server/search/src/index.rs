@@ -18,7 +18,7 @@ use api_base::place_counts::{PlaceCounts, count_places};
 use api_base::time;
 use api_domain::now::Now;
 use api_domain::status::EventStatus;
-use rowlock_client::attributes::Attributes;
+use rowlock_client::attributes::{Attributes, SOLD_BY_API};
 use rowlock_client::types::{Event, EventId, EventState, ShardId, VenueId};
 use tokio::sync::Notify;
 
@@ -87,8 +87,8 @@ pub struct Found {
 /// Changes that wait to be committed.
 #[derive(Debug, Default)]
 struct Queue {
-    /// Latest version of each event, with its run and revision.
-    events: BTreeMap<EventId, (Event, Option<EventId>, u64)>,
+    /// Latest version of each event, with its run, whether only the API sells it, and its revision.
+    events: BTreeMap<EventId, (Event, Option<EventId>, bool, u64)>,
     /// Times at which the queued changes were made, for the lag metrics.
     changed_ms: Vec<u64>,
     positions: Vec<Option<u64>>,
@@ -200,7 +200,8 @@ impl Index {
     /// Returns false if a newer version of the event is known.
     fn enqueue(&self, event: Event, attributes: &Attributes, revision: u64) -> bool {
         let mut queue = lock(&self.queue);
-        let listed = (is_listed(&event) && is_public(event.state))
+        let is_sold_by_api = attributes.has(SOLD_BY_API);
+        let listed = (is_listed(&event) && is_public(event.state) && !is_sold_by_api)
             .then_some((event.spec.city.as_str(), event.spec.category.as_str()));
         // `live` is updated under the queue's lock, so that both have the same latest version.
         let mut live = self.live_mut();
@@ -216,7 +217,11 @@ impl Index {
                 ends_ms: event.spec.date_ms.max(event.life.sale_ends_ms),
             });
             live.runs.put(event.id, member);
-            queue.events.insert(event.id, (event, run, revision));
+            match is_sold_by_api {
+                true => live.sold_by_api.insert(event.id),
+                false => live.sold_by_api.remove(&event.id),
+            };
+            queue.events.insert(event.id, (event, run, is_sold_by_api, revision));
         }
         is_newest
     }
@@ -352,6 +357,19 @@ impl Index {
         Ok(found)
     }
 
+    /// Returns whether only an organiser's own shop sells the event; `None` if the index does not know it.
+    pub fn is_sold_by_api(&self, event: EventId) -> Option<bool> {
+        let live = self.live();
+        live.number(event).map(|_| live.sold_by_api.contains(&event))
+    }
+
+    /// Like [`Self::dates_of_run`], without the dates that have no page in the shop.
+    pub fn shop_dates_of_run(&self, event: EventId) -> Vec<RunDate> {
+        let mut dates = self.dates_of_run(event);
+        dates.retain(|date| self.is_sold_by_api(date.id) != Some(true));
+        dates
+    }
+
     /// Returns the id of an event's run.
     pub fn run_of(&self, event: EventId) -> Option<EventId> {
         self.live().runs.run_of(event)
@@ -393,8 +411,9 @@ impl Index {
             (events, changed_ms, queue.positions.clone(), read)
         };
         self.room.notify_waiters();
-        for (id, (event, run, revision)) in &events {
-            let document = is_listed(event).then(|| self.fields.document(event, *run, *revision));
+        for (id, (event, run, is_sold_by_api, revision)) in &events {
+            let document = is_listed(event)
+                .then(|| self.fields.document(event, *run, *is_sold_by_api, *revision));
             storage.replace(self.fields.key(*id), document)?;
         }
         // An index in memory needs no commit for positions alone: searches would see no change.

@@ -191,6 +191,7 @@ impl Fields {
         &self,
         event: &Event,
         run: Option<EventId>,
+        is_sold_by_api: bool,
         revision: u64,
     ) -> TantivyDocument {
         let spec = &event.spec;
@@ -211,7 +212,7 @@ impl Fields {
             u64::from(counts.held),
             u64::from(counts.sold),
             encode_allocated(counts.allocated),
-            encode_state(event.state),
+            encode_state(event.state) | if is_sold_by_api { SOLD_BY_API_BIT } else { 0 },
             spec.sale_start_ms,
             encode_utc_offset(time::utc_offset_min(spec.date_ms, &spec.time_zone)),
             sold_until(event),
@@ -286,6 +287,9 @@ fn found_until(event: &Event) -> u64 {
     ends_ms.max(sold_until(event))
 }
 
+/// Marks an event that only the API sells. It shares the column of states, so that stored indexes stay valid.
+pub(crate) const SOLD_BY_API_BIT: u64 = 1 << 3;
+
 const fn encode_state(state: EventState) -> u64 {
     match state {
         EventState::Draft => 0,
@@ -298,7 +302,7 @@ const fn encode_state(state: EventState) -> u64 {
 
 /// The inverse of [`encode_state`]. Unknown numbers become drafts, the state with the least visibility.
 pub(crate) const fn decode_state(number: u64) -> EventState {
-    match number {
+    match number & !SOLD_BY_API_BIT {
         1 => EventState::Published,
         2 => EventState::Paused,
         3 => EventState::Ended,

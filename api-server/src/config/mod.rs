@@ -376,6 +376,8 @@ pub enum PaymentProvider {
     Sandbox,
     Stripe,
     Paypal,
+    /// No online payments, for shops that bring their own provider.
+    None,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

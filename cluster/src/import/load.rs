@@ -4,10 +4,12 @@
 //! trait, for tests that count the requests.
 
 use std::future::Future;
+use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use rowlock_client::Error;
+use rowlock_client::retry::Retry;
 use rowlock_client::types::{EventSpec, EventState, Venue};
 use rowlock_proto::{EventId, VenueId};
 
@@ -152,9 +154,9 @@ async fn load_event(
 
 /// Repeats a step while its outcome is unknown. This is safe, since each step takes effect only once.
 async fn repeat<T, F: Future<Output = Result<T, Error>>>(step: impl Fn() -> F) -> Result<T, Error> {
-    let mut tries = 1;
+    let (mut retry, mut tries) = (Retry::new(), 1);
     loop {
-        match step().await {
+        match retry.run(Duration::ZERO, &step).await {
             Err(Error::Unknown) if tries < TRIES_MAX => tries += 1,
             answer => return answer,
         }

@@ -73,6 +73,9 @@ pub(crate) struct Settings {
     /// for beside --data].
     #[arg(long, value_name = "DIR", requires = "restore")]
     old_data: Option<PathBuf>,
+    /// Payment provider of the API servers; none is for a shop that brings its own.
+    #[arg(long, default_value = "sandbox", value_parser = ["sandbox", "none"])]
+    payment: String,
     /// Turn on the API servers' rate limits.
     #[arg(long)]
     rate_limit: bool,
@@ -147,6 +150,7 @@ pub(crate) async fn run(
         grpc_port: args.grpc_port,
         old_data: args.old_data,
         rate_limit: args.rate_limit || args.rate_limit_store.is_some(),
+        payment: args.payment,
         rate_limit_store: args.rate_limit_store,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
         scratch: args.source.scratch(),

@@ -43,6 +43,8 @@ pub struct Request {
     /// Cluster version of a new cluster. `None`: the newest.
     pub initial_version: Option<u32>,
     pub grpc_port: u16,
+    /// The API servers' `--payment`.
+    pub payment: String,
     pub rate_limit: bool,
     pub rate_limit_store: Option<String>,
     /// The backup that a new cluster begins with.
@@ -248,7 +250,7 @@ async fn spawn_api(
         ("--mail-dir", directory.mail().display().to_string()),
         ("--visits-dir", directory.visits().display().to_string()),
         ("--pictures", directory.pictures().display().to_string()),
-        ("--payment", "sandbox".to_owned()),
+        ("--payment", request.payment.clone()),
         ("--seller", "Rowlock playground".to_owned()),
         ("--sandbox-ledger", directory.ledger().display().to_string()),
         ("--data", directory.api(number).display().to_string()),

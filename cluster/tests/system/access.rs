@@ -1,32 +1,25 @@
 //! Access to nodes: real processes, with certificates as operators make them.
 
-use crate::support::Rowctl;
-use crate::support::playground::Playground;
-use crate::support::playground::free_ports;
-use crate::support::require_servers;
-use crate::support::rowctl;
-use crate::support::start_node;
-use rowlock_cluster::admin::certs::Authority;
-use rowlock_cluster::admin::certs::Issued;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use rowlock_client::types::ShardId;
+use rowlock_client::{CLUSTER, Client, Config, ConnectError, key};
+use rowlock_cluster::admin::certs::{Authority, Issued};
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::members_client::MembersClient;
-use rowlock_testing::logged;
-use rowlock_testing::run;
-use rowlock_tls::Files;
-use rowlock_tls::Identity;
-use rowlock_tls::Role;
-use rowlock_tls::Tls;
-use std::fs::File;
-use std::path::Path;
-use std::path::PathBuf;
-use std::process::Command;
-use tokio::io::AsyncReadExt as _;
-use tokio::io::AsyncWriteExt as _;
+use rowlock_testing::{logged, run};
+use rowlock_tls::{Files, Identity, Role, Tls};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::Code;
-use tonic::transport::Channel;
-use tonic::transport::Endpoint;
+use tonic::transport::{Channel, Endpoint};
+
+use crate::support::playground::{Playground, free_ports};
+use crate::support::{Rowctl, require_servers, rowctl, start_node};
 
 /// A playground of one node.
 struct Place {
@@ -206,4 +199,67 @@ async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
     let listed = cluster.json("cert list");
     let its = listed.as_array().unwrap().iter().filter(|it| it["name"] == "2");
     assert_eq!(its.map(|it| it["state"].as_str().unwrap()).collect::<Vec<_>>(), ["revoked"]);
+}
+
+#[tokio::test]
+async fn client_with_a_wrong_certificate_fails_at_once_with_the_cause() {
+    let place = start();
+    let authority = Authority::open(&place.certs).unwrap();
+    let issue =
+        |role, name| authority.issue(&authority.identity(role, name).unwrap(), &[], 1).unwrap();
+    // A mistake that counted as an outage would end with another error, after these timeouts.
+    let config = || Config { endpoints: vec![place.grpc.clone()], ..Config::default() };
+    let refused = async |tls, cause: &str| {
+        let error = Client::connect_checked(config(), tls).await.unwrap_err();
+        assert!(
+            !matches!(error, ConnectError::Unreachable(_)) && error.to_string().contains(cause),
+            "{error:?}"
+        );
+    };
+    let hold = async |client: &Client| {
+        client.hold(key::event_id(), &[0], CLUSTER, key::request_key()).await.unwrap_err()
+    };
+
+    refused(None, "no certificate").await;
+    let other = Identity::new(&"f".repeat(32), Role::Api, "other").unwrap();
+    refused(Some(place.tls(&authority.issue(&other, &[], 1).unwrap())), "another cluster").await;
+    for role in [Role::ReadOnly, Role::Node] {
+        let tls = place.tls(&issue(role, "9"));
+        refused(Some(tls.clone()), role.as_str()).await;
+        let client = Client::connect_with(config(), Some(tls)).await.unwrap();
+        for error in [hold(&client).await, client.events().await.unwrap_err()] {
+            assert!(error.is_permanent() && error.to_string().contains(role.as_str()), "{error}");
+        }
+        let error = client.watch(ShardId(0), 0).next().await.unwrap_err();
+        assert!(error.to_string().contains("not permitted"), "{error}");
+    }
+
+    let Issued { cert, key, .. } = issue(Role::Api, "shop");
+    let [ca, cert, key] = [place.certs.join("ca.crt"), cert, key].map(|file| {
+        let copy = place.cluster.dir.join(file.file_name().unwrap());
+        std::fs::copy(file, &copy).unwrap();
+        copy
+    });
+    let files = Files { ca, cert, key };
+    let missing = Tls::open(Files { key: "lost.key".into(), ..files.clone() }).unwrap_err();
+    assert!(ConnectError::from(missing).to_string().starts_with("read lost.key: No such file"));
+    let tls = Tls::open(files.clone()).unwrap();
+    let client = Client::connect_checked(config(), Some(tls.clone())).await.unwrap();
+    client.events().await.unwrap();
+    place.cluster.json("cert revoke api shop");
+    place.logged(&["closing a connection", "api/shop"]);
+    refused(Some(tls), "refuses this certificate").await;
+    assert!(client.events().await.unwrap_err().is_permanent());
+
+    // New files end the denial without a new client.
+    let Issued { cert, key, .. } = issue(Role::Api, "successor");
+    std::fs::copy(cert, files.cert).unwrap();
+    std::fs::copy(key, files.key).unwrap();
+    let mut polls = tokio::time::interval(Duration::from_millis(50));
+    let accepted = async {
+        while client.events().await.is_err() {
+            polls.tick().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), accepted).await.unwrap();
 }

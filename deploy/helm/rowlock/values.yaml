@@ -84,7 +84,7 @@ api:
   # Secret with ca.crt, api.crt, api.key, token.key, ticket.key and webhook.key, and with the files that api.settings
   # names. All its files are in /keys.
   secretName: rowlock-api
-  # Required: stripe, paypal or sandbox. There is no default, so that a shop never runs in test mode by accident.
+  # Required: stripe, paypal, sandbox or none. There is no default, so that a shop never runs in test mode by accident.
   payment: []
   # The shop's address, such as https://tickets.example.
   publicUrl: ""

@@ -19,6 +19,7 @@ pub mod load;
 pub mod max_age;
 pub mod order;
 pub mod shop;
+pub mod sold_by;
 
 use std::sync::Arc;
 use std::time::Duration;

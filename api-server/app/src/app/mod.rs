@@ -4,6 +4,7 @@ pub mod attributes;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
 pub mod supervisor;
+mod version;
 
 use std::ops::Deref;
 use std::path::PathBuf;

@@ -19,7 +19,7 @@ use rowlock_proto::ErrorCode;
 
 use super::secrets::{EmailToken, hash};
 use super::{identities, orders, person, sessions};
-use crate::access::find;
+use crate::access::{find, sold_by};
 use crate::app::{App, Call};
 use crate::brand::{email_body, language};
 use crate::delivery::email_budget::seller_of;
@@ -206,6 +206,9 @@ pub fn send_address_change(
 ) {
     let (booking, to) = (booking.clone(), before.to_owned());
     drop(send_in_background(app, move |app| async move {
+        if !sold_by::notifies(&app, &booking).await? {
+            return Ok(());
+        }
         let event = app.cached_event(booking.event).await?;
         let (name, reference) = (&event.spec.name, booking.id.reference());
         let brand = app.brand(event.spec.organisation).await;
@@ -260,6 +263,9 @@ pub fn send_taken_back(app: &App, to: String, event: &Event, by_staff: bool) {
 pub(crate) fn send_recalled(app: &App, booking: &Booking, addresses: Vec<String>) {
     let booking = booking.clone();
     drop(send_in_background(app, move |app| async move {
+        if !sold_by::notifies(&app, &booking).await? {
+            return Ok(());
+        }
         let event = app.cached_event(booking.event).await?;
         let (name, brand) = (&event.spec.name, app.brand(event.spec.organisation).await);
         let language = language::order_language(&app, &event, &booking).await;
@@ -290,6 +296,9 @@ pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
         let mut lines = String::new();
         let bought = found.into_iter().filter(|(_, it)| it.state == BookingState::Confirmed);
         for (listing, order) in bought {
+            if !sold_by::notifies(&app, &order).await? {
+                continue;
+            }
             let event = app.cached_event(listing.event).await?;
             let (name, date) = (&event.spec.name, event.spec.date_ms);
             let date = time::display_long(date, &event.spec.time_zone);

@@ -23,6 +23,7 @@ use super::clashes::{Clash, HallTime};
 use super::code_dates::MovedEnd;
 use super::{lifecycle, reschedule};
 use crate::access::max_age::Reads;
+use crate::access::sold_by::{self, SoldBy};
 use crate::access::{self, Permission, find};
 use crate::app::attributes::OPTIONAL_TIME_MAX;
 use crate::app::{App, Call, Unchecked};
@@ -70,6 +71,7 @@ pub struct NewEvent {
     /// The organisation that owns the event. It can't be changed later. The caller must be an owner or manager of that
     /// organisation.
     pub organisation_id: Option<String>,
+    sold_by: Option<SoldBy>,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -92,6 +94,7 @@ pub struct EventChange {
     hold_seconds: Option<u64>,
     /// 0 removes the limit.
     max_seats_per_user: Option<u32>,
+    sold_by: Option<SoldBy>,
 }
 
 fn parse_hold_seconds(seconds: u64) -> Result<u64, Problem> {
@@ -183,6 +186,7 @@ pub async fn check_draft(
     check_length("description", &new.description, DESCRIPTION_BYTES_MAX)?;
     check_url(new.image_url.as_deref().unwrap_or(""))?;
     check_currency(&new.currency)?;
+    sold_by::check(app, new.sold_by).await?;
     let date_ms = parse_time("date", &new.date)?;
     let sale_start_ms = parse_time("saleStartDate", &new.sale_start_date)?;
     if sale_start_ms >= date_ms {
@@ -233,6 +237,7 @@ pub(crate) async fn create_draft(
     new: NewEvent,
 ) -> Result<EventId, Problem> {
     let Call { app, caller, request } = call;
+    let seller = new.sold_by.filter(|it| *it == SoldBy::Api);
     let (spec, layout) = check_draft(app, caller, new).await?;
     let id = EventId(request.id());
     let (venue, organisation, currency) = (spec.venue, spec.organisation, spec.currency.clone());
@@ -240,7 +245,7 @@ pub(crate) async fn create_draft(
     app.inventory.put_seat_map(id.slot(), &bytes, caller.user).await?;
     let key = request.with_body(body).key();
     match app.inventory.create_event(id, spec, caller.user, key).await {
-        Ok(_) => Ok(id),
+        Ok(_) => {}
         // Either this is a retry and the event was edited since, or the key was reused with another
         // body.
         Err(error) if error.code() == Some(ErrorCode::EventExists) && request.repeatable => {
@@ -254,10 +259,14 @@ pub(crate) async fn create_draft(
                 (first.venue, first.organisation, &first.currency)
                     == (venue, organisation, &currency)
             });
-            if same { Ok(id) } else { Err(Problem::key_reused()) }
+            if !same {
+                return Err(Problem::key_reused());
+            }
         }
-        Err(error) => Err(error.into()),
+        Err(error) => return Err(error.into()),
     }
+    sold_by::store(call, id, seller).await?;
+    Ok(id)
 }
 
 pub async fn update(
@@ -305,7 +314,10 @@ pub async fn update(
         max_seats_per_user: change.max_seats_per_user,
         place: Some(venue_location(venue)).filter(|place| *place != event_location(&event.spec)),
     };
-    reschedule::update_event(call, event, patch).await
+    sold_by::check(app, change.sold_by).await?;
+    let moved = reschedule::update_event(call, event, patch).await?;
+    sold_by::store(call, event.id, change.sold_by).await?;
+    Ok(moved)
 }
 
 fn venue_location(venue: Venue) -> EventPlace {
@@ -353,6 +365,7 @@ pub async fn apply_venue_change(call: &Call, entry: &VenueEntry) -> Result<(), P
 pub struct ManagerDetails {
     pub details: EventDetails,
     pub prices: BTreeMap<String, Amount>,
+    pub sold_by: SoldBy,
     /// `None` in a stale answer, which must not wait for a leader.
     pub grace_seconds_max: Option<u64>,
     /// This and `emails` are empty in a stale answer.
@@ -369,6 +382,7 @@ async fn for_manager(
     let prices = named_prices(&event.spec, &*app.layout_of(event).await?);
     let grace_seconds_max =
         if is_current { Some(lifecycle::grace_seconds_max(app, event.id).await?) } else { None };
+    let sold_by = sold_by::shown(app, event.id).await;
     let clashes = match HallTime::of(event).filter(|_| is_current) {
         Some(time) => Box::pin(time.clashes(app, &[])).await,
         None => Vec::new(),
@@ -378,7 +392,14 @@ async fn for_manager(
         let read = Box::pin(Backlog::read(&app.inventory, event));
         emails = tokio::time::timeout(OPTIONAL_TIME_MAX, read).await.unwrap_or_default();
     }
-    Ok(found.map(|details| ManagerDetails { details, prices, grace_seconds_max, clashes, emails }))
+    Ok(found.map(|details| ManagerDetails {
+        details,
+        prices,
+        sold_by,
+        grace_seconds_max,
+        clashes,
+        emails,
+    }))
 }
 
 /// Reads the details of an event that the caller can see, if the caller also manages it.

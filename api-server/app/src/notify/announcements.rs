@@ -29,7 +29,7 @@ use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
 use crate::access::booking_pages::read_page;
-use crate::access::find;
+use crate::access::{find, sold_by};
 use crate::app::{App, Call};
 use crate::auth::emails::require_mailer;
 use crate::auth::orders;
@@ -260,7 +260,9 @@ async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> 
 async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipients, Problem> {
     let mut recipients = Recipients::new();
     let documents = app.inventory.papers(booking.id).await?.value;
-    if documents.iter().any(|document| document.place == slot) {
+    if documents.iter().any(|document| document.place == slot)
+        || !sold_by::notifies(app, booking).await?
+    {
         return Ok(recipients);
     }
     let order = app.inventory.order(booking.id).await?.value;

@@ -56,6 +56,7 @@ use tokio_util::sync::CancellationToken;
 use self::notice::{Notice, Queued, Written, read_order};
 use self::templates::Notification;
 use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
+use crate::access::sold_by;
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::auth::emails;
@@ -161,6 +162,9 @@ impl Notifier {
         trigger: Trigger,
         by: UserId,
     ) -> Result<(), Error> {
+        if !sold_by::notifies(&self.app, order).await? {
+            return Ok(());
+        }
         for recipient in trigger.recipients(order, event) {
             let name = trigger.dedup_key(order, recipient);
             if self.was_sent(&name) {
@@ -455,6 +459,11 @@ pub async fn send_tickets_again(
     let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
     if order.state != BookingState::Confirmed {
         return Err(conflict("the booking has no tickets"));
+    }
+    if !sold_by::notifies(app, order).await? {
+        return Err(conflict(
+            "the organiser's own shop sends this event's emails; download the tickets instead",
+        ));
     }
     match Owner::of(order).contact(order, order.user) {
         Contact::Address(_) => {}

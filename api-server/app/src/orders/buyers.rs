@@ -10,6 +10,7 @@ use rowlock_client::types::{Booking, BookingId, BookingState, Cart, EventId, Req
 use rowlock_proto::ErrorCode;
 use tokio::time::Instant;
 
+use crate::access::sold_by;
 use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::brand::language;
@@ -53,6 +54,7 @@ pub async fn is_verified(app: &App, caller: &Caller) -> Result<bool, Problem> {
 
 /// Refuses a caller who may not hold places of the event, enter its waiting room or join its waitlist.
 pub async fn require_eligible(app: &App, caller: &Caller, event: EventId) -> Result<(), Problem> {
+    sold_by::require_open_to(app, caller, event).await?;
     let rules = rules(app, event).await?;
     if rules.accounts_only && caller.is_guest() {
         let what = "tickets for this event need an account: sign in, or register";

@@ -86,6 +86,11 @@ impl PaymentMethods {
     }
 }
 
+/// False if this server has no provider, so that only free tickets can be bought online.
+pub fn takes_payments(app: &App) -> bool {
+    app.provider.takes_payments()
+}
+
 /// Returns the payment methods of test mode, each with its outcome; none if the provider takes real money.
 pub fn test_methods(app: &App) -> &[(&'static str, &'static str)] {
     if app.provider.is_test() { app.provider.offered_methods() } else { &[] }

@@ -7,7 +7,7 @@ use rowlock_client::{Answered, Principal};
 use rowlock_proto::{ErrorCode, RequestKey};
 
 use crate::access::order::OrderAccess;
-use crate::access::{self, Permission};
+use crate::access::{self, Permission, sold_by};
 use crate::app::{App, Call};
 use crate::identity::caller::Caller;
 use crate::identity::scopes::Scope;
@@ -84,6 +84,9 @@ async fn submit(
     key: RequestKey,
 ) -> Result<Answered<Booking>, Problem> {
     let Booking { id, event, .. } = *booking;
+    if principal.is_none_or(|it| it.rights_of != rowlock_client::CLUSTER) {
+        sold_by::require_open_to(app, caller, event).await?;
+    }
     let held = if matches!(booking.state, BookingState::Held | BookingState::Paying) {
         places_after(booking, &order)
     } else {

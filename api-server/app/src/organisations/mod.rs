@@ -14,7 +14,6 @@ use rowlock_client::organisations::{
 use rowlock_client::types::{OrganisationId, Position, RequestKey, ShardId, UserId};
 use rowlock_client::{Answered, Error, Principal, key};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use crate::access::{self, find};
@@ -252,13 +251,7 @@ pub async fn keeps_codes(app: &App, id: OrganisationId) -> Result<bool, Problem>
 
 /// Refuses the setting while a shard would refuse the corrections that follow from it.
 async fn check_keep_codes(app: &App) -> Result<(), Problem> {
-    for shard in (0..app.inventory.shard_count()).map(ShardId) {
-        if app.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
-            let detail = "keepCodes needs cluster version 3: an operator has to run `rowctl upgrade finalize`";
-            return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
-        }
-    }
-    Ok(())
+    app.require_version_3("keepCodes").await
 }
 
 pub(crate) async fn change(

@@ -15,12 +15,12 @@ use crate::events::prices::PriceList;
 
 /// Returns the published dates of the run that has this id, or this event.
 pub async fn dates(app: &App, id: EventId) -> Vec<RunDate> {
-    let mut dates = app.index.dates_of_run(id);
+    let mut dates = app.index.shop_dates_of_run(id);
     // The index forgets an archived date, but links to it remain.
     if dates.is_empty()
         && let Some(run) = run_of(&*app.attributes_or_empty(id).await)
     {
-        dates = app.index.dates_of_run(run);
+        dates = app.index.shop_dates_of_run(run);
     }
     dates.retain(|it| it.status != EventStatus::Draft);
     dates

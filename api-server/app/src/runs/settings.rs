@@ -39,7 +39,7 @@ const CODES_PER_COMMAND_MAX: usize = 1_000;
 
 /// A part of an event's settings.
 ///
-/// `details` is the name, description, category and picture. `times` is the doors, the end and both ends of the sale.
+/// `details` is the name, description, category, picture and `soldBy`. `times` is the doors, the end and both ends of the sale.
 /// `limits` includes `holdSeconds` and `maxSeatsPerUser`. `promotions`, `channels`, `blocked` and `waitingRoom` add what
 /// a date lacks, and leave its own. They also close promotions and revoke access codes.
 // Parts are copied in this order: capacities name ticket types, and times follow the start of sale.

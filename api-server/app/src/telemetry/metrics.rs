@@ -91,6 +91,8 @@ pub struct Metrics {
     payment_seconds: Histogram,
     provider_up: Family<ProviderLabels, Gauge>,
     refunds_owed: Gauge,
+    payments_unresolved: Gauge,
+    payments_unresolved_age: Gauge,
     restore_pending: Gauge,
     task_panics: Family<TaskLabels, Counter>,
     overloaded: Gauge,
@@ -150,6 +152,17 @@ impl Default for Metrics {
             "Bookings that money has to go back for, as far as this server knows",
             refunds_owed.clone(),
         );
+        let (payments_unresolved, payments_unresolved_age) = (Gauge::default(), Gauge::default());
+        registry.register(
+            "payments_unresolved",
+            "Payment attempts that have been open for 30 seconds at a provider that this server does not have",
+            payments_unresolved.clone(),
+        );
+        registry.register(
+            "payments_unresolved_age_seconds",
+            "Time since this server noticed the oldest unresolved payment",
+            payments_unresolved_age.clone(),
+        );
         let restore_pending = Gauge::default();
         let what =
             "1 until the payments since the restored moment are compared with the provider's";
@@ -193,6 +206,8 @@ impl Default for Metrics {
             payment_seconds,
             provider_up,
             refunds_owed,
+            payments_unresolved,
+            payments_unresolved_age,
             restore_pending,
             task_panics,
             overloaded,
@@ -255,6 +270,11 @@ impl Metrics {
 
     pub(crate) fn set_refunds_owed(&self, bookings: usize) {
         self.refunds_owed.set(i64::try_from(bookings).unwrap_or(i64::MAX));
+    }
+
+    pub(crate) fn set_payments_unresolved(&self, attempts: usize, oldest: Duration) {
+        self.payments_unresolved.set(i64::try_from(attempts).unwrap_or(i64::MAX));
+        self.payments_unresolved_age.set(i64::try_from(oldest.as_secs()).unwrap_or(i64::MAX));
     }
 
     pub(crate) fn set_restore_pending(&self, is_pending: bool) {

@@ -10,7 +10,7 @@
 //!   finds the attempt fenced, and voids the authorisation; if it dies right there, the authorisation lapses by
 //!   itself.
 //! - PayPal forgets an order after some hours if no customer agreed to it. Once the customer's time is over, such an
-//!   order counts as never authorised, unless the log says that it was.
+//!   order counts as never authorised, if an API server made it, unless the log says that it was.
 //! - A refund is searched for by its own name before it is requested, since PayPal forgets request ids.
 //! - Refunds and disputes name their capture, so their order is looked up by the capture's id.
 //! - Only the transaction search lists payments. It needs a permission and lags by up to three hours, so it is used to
@@ -54,6 +54,7 @@ const TOKEN_SPARE: Duration = Duration::from_secs(60);
 const ATTEMPTS_MAX: usize = 10;
 /// Period of one transaction search. PayPal allows 31 days.
 const SEARCH_PERIOD_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
+const ORDER_ID_CHARS: usize = 17;
 const ID_CHARS_MAX: usize = 64;
 /// Limit of certificate keys that are cached. PayPal changes its certificate about once a year.
 const KEYS_MAX: usize = 8;
@@ -195,6 +196,12 @@ impl PayPal {
         self.call(Method::GET, &path, None, None, id).await
     }
 
+    /// Returns an order that an API server has made.
+    async fn own_order(&self, id: &str) -> Result<Order, Error> {
+        let order = self.fetch_order(id).await?;
+        if order.booking().is_some() { Ok(order) } else { Err(Error::NoIntent(id.to_owned())) }
+    }
+
     /// Returns an order by its own id, or by that of its capture.
     async fn order_by_any_id(&self, id: &str) -> Result<Order, Error> {
         match self.fetch_order(id).await {
@@ -286,7 +293,7 @@ impl PayPal {
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
         let mut refused = false;
         loop {
-            let order = self.fetch_order(&new.intent).await?;
+            let order = self.own_order(&new.intent).await?;
             let capture = order.capture().map(|part| part.id.as_str());
             let capture = capture.ok_or_else(|| Error::Refused("not_captured".to_owned()))?;
             let charge = order.charge();
@@ -318,6 +325,12 @@ impl PayPal {
 fn is_valid_id(text: &str) -> bool {
     (1..=ID_CHARS_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+}
+
+/// Returns true if `text` has the form that PayPal's order ids have in practice, which its API does not promise.
+pub fn is_usual_order_id(text: &str) -> bool {
+    text.len() == ORDER_ID_CHARS
+        && text.bytes().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit())
 }
 
 fn checked_id(text: &str) -> Result<&str, Error> {
@@ -452,7 +465,7 @@ impl Provider for PayPal {
         })
     }
     fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
-        Box::pin(async move { Ok(self.fetch_order(intent).await?.charge()) })
+        Box::pin(async move { Ok(self.own_order(intent).await?.charge()) })
     }
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(self.search_captures(since_ms, cursor))

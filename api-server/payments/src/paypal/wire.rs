@@ -313,6 +313,12 @@ impl Order {
         custom.split(':').nth(place).unwrap_or("")
     }
 
+    /// Returns `None` for another program's order. Its reference may be a booking too, but its `custom_id` differs.
+    pub(super) fn booking(&self) -> Option<&str> {
+        let unit = self.purchase_unit().filter(|unit| unit.custom_id.split(':').count() >= 3)?;
+        Some(&unit.reference_id)
+    }
+
     pub(super) fn previous_intent_id(&self) -> &str {
         self.custom_id_part(2)
     }
@@ -355,7 +361,7 @@ impl Order {
         let unit = self.purchase_unit();
         Ok(Intent {
             state,
-            booking: unit.map(|unit| unit.reference_id.clone()).unwrap_or_default(),
+            booking: self.booking().unwrap_or_default().to_owned(),
             amount: unit.map(|unit| unit.amount.minor()).unwrap_or_default(),
             currency: unit.map(|unit| unit.amount.currency_code.clone()).unwrap_or_default(),
             method: METHOD.to_owned(),

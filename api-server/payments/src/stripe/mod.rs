@@ -315,7 +315,11 @@ impl Stripe {
     }
 
     async fn fetch_charge(&self, intent: &str) -> Result<Charge, Error> {
-        let Intent { amount, currency, .. } = self.get_intent(intent).await?.into_intent()?;
+        let Intent { amount, currency, booking, .. } =
+            self.get_intent(intent).await?.into_intent()?;
+        if booking.is_empty() {
+            return Err(Error::NoIntent(intent.to_owned()));
+        }
         let refunds = self.fetch_refunds(intent).await?.iter().map(Refund::entry).collect();
         let amount_step = units::amount_step(&currency);
         Ok(Charge { amount, currency, amount_step, refunds, lists_chargebacks: false })

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use api_app::access::find;
 use api_app::access::max_age::MaxAge;
+use api_app::access::sold_by::{self, SoldBy};
 use api_app::app::{App, Call, Unchecked};
 use api_app::events::clashes::Clash;
 use api_app::events::code_dates::MovedEnd;
@@ -92,6 +93,7 @@ pub(crate) struct EventView {
     image_url: Option<String>,
     hold_seconds: u64,
     max_seats_per_user: Option<u32>,
+    sold_by: SoldBy,
     created_at: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     organisation_id: Option<String>,
@@ -154,7 +156,7 @@ impl PendingCancellationView {
 }
 
 impl EventView {
-    fn of(app: &App, event: &Event, now_ms: u64) -> Self {
+    fn of(app: &App, event: &Event, sold_by: SoldBy, now_ms: u64) -> Self {
         let spec = &event.spec;
         let max = spec.max_seats_per_user;
         let places = place_counts::count_places(event);
@@ -192,6 +194,7 @@ impl EventView {
             image_url: Some(spec.image_url.clone()).filter(|url| !url.is_empty()),
             hold_seconds: spec.hold_ttl_ms / 1_000,
             max_seats_per_user: (max != 0).then_some(max),
+            sold_by,
             created_at: time::rfc3339(event.created_ms),
             organisation_id: spec.organisation.map(|id| id.to_string()),
             run_id: app.index.run_of(event.id).map(|run| run.to_string()),
@@ -220,7 +223,7 @@ impl EventView {
             clashes: found.value.clashes,
             emails_delayed_until: found.value.emails.delayed_until_ms.map(time::rfc3339),
             emails_dropped_at: found.value.emails.dropped_ms.map(time::rfc3339),
-            ..Self::of(app, event, now_ms)
+            ..Self::of(app, event, found.value.sold_by, now_ms)
         }
     }
 }
@@ -317,7 +320,10 @@ pub(crate) async fn get(
     let is_manager = managed.is_some();
     let (at, view) = match managed {
         Some(managed) => (managed.at, EventView::for_manager(&app, managed)),
-        None => (found.at, EventView::of(&app, &found.value, time::now(found.at).ms())),
+        None => {
+            let sold_by = sold_by::shown(&app, found.value.id).await;
+            (found.at, EventView::of(&app, &found.value, sold_by, time::now(found.at).ms()))
+        }
     };
     let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.or_private_if(is_manager));
     Ok(with_position(reply, at))

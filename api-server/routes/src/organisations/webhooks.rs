@@ -34,7 +34,7 @@ endpoints! {
 pub(crate) struct NewWebhook {
     /// A public https address.
     url: String,
-    /// Message types to send. If omitted, all types are sent.
+    /// Message types to send. If omitted, all but `hold.expired`, `payment.unresolved` and `refund.owed`.
     #[schema(value_type = Option<Vec<values::WebhookType>>)]
     types: Option<Vec<String>>,
 }
@@ -44,7 +44,7 @@ pub(crate) struct NewWebhook {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct WebhookPatch {
     url: Option<String>,
-    /// Message types to send. An empty list means all types.
+    /// Message types to send. An empty list means all but `hold.expired`, `payment.unresolved` and `refund.owed`.
     #[schema(value_type = Option<Vec<values::WebhookType>>)]
     types: Option<Vec<String>>,
     /// Enables or disables the webhook. Changes that happen while it is disabled are never delivered.
@@ -54,7 +54,7 @@ pub(crate) struct WebhookPatch {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WebhookDeliveryView {
-    /// The `webhook-id` of the message.
+    /// The `webhook-id` of the message, without the `_1`, `_2` and so on of further messages about the same change.
     id: String,
     #[serde(rename = "type")]
     #[schema(value_type = values::WebhookType)]
@@ -84,7 +84,7 @@ impl WebhookDeliveryView {
 pub(crate) struct WebhookView {
     id: String,
     url: String,
-    /// Message types to send. An empty list means all types.
+    /// Message types to send. An empty list means all but `hold.expired`, `payment.unresolved` and `refund.owed`.
     #[schema(value_type = Vec<values::WebhookType>)]
     types: Vec<String>,
     /// Set to false after five days without a successful delivery.

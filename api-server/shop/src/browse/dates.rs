@@ -46,7 +46,7 @@ pub(crate) async fn next_instead_of(app: &App, sale: &Sale) -> Option<RunDate> {
 
 /// Renders a link to each date of the event's run that is still to come. It is empty unless there is another.
 pub(crate) async fn choice(app: &App, visitor: &Visitor, event: &Event) -> Markup {
-    let mut dates = app.index.dates_of_run(event.id);
+    let mut dates = app.index.shop_dates_of_run(event.id);
     dates.retain(RunDate::is_offered);
     if dates.iter().all(|date| date.id == event.id) {
         return html! {};

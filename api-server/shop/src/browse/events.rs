@@ -252,7 +252,7 @@ async fn result_card(app: &App, hit: &Hit) -> Markup {
     // A run's card leads to the first of its matching dates that can be bought.
     let run = hit.run.filter(|run| run.dates > 1);
     let on_sale = run.and_then(|run| {
-        let mut dates = app.index.dates_of_run(hit.id).into_iter();
+        let mut dates = app.index.shop_dates_of_run(hit.id).into_iter();
         dates.find(|it| {
             it.status == EventStatus::OnSale && (run.first_ms..=run.last_ms).contains(&it.date_ms)
         })

@@ -5,11 +5,12 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use api_app::access::max_age::Reads;
+use api_app::access::sold_by;
 use api_app::caches::seats::SeatSnapshot;
 use api_app::events::prices::PriceList;
 use api_app::events::seats;
 use api_app::layout::Layout;
-use api_app::orders::buyers;
+use api_app::orders::{buyers, checkout};
 use api_app::places::SEATS_MAX;
 use api_base::i18n::{number, t};
 use api_base::problem::Problem;
@@ -53,6 +54,8 @@ pub(crate) struct Sale {
     status: EventStatus,
     room: Option<WaitingRoom>,
     lack: Option<Lack>,
+    /// False if no ticket is free, and the server takes no payments.
+    is_payable: bool,
 }
 
 impl Sale {
@@ -64,6 +67,7 @@ impl Sale {
         let app = reads.app;
         let found = seats::find(reads, visitor.caller.as_ref()).await?;
         let event = &found.seats.value.event;
+        sold_by::require_page(app, event.id).await?;
         let layout = app.layout_of(event).await?;
         let room = WaitingRoom::find_open(reads, visitor, event).await?;
         // Without the fees, the page would show a price that nobody can buy at.
@@ -82,7 +86,9 @@ impl Sale {
         };
         let now_ms = time::now(found.seats.at).ms();
         let status = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
-        Ok(Self { found, layout, prices, own, selection, status, room, lack })
+        let is_payable = checkout::takes_payments(app)
+            || prices.range(&layout).is_some_and(|(lowest, _)| lowest == 0);
+        Ok(Self { is_payable, found, layout, prices, own, selection, status, room, lack })
     }
 
     pub(crate) fn event(&self) -> &Event {
@@ -102,6 +108,7 @@ impl Sale {
     pub(crate) fn may_hold(&self) -> bool {
         let has_access = !self.selection.code.is_empty() || !self.own.is_empty();
         (self.status == EventStatus::OnSale || (self.has_presale() && has_access))
+            && self.is_payable
             && self.room.as_ref().is_none_or(WaitingRoom::is_admitted)
     }
 
@@ -150,6 +157,9 @@ impl Sale {
                 EventStatus::Cancelled => { p.notice.danger { strong { (t!("Cancelled")) } } }
                 EventStatus::Draft => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
                 EventStatus::Ended => { p.notice { (t!("This event is over.")) } }
+            }
+            @if !self.is_payable && self.is_ahead() {
+                p.notice { (t!("This shop takes no online payments. Ask the organiser for tickets.")) }
             }
             @if let Some(room) = self.room.as_ref().filter(|_| self.is_ahead()) { (room.banner(event.id)) }
             @match self.lack.filter(|_| self.may_hold()) {

@@ -100,6 +100,9 @@ pub(crate) fn of_change(problem: &Problem) -> Notice {
         ErrorCode::PaymentInProgress => {
             t!("A payment for your reserved seats is still open. Finish it, or try again in a few minutes.").into()
         }
+        ErrorCode::NotAllowed if member(problem, "soldBy") == "api" => {
+            t!("Tickets for this event are sold only in the organiser's own shop.").into()
+        }
         ErrorCode::SalePaused => t!("The sale is paused. Try again later.").into(),
         ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::UnknownOutcome => {
             t!("The shop is busy. Try again in a moment.").into()
@@ -143,7 +146,13 @@ pub(crate) fn of_payment(problem: &Problem) -> Notice {
         ErrorCode::PaymentMethodUnknown => {
             t!("You haven't been charged. Choose another way to pay.")
         }
-        ErrorCode::PaymentProviderDown | ErrorCode::Unavailable | ErrorCode::Overloaded => {
+        // The form may be the repeat of one that has charged the card.
+        ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::DiskLow => {
+            t!(
+                "The payment can't be completed right now. Try again in a moment: you are charged only once."
+            )
+        }
+        ErrorCode::PaymentProviderDown => {
             t!(
                 "The payment didn't go through, and you haven't been charged. Try again in a moment."
             )

@@ -94,6 +94,7 @@ audience! {
     pub(crate) WaitingVisitor: Optional, |incoming| -> Result<(App, WaitingVisit), Problem> {
         let visitor = Visitor::identify(incoming).await?;
         let found = access::visible_event(&incoming.app, incoming.parameter("eventId"), visitor.caller.as_ref()).await?;
+        access::sold_by::require_page(&incoming.app, found.value.id).await?;
         Ok((incoming.app.clone(), WaitingVisit { event: found.value, visitor }))
     }
 }
@@ -103,6 +104,7 @@ audience! {
     pub(crate) GuestForm: Optional, |incoming| -> Result<(App, WaitingForm), Problem> {
         let form_data = SubmittedForm::of_page(incoming).await?;
         let event = access::cached_visible_event(&incoming.app, incoming.parameter("eventId"), None).await?;
+        access::sold_by::require_page(&incoming.app, event.id).await?;
         Ok((incoming.app.clone(), WaitingForm { event, form_data }))
     }
 }

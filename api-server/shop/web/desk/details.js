@@ -4,7 +4,7 @@ import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { count, local, moment, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { ask, dialog, field, form, say } from "../shared/ui.js";
+import { ask, dialog, field, form, say, select } from "../shared/ui.js";
 import { changesForAllDates, movedEnds } from "./all-dates.js";
 import { kinds } from "./new-event.js";
 import { eventHead, reload } from "./parts.js";
@@ -29,7 +29,7 @@ export default async function details({ event: id, me }) {
     {
       action: t("Save"),
       guard: true,
-      async send({ date, saleStart, saleEnd, deskEnd, doors, end, ...texts }) {
+      async send({ date, saleStart, saleEnd, deskEnd, doors, end, soldBy, ...texts }) {
         const isMoved = date !== shown(event.date);
         const begins = isMoved ? moment(date, zone) : event.date;
         if (isMoved && event.status !== "DRAFT") {
@@ -39,7 +39,7 @@ export default async function details({ event: id, me }) {
           if (!sure) return false;
         }
         // The server moves the other times with the date, so the fields are compared with its answer.
-        const saved = await api.patch(`/events/${id}`, { ...texts, imageUrl: await poster.url(), date: begins, saleStartDate: moment(saleStart, zone) }).catch((problem) => {
+        const saved = await api.patch(`/events/${id}`, { ...texts, soldBy: soldBy === event.soldBy ? undefined : soldBy, imageUrl: await poster.url(), date: begins, saleStartDate: moment(saleStart, zone) }).catch((problem) => {
           if (problem.body?.conflictingEventId) problem.message = t("This run already has a performance on {0}. Choose another time, or move the visitors there.", when(begins, zone));
           throw problem;
         });
@@ -52,7 +52,7 @@ export default async function details({ event: id, me }) {
         const isOther = doors !== shown(saved.doorsDate) || end !== shown(saved.endDate);
         if (isOther) await api.put(`/events/${id}/times`, { doorsDate: time(doors), endDate: time(end) });
         if (saved.warnings) await dialog(t("Codes have moved with the date"), (close) => [el("p", movedEnds(saved.warnings, zone)), el("div.line.end", el("button.main", { type: "button", onclick: close }, t("Close")))]);
-        await run.apply([...edited].map((name) => FIELDS[name] ?? name));
+        await run.apply([...edited].filter((name) => name !== "soldBy").map((name) => FIELDS[name] ?? name));
         say(t("Saved."));
         reload();
       },
@@ -72,6 +72,7 @@ export default async function details({ event: id, me }) {
     kinds(),
     field(t("What buyers should know"), { type: "textarea", name: "description", value: event.description, optional: true, maxlength: 16000, rows: 8 }),
     poster,
+    field(t("Sold online by"), { as: select({ name: "soldBy" }, [["shop", t("This shop")], ["api", t("Only your own shop, through the API")]], event.soldBy), hint: run.element && t("Applies to this date and its new copies.") }),
     run.element,
     run.element && el("p.hint", t("Each date keeps its own beginning.")),
   );

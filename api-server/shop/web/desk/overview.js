@@ -64,8 +64,9 @@ export default async function overview({ event: id, me, signal }) {
     eventHead(event, me, "", isOpen && event.status !== "CANCELLED" && el("div.line", manages && doorLink(event), el("a.button.main", { href: `#/events/${id}/sell` }, t("Sell tickets")))),
     event.status === "DRAFT" && manages && (await contactQuestion(event.organisationId, me)),
     event.status === "DRAFT" && !event.pendingCancellation && manages && publishCard(event),
+    event.soldBy === "api" && el("p.notice", t("Only your own shop and the desk sell this event. It has no page here, and buyers get no emails from here.")),
     event.pauseReason && el("div.notice.warn", el("p", el("strong", t("The sale is paused. ")), t("Buyers read: “{0}”", event.pauseReason))),
-    el("div.sides.overview", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event), manages && embedCard(event))),
+    el("div.sides.overview", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event), manages && event.soldBy !== "api" && embedCard(event))),
   );
 }
 
@@ -161,6 +162,6 @@ function actions(event) {
     el("h2", t("The sale")),
     canReopen && el("p", t("The online sale has ended. The desk has its own end, and a later end reopens the sale.")),
     el("div.line", !isOver && (event.status === "PAUSED" ? resume : pause), canReopen && reopen, (!isOver || canReopen) && end, event.status !== "CANCELLED" && cancelButton(event, reload)),
-    el("p.small", el("a", { href: `/events/${event.id}`, target: "_blank", rel: "noopener" }, t("See it in the shop"))),
+    event.soldBy !== "api" && el("p.small", el("a", { href: `/events/${event.id}`, target: "_blank", rel: "noopener" }, t("See it in the shop"))),
   );
 }

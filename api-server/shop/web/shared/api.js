@@ -57,11 +57,15 @@ function queryOf(query = {}) {
   return given.length === 0 ? "" : `?${new URLSearchParams(given)}`;
 }
 
+/** Codes of a 503 that leave an earlier try in doubt, and whose texts have nothing else for the user. */
+const UNDECIDED = ["unknown-outcome", "unavailable", "overloaded"];
+
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 async function ask(method, path, { body, table, as = "json", token: given } = {}) {
   const text = body === undefined || body === null ? table : JSON.stringify(body);
   const type = table === undefined ? "application/json" : table instanceof Blob ? "application/octet-stream" : "text/csv";
+  const isInDoubt = method === "POST" && nameOf(path, text) in pending();
   // A setting that the user saves again is meant to apply again, so only a POST keeps its key.
   const key = method === "GET" ? null : method === "POST" ? pendingKey(path, text) : newKey();
   let isLate = false;
@@ -72,9 +76,9 @@ async function ask(method, path, { body, table, as = "json", token: given } = {}
   };
   const slow = setTimeout(late, SLOW_MS);
   try {
-    const response = await persist({ method, path, text, type, key, given, late });
-    // After a 5xx status, the server may still have carried out the request.
-    if (method === "POST" && response.status < 500) settled(path, text);
+    const response = await persist({ method, path, text, type, key, given, late, isInDoubt });
+    // Only success or a refusal says what became of earlier tries. These statuses come before the request is looked at.
+    if (method === "POST" && response.status < 500 && ![401, 408, 429].includes(response.status)) settled(path, text);
     if (!response.ok) throw new Problem(response.status, await response.json().catch(() => ({})));
     if (as === "blob") return await response.blob();
     return response.status === 204 || response.status === 202 ? null : await response.json();
@@ -86,7 +90,7 @@ async function ask(method, path, { body, table, as = "json", token: given } = {}
 }
 
 /** Sends a request until the server answers it, with a limit on the number of tries. */
-async function persist({ method, path, text, type, key, given, late }) {
+async function persist({ method, path, text, type, key, given, late, isInDoubt }) {
   let refused = null;
   for (let tried = 1; ; tried += 1) {
     let response, token;
@@ -103,6 +107,7 @@ async function persist({ method, path, text, type, key, given, late }) {
       response = await fetch(BASE + path, { method, headers, body: text });
     } catch (error) {
       if (error instanceof Problem) throw error;
+      isInDoubt = true;
       late();
       if (tried >= TRIES) {
         const detail = t("The server can't be reached. Check your connection and try again: what you typed is still here.");
@@ -110,6 +115,14 @@ async function persist({ method, path, text, type, key, given, late }) {
       }
       await pause(2 ** tried * 500);
       continue;
+    }
+    if (response.status === 503 && key) {
+      const problem = await response.clone().json().catch(() => ({}));
+      isInDoubt ||= problem.code === "unknown-outcome";
+      if (isInDoubt && tried >= TRIES && UNDECIDED.includes(problem.code)) {
+        const detail = t("We don't know yet whether this was done. Send it again unchanged: it is done only once.");
+        throw new Problem(503, { code: "unknown-outcome", detail });
+      }
     }
     if (response.status === 503 && tried < TRIES) {
       await pause(Math.min(Number(response.headers.get("retry-after") ?? 1), 10) * 1000);

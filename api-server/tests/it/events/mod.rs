@@ -11,6 +11,7 @@ pub(crate) mod search;
 mod search_words;
 mod season_imports;
 mod seating_plans;
+mod sold_by;
 mod staff_events;
 mod terms;
 mod times;

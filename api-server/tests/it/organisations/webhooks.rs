@@ -17,12 +17,16 @@ use base64::engine::general_purpose::STANDARD;
 use ed25519_dalek::SigningKey;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
+use rowlock_client::CLUSTER;
 use rowlock_client::consume::Handle as _;
+use rowlock_client::key::request_key;
 use rowlock_client::types::{Change, ChangeKind, ShardId};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
 use crate::harness::{Reply, Server, pass, until};
+use crate::payments::foreign;
+use crate::support::own_shop::{OwnShop, seat};
 use crate::world::World;
 
 /// A webhook call that came in.
@@ -382,4 +386,78 @@ async fn private_network_urls_are_never_called() {
     http!(server, "organiser" POST path {"url": "https://[::1]/hook"} => 422 "invalid", .field == "url");
     http!(server, "organiser" POST path {"url": "hall.example"} => 422 "invalid", .field == "url");
     http!(server, "organiser" POST path {"url": "https://hall.example/hook"} => 201);
+}
+
+#[tokio::test]
+async fn open_payment_and_owed_refund_go_once_to_endpoints_that_name_them() {
+    let (mut hall, named, all) =
+        (Hall::open().await, Receiver::start().await, Receiver::start().await);
+    hall.call(&named, json!(["payment.unresolved", "refund.owed"])).await;
+    hall.call(&all, json!([])).await;
+    let (server, id) = (hall.server(), hall.hold(0).await.id().parse().unwrap());
+    foreign::begin(server, id, "ext:bank:7").await;
+    foreign::reconciled(server, id).await;
+    foreign::reconciled(&server.sibling(), id).await;
+    server.cluster.confirm_payment(id, 1, "ext:bank:7", CLUSTER, request_key()).await.unwrap();
+    let total = server.cluster.booking_now(id).await.total;
+    for booking in [id.to_string(), hall.sell(1).await] {
+        http!(server, "olga" POST "/bookings/{booking}/refund" {"reason": "ill"} => 200);
+    }
+    hall.tell_news().await;
+    let bodies =
+        |it: &Receiver| json!({"all": it.calls().iter().map(Call::json).collect::<Vec<_>>()});
+    check!(bodies(&named) => .all[*].type == ["payment.unresolved", "refund.owed"], .all[0].data.attempt == 1,
+        .all[*].data.intent == ["7", "7"], .all[*].data.provider == ["bank", "bank"],
+        .all[1].data.number == 0, .all[1].data.amountMinor == total, .all[1].data.bookingId == id.to_string());
+    check!(bodies(&all).to_string() => has "booking.refunded", lacks ["payment.unresolved", "refund.owed"]);
+}
+
+#[tokio::test]
+async fn holds_that_expire_together_are_retried_from_the_refused_message() {
+    let (mut hall, named, all) =
+        (Hall::open().await, Receiver::start().await, Receiver::start().await);
+    hall.call(&named, json!(["hold.expired"])).await;
+    hall.call(&all, json!(null)).await;
+    let (first, second) = (hall.hold(0).await.id(), hall.hold(1).await.id());
+    let released = hall.hold(2).await.id();
+    http!(hall.server(), "zoe" DELETE "/bookings/{released}" => 204);
+    hall.server().cluster.advance(3_600_000);
+    let has_expired = async || {
+        hall.news(hall.told).await.iter().any(|it| matches!(it.kind, ChangeKind::HoldsExpired(_)))
+    };
+    until("the expiry", has_expired).await;
+    // The endpoint accepts only one message in each round.
+    let answers = [StatusCode::BAD_GATEWAY, StatusCode::OK];
+    named.answers.lock().unwrap().extend(answers.into_iter().cycle().take(20));
+    hall.tell_news().await;
+    let retries = Retries::new(hall.server().app.clone());
+    for _ in 0..8 {
+        hall.server().cluster.advance(2 * 3_600_000);
+        retries.retry_due(retries.backlog().await.unwrap()).await;
+    }
+    let calls_about = |id: &String| named.bookings().iter().filter(|it| *it == id).count();
+    assert_eq!([&first, &second, &released].map(calls_about), [2, 2, 0]);
+    let ids: std::collections::BTreeSet<_> = named.calls().into_iter().map(|it| it.id).collect();
+    assert_eq!((2 * ids.len(), all.calls().len()), (named.calls().len(), 0));
+}
+
+#[tokio::test]
+async fn messages_for_a_shop_name_its_customer_and_reference() {
+    let (server, receiver) = (Server::new(), Receiver::start().await);
+    let shop = OwnShop::open(&server, json!({"soldBy": "api"})).await;
+    let types = ["payment.unresolved", "hold.expired", "refund.owed"];
+    http!(server, "sue" POST ("/organisations/{}/webhooks", shop.organisation)
+        {"url": receiver.url, "types": types} => 201);
+    let held = shop.charging(&server, 1).await;
+    foreign::reconciled(&server, held.id().parse().unwrap()).await;
+    server.cluster.advance(3_600_000);
+    http!(server, "shop" POST "/bookings/{held}/attempts/1/fail" => 200);
+    http!(server, "shop" POST ("/events/{}/holds", shop.event) {"customer": "other", "seats": [seat(1)]} => 201);
+    http!(server, "shop" POST "/bookings/{held}/attempts/1/confirm" => 200, .state == "REFUND_DUE");
+    let changes = server.cluster.changes(0).await;
+    Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
+    assert_eq!(receiver.calls().len(), types.len());
+    for (call, kind) in receiver.calls().iter().zip(types) {
+        check!(call.json() => .type == kind, .data.customer == "c-1", .data.reference == "order-1");
+    }
 }

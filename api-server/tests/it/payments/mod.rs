@@ -1,5 +1,6 @@
 //! Payments and their providers.
 
+pub(crate) mod foreign;
 mod late_charges;
 mod paying;
 pub(crate) mod paypal;

@@ -120,7 +120,7 @@ fn issue(issue: &str) -> (u16, Value) {
 }
 
 fn number(id: &str) -> usize {
-    id[1..].parse().unwrap()
+    id[1..].parse().unwrap_or(usize::MAX)
 }
 
 impl Fake {
@@ -183,6 +183,19 @@ impl Fake {
     /// Makes PayPal forget all orders that it has now, or know them again.
     pub(crate) fn forget(&self, forgotten: bool) {
         self.books.lock().unwrap().orders.iter_mut().for_each(|it| it.forgotten = forgotten);
+    }
+
+    /// Adds an approved order of another program, which uses the booking's id as its reference too.
+    pub(crate) fn add_foreign_order(&self, booking: BookingId) -> String {
+        let unit = json!({"reference_id": booking.to_string(), "custom_id": "cart-7",
+            "amount": {"currency_code": "USD", "value": "160.00"}});
+        let orders = &mut self.books.lock().unwrap().orders;
+        orders.push(Order {
+            body: json!({"purchase_units": [unit]}),
+            approved: true,
+            ..Order::default()
+        });
+        format!("O{}", orders.len() - 1)
     }
 
     pub(crate) fn asked_in_vain(&self) -> u32 {

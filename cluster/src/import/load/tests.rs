@@ -143,3 +143,12 @@ fn events_less_than_an_hour_apart_in_one_hall_clash() {
     });
     assert_eq!(crate::import::clashes::find(&events, &[]), [[&events[1].spec, &events[2].spec]]);
 }
+
+#[tokio::test]
+async fn outage_after_an_unknown_outcome_stays_unknown() {
+    let first = Mutex::new(Some(Error::Unknown));
+    let down = || Error::Unavailable { reason: "no majority".to_owned() };
+    let step =
+        || std::future::ready(Err::<(), _>(first.lock().unwrap().take().unwrap_or_else(down)));
+    assert_eq!(repeat(step).await, Err(Error::Unknown));
+}

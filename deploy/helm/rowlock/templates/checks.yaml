@@ -73,7 +73,10 @@
 {{- if $api.enabled -}}
   {{- $scaling := $api.autoscaling -}}
   {{- if not $api.payment -}}
-    {{- $faults = append $faults "api.payment is required: [stripe], [paypal], both, or [sandbox] for a trial" -}}
+    {{- $faults = append $faults "api.payment is required: [stripe], [paypal], both, [sandbox] for a trial, or [none]" -}}
+  {{- end -}}
+  {{- if and (has "none" $api.payment) (gt (len $api.payment) 1) -}}
+    {{- $faults = append $faults "api.payment has none, which can't be combined with a provider" -}}
   {{- end -}}
   {{- if and (has "sandbox" $api.payment) (or $scaling.enabled (gt (int $api.replicas) 1)) -}}
     {{- $faults = append $faults "api.payment has sandbox, whose ledger is a file in one pod: set api.replicas=1, without autoscaling" -}}

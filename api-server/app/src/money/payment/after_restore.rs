@@ -30,6 +30,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::lost_refunds::{self, Outcome};
+use super::ownership::is_foreign;
 use super::provider_webhooks::is_already_paid;
 use super::reconcile::reconcile_booking;
 use super::shares;
@@ -319,6 +320,7 @@ async fn read_page(
     let payments = page.items.into_iter().filter(|booking| {
         (booking.state == BookingState::Confirmed || is_in_payment(booking))
             && attached_intent_id(&booking.intent).is_some()
+            && !is_foreign(app, booking)
             && !app.provider.lists_refunds(Some(&booking.intent))
     });
     let payments = payments.map(|it| ActivePayment { intent: it.intent, charged_for: None });
@@ -441,6 +443,7 @@ pub async fn check_booking(app: &App, found: &Answered<Booking>) {
     if restores(found.at.revision) == 0
         || booking.state != BookingState::Confirmed
         || attached_intent_id(&booking.intent).is_none()
+        || is_foreign(app, booking)
     {
         return;
     }

@@ -8,7 +8,7 @@ use rowlock_client::types::{Booking, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
 
-use super::refunds;
+use super::{ownership, refunds};
 use crate::app::App;
 
 /// Number of tries to send a command to an unresponsive cluster, all with one key, before the payment is left open.
@@ -94,7 +94,12 @@ async fn execute_step(
                 fingerprint: attempt.fingerprint.clone(),
                 previous: attempt.previous.clone(),
             };
-            await_intent(attempt, provider.create(new)).await
+            let created = await_intent(attempt, provider.create(new)).await;
+            if let StepResult::Intent(intent) = &created {
+                Box::pin(ownership::mark(app, attempt.booking.id, attempt.number, &intent.id))
+                    .await;
+            }
+            created
         }
         Step::Charge { intent: id } => await_intent(attempt, provider.confirm(id)).await,
         Step::Capture { intent: id } => await_intent(attempt, provider.capture(id)).await,

@@ -10,6 +10,7 @@ pub mod after_restore;
 pub mod challenges;
 mod drive;
 mod lost_refunds;
+pub(crate) mod ownership;
 pub mod pay;
 pub mod provider_webhooks;
 pub mod reconcile;

@@ -18,6 +18,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::drive::{Attempt, Ended, run_saga};
+use super::ownership::is_foreign;
 use super::reconcile::resume_step;
 use crate::app::App;
 use crate::money::risk_checks;
@@ -126,7 +127,7 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
             return Err(provider_down_problem(wait));
         }
         let _work = app.running_payments.enter(booking.id);
-        let previous = attached_intent_id(&booking.intent).unwrap_or_default().to_owned();
+        let previous = last_own_intent(app, booking).to_owned();
         let amount = booking.total;
         match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
             // A concurrent request has already paid the booking, so nothing may be charged again.
@@ -296,7 +297,7 @@ enum Progress {
 }
 
 async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progress {
-    let Some((step, method)) = resume_step(app, booking, ResumeReason::Poll).await else {
+    let Ok((step, method)) = resume_step(app, booking, ResumeReason::Poll).await else {
         return Progress::None;
     };
     let step = match step {
@@ -345,11 +346,14 @@ async fn own_booking_in_payment(
 /// attempt with another method is cancelled.
 fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Problem> {
     if !app.provider.supports_method(method) {
-        return Err(Problem::new(
-            ErrorCode::PaymentMethodUnknown,
-            "the payment provider has no payment method with this id",
-        )
-        .with("field", json!("paymentMethodId")));
+        let detail = match app.provider.takes_payments() {
+            true => "the payment provider has no payment method with this id",
+            false => {
+                "this server takes no online payments; buy at the desk, or in the organiser's own shop"
+            }
+        };
+        return Err(Problem::new(ErrorCode::PaymentMethodUnknown, detail)
+            .with("field", json!("paymentMethodId")));
     }
     // Paid bookings skip the amount check: after a refund, the remaining total may be one that the method can't charge.
     let is_unpaid = matches!(
@@ -401,6 +405,11 @@ fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
         .with("currency", json!(booking.currency)))
 }
 
+/// Returns the booking's intent; empty if it has none, or a foreign one.
+fn last_own_intent<'a>(app: &App, booking: &'a Booking) -> &'a str {
+    attached_intent_id(&booking.intent).filter(|_| !is_foreign(app, booking)).unwrap_or_default()
+}
+
 /// Returns the last intent that an earlier try of this request created, on any server.
 async fn find_earlier_intent(
     app: &App,
@@ -408,7 +417,7 @@ async fn find_earlier_intent(
     booking: &Booking,
 ) -> Result<Option<Intent>, Problem> {
     let name = request_id(payment);
-    let last = attached_intent_id(&booking.intent).unwrap_or_default();
+    let last = last_own_intent(app, booking);
     let earlier = match with_timeout(app.provider.find_intents(&name, last)).await {
         Ok(earlier) => earlier,
         // A paid booking can be answered without the provider.

@@ -4,6 +4,8 @@
 //! and the same saga brings it to its end. Any number of servers may do this at once: the fence in the log lets one of
 //! them win, and every step can be repeated.
 //!
+//! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed.
+//!
 //! Payments from before the server's start, or from a gap in the feed, are found by a scan of all events: one page of
 //! each shard per round.
 
@@ -12,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api_base::place_counts::count_places;
-use api_payments::provider::with_timeout;
+use api_payments::provider::{self, Intent, with_timeout};
 use api_payments::saga::{self, Outcome, ResumeReason, Step};
 use futures_util::FutureExt as _;
 use futures_util::future::try_join_all;
@@ -20,12 +22,13 @@ use rowlock_client::types::{
     Booking, BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange,
     ShardId,
 };
-use rowlock_client::{Answered, Error, exchange, moves};
+use rowlock_client::{Answered, CLUSTER, Error, exchange, key, moves};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::drive::{Attempt, run_saga};
-use super::{refunds, shares};
+use super::refunds::{self, Unfinished};
+use super::{ownership, shares};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -34,6 +37,8 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const STALE_AFTER: Duration = Duration::from_secs(30);
 /// Pause after a check that could not end a payment.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// Pause between checks of a foreign payment. The feed usually reports its end sooner.
+const FOREIGN_RETRY_AFTER: Duration = Duration::from_secs(60);
 /// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has paid.
 const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 /// Longest time that a customer has to authenticate, measured by this server's clock from the first check of the
@@ -61,6 +66,11 @@ struct Backlog {
     /// Bookings whose refunds were all pending at the provider at the last check. They raise no alert, since an
     /// operator can do nothing about them, but such a refund may still fail.
     accepted: BTreeSet<BookingId>,
+    /// Bookings that wait for another program, each with the time at which this server noticed it.
+    foreign: BTreeMap<BookingId, (Unfinished, Instant)>,
+    /// Bookings whose foreign attempt the cluster has put into the feed.
+    reported: BTreeSet<BookingId>,
+    has_recorded_marks: bool,
     /// Events to scan, since they have bookings that this server has not seen in the feed.
     events: VecDeque<EventId>,
     /// Shards whose events still have to be checked, each with the last event checked so far.
@@ -110,6 +120,11 @@ impl Reconciler {
             ChangeKind::PaymentFailed { booking, .. } | ChangeKind::SeatsSold { booking, .. } => {
                 self.remove_from_backlog(*booking);
             }
+            ChangeKind::RefundSettled { booking, .. } => {
+                if self.lock_backlog().foreign.contains_key(booking) {
+                    self.schedule_check_within(*booking, ROUND_INTERVAL);
+                }
+            }
             ChangeKind::EventChanged { .. }
             | ChangeKind::SeatsHeld { .. }
             | ChangeKind::SeatsReturned(_)
@@ -124,7 +139,6 @@ impl Reconciler {
             | ChangeKind::SeatsBlocked { .. }
             | ChangeKind::SeatsUnblocked { .. }
             | ChangeKind::PlacesBlocked { .. }
-            | ChangeKind::RefundSettled { .. }
             | ChangeKind::TicketTransferred { .. }
             | ChangeKind::TicketRedeemed { .. }
             | ChangeKind::TicketUnredeemed { .. }
@@ -147,6 +161,8 @@ impl Reconciler {
         let mut open = self.lock_backlog();
         open.payments.remove(&booking);
         open.authenticating.remove(&booking);
+        open.foreign.remove(&booking);
+        open.reported.remove(&booking);
         open.owing.remove(&booking);
         open.accepted.remove(&booking);
     }
@@ -162,6 +178,8 @@ impl Reconciler {
     fn mark_settled(&self, booking: BookingId) {
         let mut open = self.lock_backlog();
         open.authenticating.remove(&booking);
+        open.foreign.remove(&booking);
+        open.reported.remove(&booking);
         if !open.payments.contains_key(&booking) {
             open.owing.remove(&booking);
         }
@@ -224,6 +242,10 @@ impl Reconciler {
     }
 
     pub async fn round(&self, app: &App, now: Instant) {
+        if !self.lock_backlog().has_recorded_marks {
+            let is_recorded = ownership::record_start_of_marks(app).await == Ok(true);
+            self.lock_backlog().has_recorded_marks = is_recorded;
+        }
         let shards = std::mem::take(&mut self.lock_backlog().shards);
         for (shard, after) in shards {
             let next = match self.scan_shard_page(app, shard, after).await {
@@ -259,7 +281,14 @@ impl Reconciler {
             // Clear the pending mark that an earlier request or webhook may have left, so that it reflects only this
             // check.
             app.pending_refunds.remove(booking);
-            let is_settled = reconcile_booking(app, booking, resume_reason).await;
+            let is_settled = match advance(app, booking, resume_reason).await {
+                Ok(()) => true,
+                Err(Unfinished::Open) => false,
+                Err(foreign @ (Unfinished::ForeignAttempt(_) | Unfinished::ForeignRefund)) => {
+                    self.watch_foreign(app, booking, foreign, now).await;
+                    continue;
+                }
+            };
             if !is_settled && app.pending_refunds.remove(booking) {
                 self.lock_backlog().accepted.insert(booking);
                 self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
@@ -273,6 +302,37 @@ impl Reconciler {
             }
         }
         app.metrics.set_refunds_owed(self.owed_count());
+        let open = self.lock_backlog();
+        let attempts = open.foreign.values().filter(|(it, _)| *it != Unfinished::ForeignRefund);
+        let ages = attempts.map(|(_, since)| now.saturating_duration_since(*since));
+        app.metrics.set_payments_unresolved(ages.clone().count(), ages.max().unwrap_or_default());
+    }
+
+    async fn watch_foreign(&self, app: &App, booking: BookingId, what: Unfinished, now: Instant) {
+        self.schedule_check_within(booking, FOREIGN_RETRY_AFTER);
+        let is_reported = {
+            let mut open = self.lock_backlog();
+            if open.foreign.get(&booking).is_none_or(|(known, _)| *known != what) {
+                let waits_for =
+                    if what == Unfinished::ForeignRefund { "refund" } else { "payment" };
+                tracing::info!(%booking, waits_for, "a booking waits for a provider that this server does not have");
+                open.foreign.insert(booking, (what, now));
+                open.reported.remove(&booking);
+            }
+            open.reported.contains(&booking)
+        };
+        let (Unfinished::ForeignAttempt(attempt), false) = (what, is_reported) else { return };
+        match app
+            .inventory
+            .report_unresolved_payment(booking, attempt, CLUSTER, key::request_key())
+            .await
+        {
+            Ok(_) => _ = self.lock_backlog().reported.insert(booking),
+            // The attempt has ended, or the next check repeats the report, also once an upgrade is finalised.
+            Err(error) => {
+                tracing::debug!(%booking, %error, "reporting an unresolved payment failed")
+            }
+        }
     }
 
     /// Checks one page of a shard's events for open payments. Returns the page's last event id if more pages follow.
@@ -340,70 +400,105 @@ pub async fn reconcile_booking(
     id: BookingId,
     resume_reason: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
 ) -> bool {
+    advance(app, id, resume_reason).await.is_ok()
+}
+
+async fn advance(
+    app: &App,
+    id: BookingId,
+    resume_reason: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
+) -> Result<(), Unfinished> {
     let found = match app.inventory.order(id).await {
         Ok(found) if found.value.pending_move().is_some() => {
             tracing::info!(booking = %id, "finishing an interrupted move");
-            return Box::pin(shares::finish_move(app, &found.value)).await.is_ok();
+            return Box::pin(shares::finish_move(app, &found.value))
+                .await
+                .map(drop)
+                .map_err(|_| Unfinished::Open);
         }
         Ok(found) => found.map(|order| order.booking),
-        Err(Error::Refused(_)) => return true,
-        Err(_) => return false,
+        Err(Error::Refused(_)) => return Ok(()),
+        Err(_) => return Err(Unfinished::Open),
     };
     let step = match found.value.state {
-        BookingState::Held | BookingState::Released | BookingState::Expired => return true,
+        BookingState::Held | BookingState::Released | BookingState::Expired => return Ok(()),
         BookingState::Confirmed | BookingState::Refunded => {
             let _work = app.running_payments.enter(id);
-            return refunds::pay_owed(app, &found.value).await.is_some();
+            return refunds::try_pay_owed(app, &found.value).await.map(drop);
         }
-        BookingState::RefundDue if !refunds::owes_refund(&found.value) => return true,
-        BookingState::RefundDue => Step::Refund { intent: found.value.intent.clone() },
+        BookingState::RefundDue if !refunds::owes_refund(&found.value) => return Ok(()),
+        BookingState::RefundDue => match look_up(app, &found.value).await? {
+            Lookup::Own(_) | Lookup::Deleted => Step::Refund { intent: found.value.intent.clone() },
+            Lookup::Foreign => return Err(Unfinished::ForeignRefund),
+        },
         BookingState::Paying | BookingState::Capturing => {
-            match resume_step(app, &found.value, resume_reason(&found)).await {
-                Some((step, _)) => step,
-                None => return false,
-            }
+            resume_step(app, &found.value, resume_reason(&found)).await?.0
         }
     };
     if let Step::End(_) = step {
-        return false;
+        return Err(Unfinished::Open);
     }
     tracing::info!(booking = %id, ?step, "resuming an abandoned payment");
     let _work = app.running_payments.enter(id);
     let ended = run_saga(app, &Attempt::current(found.value), step).await;
     match ended.outcome {
-        Outcome::Open | Outcome::Action { .. } => false,
-        Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => true,
+        Outcome::Open | Outcome::Action { .. } => Err(Unfinished::Open),
+        Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => Ok(()),
     }
 }
 
-/// Returns the step at which an open payment resumes, and its payment method. Returns `None` and logs an error if the
-/// intent can't be fetched from the provider; the booking then keeps its seats.
-pub(crate) async fn resume_step(
+/// A booking's intent, as this server's providers know it.
+enum Lookup {
+    Own(Box<Intent>),
+    /// A server made it, and the provider no longer has it.
+    Deleted,
+    Foreign,
+}
+
+async fn look_up(app: &App, booking: &Booking) -> Result<Lookup, Unfinished> {
+    if ownership::is_foreign(app, booking) {
+        return Ok(Lookup::Foreign);
+    }
+    // Without a timeout, one call that never ends would block the reconciliation of all other payments.
+    match with_timeout(app.provider.retrieve(&booking.intent)).await {
+        Ok(intent) if intent.booking == booking.id.to_string() => Ok(Lookup::Own(Box::new(intent))),
+        // A provider may refuse to look up an id that is not of its form.
+        Ok(_) | Err(provider::Error::Refused(_)) => Ok(Lookup::Foreign),
+        Err(provider::Error::NoIntent(_)) => match ownership::was_deleted(app, booking).await {
+            Ok(true) => Ok(Lookup::Deleted),
+            Ok(false) => Ok(Lookup::Foreign),
+            Err(_) => Err(Unfinished::Open),
+        },
+        Err(error) => {
+            tracing::error!(booking = %booking.id, %error, "checking an open payment failed");
+            Err(Unfinished::Open)
+        }
+    }
+}
+
+/// Returns the step at which an open payment resumes, and its payment method. Otherwise the booking keeps its seats.
+pub(super) async fn resume_step(
     app: &App,
     booking: &Booking,
     resume_reason: ResumeReason,
-) -> Option<(Step, String)> {
-    let Some(attached) = saga::attached_intent_id(&booking.intent) else {
-        return Some((saga::resume(None, resume_reason), String::new()));
-    };
-    // Without a timeout, one call that never ends would block the reconciliation of all other payments.
-    let retrieved = with_timeout(app.provider.retrieve(attached)).await;
-    if let Err(api_payments::provider::Error::NoIntent(_)) = retrieved
-        && app.provider.expires_unapproved(attached)
-        && let Some(step) =
-            saga::resume_expired(booking.state == BookingState::Capturing, resume_reason)
-    {
-        return Some((step, String::new()));
+) -> Result<(Step, String), Unfinished> {
+    if saga::attached_intent_id(&booking.intent).is_none() {
+        return Ok((saga::resume(None, resume_reason), String::new()));
     }
-    match retrieved {
-        Ok(intent) => {
+    match look_up(app, booking).await? {
+        Lookup::Own(intent) => {
             let method = intent.method.clone();
-            Some((saga::resume(Some(intent), resume_reason), method))
+            Ok((saga::resume(Some(*intent), resume_reason), method))
         }
-        Err(error) => {
-            tracing::error!(booking = %booking.id, %error, "checking an open payment failed");
-            None
+        Lookup::Deleted => {
+            let is_committed = booking.state == BookingState::Capturing;
+            if is_committed {
+                tracing::error!(booking = %booking.id, "the provider does not know an authorised payment");
+            }
+            let step = saga::resume_expired(is_committed, resume_reason);
+            Ok((step.ok_or(Unfinished::Open)?, String::new()))
         }
+        Lookup::Foreign => Err(Unfinished::ForeignAttempt(booking.attempt)),
     }
 }
 

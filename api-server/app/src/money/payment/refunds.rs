@@ -11,6 +11,7 @@
 //! - The provider accepts a refund but lacks the funds: the refund stays owed, and is checked once an hour, or after a
 //!   webhook.
 //! - The provider doesn't respond, or refuses: the refund stays owed, raises an alert, and is retried.
+//! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
 //! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
 //!   asked for.
 
@@ -23,7 +24,7 @@ use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{Booking, BookingState};
 
 use super::refund_note::Note;
-use super::shares;
+use super::{ownership, shares};
 use crate::app::App;
 
 /// Returns the booking's refunds that go through a payment provider.
@@ -85,6 +86,9 @@ pub(super) fn recorded_refunds(booking: &Booking) -> impl Iterator<Item = (&str,
 
 /// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid.
 async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Result<String, Error> {
+    if ownership::is_foreign(app, booking) {
+        return Err(Error::NoIntent(booking.intent.clone()));
+    }
     let number = refund.number;
     // The note describes the booking as it is now, which is its state after its latest refund.
     let is_latest = provider_refunds(booking).all(|it| it.number <= number || it.amount == 0);
@@ -118,6 +122,21 @@ pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
 
 /// Pays the refunds that a booking owes. Returns the settled booking, or `None` if a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
+    try_pay_owed(app, booking).await.ok()
+}
+
+/// Reason why a payment or refund is not finished.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unfinished {
+    /// A later check may finish it.
+    Open,
+    /// Only another program can finish this attempt.
+    ForeignAttempt(u32),
+    /// Only another program can pay the refund.
+    ForeignRefund,
+}
+
+pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking, Unfinished> {
     let (mut settled, mut is_pending, mut is_refused) = (booking.clone(), false, false);
     for refund in owed_refunds(booking) {
         let number = refund.number;
@@ -126,6 +145,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
         } else {
             match request_refund(app, booking, refund).await {
                 Ok(reference) => reference,
+                Err(Error::NoIntent(_)) => return Err(Unfinished::ForeignRefund),
                 Err(error @ Error::Pending(_)) => {
                     tracing::info!(booking = %booking.id, number, %error, "a refund is pending");
                     is_pending = true;
@@ -138,7 +158,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
                         is_refused = true;
                         continue;
                     }
-                    return None;
+                    return Err(Unfinished::Open);
                 }
             }
         };
@@ -148,7 +168,7 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
             Ok(answered) => settled = answered.value,
             Err(error) => {
                 tracing::warn!(booking = %booking.id, number, %error, "recording a refund failed");
-                return None;
+                return Err(Unfinished::Open);
             }
         }
         app.metrics.count_payment("paid_back");
@@ -156,5 +176,5 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
     if is_pending && !is_refused {
         app.pending_refunds.insert(booking.id);
     }
-    (!is_pending && !is_refused).then_some(settled)
+    (!is_pending && !is_refused).then_some(settled).ok_or(Unfinished::Open)
 }

@@ -12,14 +12,14 @@ use tokio::time::Instant;
 use crate::app::App;
 use crate::auth::emails;
 use crate::delivery::webhook_sender::Target;
-use crate::delivery::webhook_sender::message::Message;
+use crate::delivery::webhook_sender::message::{Message, OPT_IN_KINDS};
 
 /// `410 Gone`: in Standard Webhooks, the answer of an endpoint that wants no more messages.
 const GONE: u32 = 410;
 
 /// Returns true if an endpoint that asked for `kinds` gets messages of this `kind`.
 pub(super) fn is_subscribed(kinds: &[String], kind: &str) -> bool {
-    kinds.is_empty() || kinds.iter().any(|it| it == kind)
+    (kinds.is_empty() && !OPT_IN_KINDS.contains(&kind)) || kinds.iter().any(|it| it == kind)
 }
 
 /// Results of messages that were sent one after another.
@@ -28,6 +28,8 @@ pub(super) struct Sent {
     pub(super) deliveries: Vec<Delivery>,
     /// Revision of the first message that was not accepted.
     pub(super) first_failed: Option<u64>,
+    /// Revision and number of the last message that was accepted.
+    pub(super) last_accepted: Option<(u64, usize)>,
     /// The endpoint wants no more messages.
     pub(super) is_gone: bool,
 }
@@ -59,7 +61,7 @@ pub(super) async fn send_all(
         });
         sent.deliveries.push(delivery);
         if was_accepted {
-            sent.first_failed = None;
+            (sent.first_failed, sent.last_accepted) = (None, Some((revision, message.nth)));
             continue;
         }
         let is_second = sent.first_failed.is_some();

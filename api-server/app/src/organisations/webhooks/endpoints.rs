@@ -9,7 +9,7 @@ use rowlock_client::webhooks::{Endpoint, SECRETS_MAX, Webhook};
 use rowlock_proto::ErrorCode;
 
 use crate::app::{App, Call};
-use crate::delivery::webhook_sender::message::{KINDS, Message};
+use crate::delivery::webhook_sender::message::{KINDS, Message, OPT_IN_KINDS};
 use crate::delivery::webhook_sender::{Sender, Target};
 use crate::organisations::{ManagedOrganisation, find_as_manager};
 
@@ -44,7 +44,7 @@ fn require_webhook_sender(app: &App) -> Result<&Sender, Problem> {
     app.webhooks.as_deref().ok_or_else(|| Problem::new(ErrorCode::Unavailable, detail))
 }
 
-fn validate_types(mut types: Vec<String>) -> Result<Vec<String>, Problem> {
+async fn validate_types(app: &App, mut types: Vec<String>) -> Result<Vec<String>, Problem> {
     types.sort_unstable();
     types.dedup();
     if types.iter().any(|kind| !KINDS.contains(&kind.as_str())) {
@@ -52,6 +52,10 @@ fn validate_types(mut types: Vec<String>) -> Result<Vec<String>, Problem> {
             "types",
             format!("must contain only these types: {}", KINDS.join(", ")),
         ));
+    }
+    // A server of an earlier release would skip these messages while it has the consumer's lease.
+    if let Some(kind) = types.iter().find(|kind| OPT_IN_KINDS.contains(&kind.as_str())) {
+        app.require_version_3(kind).await?;
     }
     Ok(types)
 }
@@ -72,7 +76,7 @@ pub async fn create(
     types: Vec<String>,
 ) -> Result<StoredWebhook, Problem> {
     require_webhook_sender(&call.app)?.check(&url)?;
-    let kinds = validate_types(types)?;
+    let kinds = validate_types(&call.app, types).await?;
     let id = call.request.id();
     // If the webhook exists already, this request is a retry.
     if let Ok(existing) = find(found, &format!("{id:x}")) {
@@ -131,7 +135,10 @@ pub async fn update(
     if let Some(url) = &url {
         require_webhook_sender(&call.app)?.check(url)?;
     }
-    let kinds = types.map(validate_types).transpose()?;
+    let kinds = match types {
+        Some(types) => Some(validate_types(&call.app, types).await?),
+        None => None,
+    };
     let change = |endpoint: &mut Endpoint| {
         if let Some(url) = &url {
             endpoint.url.clone_from(url);

@@ -6,7 +6,7 @@
 //!                                                        '--> `retries` --in order--> lagging endpoints
 //! ```
 //!
-//! Owns: the settings (`endpoints`), which changes are sent (`reader`), immediate delivery (`dispatcher`), and retries
+//! Owns: the settings (`endpoints`), which changes are sent (`reader`, `shop_messages`), immediate delivery (`dispatcher`), and retries
 //! (`retries`). The messages, calls and signatures are in `webhook_sender`. Must not: affect sales.
 //!
 //! Invariants:
@@ -21,6 +21,7 @@ mod dispatcher;
 pub mod endpoints;
 mod reader;
 mod retries;
+mod shop_messages;
 
 use std::time::Duration;
 

@@ -2,12 +2,18 @@
 
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use rowlock_client::Error;
-use rowlock_client::messages::{self, id, of_sale};
-use rowlock_client::types::{Change, EventId, OrganisationId, ShardId};
+use rowlock_client::messages::{self, About, id, of_sale};
+use rowlock_client::types::{Change, ChangeKind, EventId, OrganisationId, ShardId};
+use serde_json::Value;
 
+use super::delivery::is_subscribed;
+use super::shop_messages;
 use crate::app::App;
 use crate::delivery::webhook_sender::message::{Message, body};
+
+type Addressed = (OrganisationId, Arc<Message>);
 
 /// Converts changes to messages, each for the organisation that owns the event.
 #[derive(Debug)]
@@ -34,20 +40,76 @@ impl Reader {
         &mut self,
         shard: ShardId,
         changes: &[Change],
-    ) -> Result<Vec<(OrganisationId, Arc<Message>)>, Error> {
+    ) -> Result<Vec<Addressed>, Error> {
         let mut converted = Vec::new();
         for change in changes {
-            let Some(message) = of_sale(change) else { continue };
-            let about = self.changes.event_of(change, message.about).await?;
-            let Some(event) = about else { continue };
-            let Some(owner) = self.owner_of(event).await? else { continue };
-            let kind = message.kind;
-            let data = self.changes.data(change, message, event).await?;
-            let Some(data) = data else { continue };
-            let (revision, id) = (change.revision, id(shard.0, change.revision, 0));
-            let body = body(kind, change.time_ms, &data);
-            converted.push((owner, Arc::new(Message { revision, kind, id, body })));
+            converted.extend(self.of_sale(shard, change).await?);
+            converted.extend(self.for_shops(shard, change).await?);
         }
         Ok(converted)
     }
+
+    /// Returns the event of a message, and its organisation.
+    async fn locate(
+        &mut self,
+        change: &Change,
+        about: About,
+    ) -> Result<Option<(EventId, OrganisationId)>, Error> {
+        let Some(event) = self.changes.event_of(change, about).await? else { return Ok(None) };
+        Ok(self.owner_of(event).await?.map(|owner| (event, owner)))
+    }
+
+    async fn of_sale(
+        &mut self,
+        shard: ShardId,
+        change: &Change,
+    ) -> Result<Option<Addressed>, Error> {
+        let Some(sale) = of_sale(change) else { return Ok(None) };
+        let Some((event, owner)) = self.locate(change, sale.about).await? else { return Ok(None) };
+        let kind = sale.kind;
+        let data = self.changes.data(change, sale, event).await?;
+        Ok(data.map(|data| (owner, message(shard, change, (0, kind), &data))))
+    }
+
+    async fn for_shops(
+        &mut self,
+        shard: ShardId,
+        change: &Change,
+    ) -> Result<Vec<Addressed>, Error> {
+        let mut reads = Vec::new();
+        // A refund's first message is `booking.refunded`.
+        let first = usize::from(matches!(change.kind, ChangeKind::PlacesRefunded { .. }));
+        for (nth, (kind, booking)) in (first..).zip(shop_messages::of(change)) {
+            let Some((event, owner)) = self.locate(change, About::Booking(booking)).await? else {
+                continue;
+            };
+            // Thousands of holds expire at an on-sale, so they are read only for an endpoint that wants them.
+            let organisation = self.app.members.get(&self.app.inventory, owner).await?;
+            let is_wanted = organisation.is_some_and(|it| {
+                it.webhooks
+                    .iter()
+                    .any(|(_, it)| it.endpoint.enabled && is_subscribed(&it.endpoint.kinds, kind))
+            });
+            if is_wanted {
+                let app = self.app.clone();
+                reads.push(async move {
+                    let data = shop_messages::data(&app, change, event, booking).await?;
+                    Ok::<_, Error>(
+                        data.map(|data| (owner, message(shard, change, (nth, kind), &data))),
+                    )
+                });
+            }
+        }
+        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+    }
+}
+
+fn message(
+    shard: ShardId,
+    change: &Change,
+    (nth, kind): (usize, &'static str),
+    data: &Value,
+) -> Arc<Message> {
+    let (revision, id) = (change.revision, id(shard.0, change.revision, nth));
+    Arc::new(Message { revision, nth, kind, id, body: body(kind, change.time_ms, data) })
 }

@@ -6,7 +6,8 @@
 //! up to five days. Its position never passes the dispatcher's, because a message that the dispatcher has not sent yet
 //! may still need a retry.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api_base::time;
@@ -123,11 +124,21 @@ impl Backlog {
 #[derive(Clone, Debug)]
 pub struct Retries {
     app: App,
+    /// The cluster records progress by change, but one change can expire more holds than an endpoint accepts in a
+    /// round. So this process remembers the last accepted message; its successor repeats that one change.
+    accepted: Arc<Mutex<LastAccepted>>,
 }
 
+/// Revision and number of a message, by webhook and shard.
+type LastAccepted = BTreeMap<(u128, ShardId), (u64, usize)>;
+
 impl Retries {
-    pub const fn new(app: App) -> Self {
-        Self { app }
+    pub fn new(app: App) -> Self {
+        Self { app, accepted: Arc::default() }
+    }
+
+    fn lock_accepted(&self) -> MutexGuard<'_, LastAccepted> {
+        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Finds the lagging endpoints of all organisations.
@@ -167,9 +178,8 @@ impl Retries {
     pub async fn retry_due(&self, backlog: Backlog) {
         let until = Instant::now() + ROUND_TIME_MAX;
         let trying = backlog.into_due_endpoints().into_iter().map(|entry| {
-            let app = self.app.clone();
             async move {
-                if let Err(error) = send_missed_messages(&app, &entry, until).await {
+                if let Err(error) = send_missed_messages(self, &entry, until).await {
                     let shard = entry.shard.0;
                     tracing::warn!(shard, %error, "retrying a webhook failed");
                 }
@@ -182,9 +192,16 @@ impl Retries {
 }
 
 /// Sends an endpoint the messages that it has missed, from where it stopped.
-async fn send_missed_messages(app: &App, entry: &Lagging, until: Instant) -> Result<(), Error> {
+async fn send_missed_messages(
+    retries: &Retries,
+    entry: &Lagging,
+    until: Instant,
+) -> Result<(), Error> {
     let Lagging { target, shard, lag, .. } = entry;
-    let (mut to, mut sent) = (lag.after, Sent::default());
+    let (app, key) = (&retries.app, (target.webhook, *shard));
+    let last_accepted =
+        retries.lock_accepted().remove(&key).filter(|(revision, _)| *revision == lag.after + 1);
+    let (mut to, mut sent) = (lag.after, Sent { last_accepted, ..Sent::default() });
     let mut reader = Reader::new(app.clone());
     let mut feed = app.inventory.watch(*shard, to);
     while to < lag.until {
@@ -209,6 +226,7 @@ async fn send_missed_messages(app: &App, entry: &Lagging, until: Instant) -> Res
                 *owner == target.organisation && is_subscribed(&target.endpoint.kinds, it.kind)
             })
             .map(|(_, message)| message)
+            .filter(|it| Some((it.revision, it.nth)) > last_accepted)
             .collect();
         let how = (until, lag.tries >= TRIES_MAX);
         if !send_all(app, (target, *shard), &subscribed, how, &mut sent).await {
@@ -222,6 +240,9 @@ async fn send_missed_messages(app: &App, entry: &Lagging, until: Instant) -> Res
         return disable_endpoint(app, target, *shard, sent.deliveries).await.map(drop);
     }
     let to = sent.first_failed.map_or(to, |left| left.saturating_sub(1));
+    if let Some(last) = sent.last_accepted.filter(|(revision, _)| *revision > to) {
+        retries.lock_accepted().insert(key, last);
+    }
     if to == lag.after && sent.deliveries.is_empty() {
         // Other endpoints used up this round. This one was not called, so it has not failed, and goes first in the next
         // round.

@@ -1,0 +1,22 @@
+//! Settings that wait for the cluster's version.
+
+use api_base::problem::Problem;
+use rowlock_proto::version::ClusterVersion;
+use rowlock_proto::{ErrorCode, ShardId};
+
+use crate::app::App;
+
+impl App {
+    /// Refuses `setting` until every shard is at version 3.
+    pub(crate) async fn require_version_3(&self, setting: &str) -> Result<(), Problem> {
+        for shard in (0..self.inventory.shard_count()).map(ShardId) {
+            if self.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
+                let detail = format!(
+                    "{setting} needs cluster version 3: an operator has to run `rowctl upgrade finalize`"
+                );
+                return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,78 @@
+//! Tells the payments of API servers from foreign ones, which other programs began on the same cluster.
+//!
+//! A server never cancels, captures, fails or refunds a foreign payment. The code handles these cases:
+//! - The intent begins with `ext:`, or has the form of no configured provider: it is foreign, and nobody is asked.
+//! - The other program uses the same provider account: its intent names no booking there.
+//! - The provider does not know the intent: it is foreign, unless it is an order that PayPal has deleted. Only the
+//!   cluster can tell those apart, so a server marks the booking before it attaches an order.
+//! - The mark can't be stored: the payment goes on. If PayPal deletes the order later, the booking keeps its seats.
+//! - An earlier release began the attempt, without a mark: the form of its id decides. That holds only for bookings
+//!   from before cluster version 3, whose start the first reconciler with PayPal records.
+
+use api_base::time;
+use api_payments::paypal::is_usual_order_id;
+use api_payments::saga::attached_intent_id;
+use api_payments::test_mode::strip_test_prefix;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{Booking, BookingId, EXTERNAL_INTENT_PREFIX};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_proto::version::ClusterVersion;
+
+use crate::app::App;
+use crate::app::attributes::{AttributePatch, Holder};
+
+/// A booking's attribute with the number of the last attempt that a server began at PayPal.
+const OWN_ATTEMPT: &str = "own-attempt";
+/// The cluster's attribute with the time since which all servers set that mark.
+const MARKED_SINCE: &str = "marked-since-ms";
+
+fn cluster_holder() -> Holder {
+    Holder::name("payments", "")
+}
+
+/// True if the intent's id alone shows that no provider of this server has the payment.
+pub(crate) fn is_foreign(app: &App, booking: &Booking) -> bool {
+    attached_intent_id(&booking.intent)
+        .is_some_and(|id| id.starts_with(EXTERNAL_INTENT_PREFIX) || !app.provider.owns(id))
+}
+
+/// Marks an attempt as a server's own, if its provider may delete the intent.
+pub(super) async fn mark(app: &App, booking: BookingId, attempt: u32, intent: &str) {
+    if !app.provider.expires_unapproved(intent) {
+        return;
+    }
+    let patch = AttributePatch::default().set(OWN_ATTEMPT, attempt);
+    if let Err(error) = app.set_attributes(booking, patch, CLUSTER, request_key()).await {
+        tracing::debug!(%booking, %error, "marking a payment attempt failed");
+    }
+}
+
+/// True if a server began this attempt, whose intent its provider does not know and may have deleted.
+pub(super) async fn was_deleted(app: &App, booking: &Booking) -> Result<bool, Error> {
+    if !app.provider.expires_unapproved(&booking.intent) {
+        return Ok(false);
+    }
+    if app.fresh_attributes(booking.id).await?.parse(OWN_ATTEMPT) == Some(booking.attempt) {
+        return Ok(true);
+    }
+    let since_ms: Option<u64> = app.fresh_attributes(cluster_holder()).await?.parse(MARKED_SINCE);
+    Ok(since_ms.is_none_or(|since_ms| booking.created_ms <= since_ms)
+        && is_usual_order_id(strip_test_prefix(&booking.intent)))
+}
+
+/// Records that every server marks its attempts from now on. Returns false while earlier releases may run.
+pub(super) async fn record_start_of_marks(app: &App) -> Result<bool, Error> {
+    if app.provider.health().iter().all(|(name, _)| *name != "paypal") {
+        return Ok(true);
+    }
+    let shard = app.inventory.shard_of(cluster_holder().slot());
+    if app.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
+        return Ok(false);
+    }
+    let now_ms = time::now(app.inventory.stats(shard).await?.at).ms();
+    let patch = AttributePatch::default().only_if(MARKED_SINCE, None).set(MARKED_SINCE, now_ms);
+    match app.set_attributes(cluster_holder(), patch, CLUSTER, request_key()).await {
+        Ok(()) | Err(Error::Refused(_)) => Ok(true),
+        Err(error) => Err(error),
+    }
+}

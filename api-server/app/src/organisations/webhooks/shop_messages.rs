@@ -1,0 +1,109 @@
+//! The messages for shops with their own customers and provider: expired holds, unresolved payments and owed refunds.
+
+use api_domain::movements;
+use rowlock_client::Error;
+use rowlock_client::life::LATE_REFUND;
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, Change, ChangeDetail, ChangeKind, EXTERNAL_INTENT_PREFIX,
+    EventId, SeatsReturned,
+};
+use serde_json::{Value, json};
+
+use crate::access::{find, shop};
+use crate::app::App;
+use crate::delivery::webhook_sender::message::{
+    HOLD_EXPIRED, HoldExpired, PAYMENT_UNRESOLVED, PaymentUnresolved, REFUND_OWED, RefundOwed,
+};
+use crate::money::payment::ownership::is_foreign;
+
+/// Returns the type and booking of each message of a change. Ids depend on their order.
+pub(super) fn of(change: &Change) -> Vec<(&'static str, BookingId)> {
+    let expired = |it: &SeatsReturned| {
+        (it.state == BookingState::Expired).then_some((HOLD_EXPIRED, it.booking))
+    };
+    match (&change.kind, change.detail()) {
+        (ChangeKind::SeatsReturned(hold), _) => expired(hold).into_iter().collect(),
+        (ChangeKind::HoldsExpired(holds), _) => holds.iter().filter_map(expired).collect(),
+        (
+            ChangeKind::RefundOwed { booking, .. } | ChangeKind::PlacesRefunded { booking, .. },
+            _,
+        ) => {
+            vec![(REFUND_OWED, *booking)]
+        }
+        (_, Some(ChangeDetail::PaymentUnresolved { booking, .. })) => {
+            vec![(PAYMENT_UNRESOLVED, booking)]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the data of a change's message about a booking. `None`: the shop owes no refund, or no longer.
+pub(super) async fn data(
+    app: &App,
+    change: &Change,
+    event: EventId,
+    id: BookingId,
+) -> Result<Option<Value>, Error> {
+    let booking = find::optional(app.inventory.booking(id).await)?.map(|it| it.value);
+    let facts = match &booking {
+        Some(booking) => shop::order_facts(app, booking).await?,
+        // Ended holds are deleted after a day.
+        None => None,
+    };
+    let (customer, reference) = facts.map_or((None, None), |it| (Some(it.customer), it.reference));
+    let (booking_id, event_id) = (id.to_string(), event.to_string());
+    let first = match &change.kind {
+        ChangeKind::RefundOwed { .. } => LATE_REFUND,
+        ChangeKind::PlacesRefunded { refund, .. } => *refund,
+        &ChangeKind::IntentAttached { attempt, ref intent, .. } => {
+            let (provider, intent) = split_intent(intent);
+            let data = PaymentUnresolved {
+                booking_id,
+                event_id,
+                customer,
+                reference,
+                attempt,
+                provider,
+                intent,
+            };
+            return Ok(Some(json!(data)));
+        }
+        _ => return Ok(Some(json!(HoldExpired { booking_id, event_id, customer, reference }))),
+    };
+    let Some(booking) = booking.filter(|it| is_foreign(app, it)) else { return Ok(None) };
+    let Some((number, amount_minor)) = owed_refund(&booking, first) else { return Ok(None) };
+    let ((provider, intent), currency) = (split_intent(&booking.intent), booking.currency);
+    let data = RefundOwed {
+        booking_id,
+        event_id,
+        customer,
+        reference,
+        number,
+        provider,
+        intent,
+        amount_minor,
+        currency,
+    };
+    Ok(Some(json!(data)))
+}
+
+/// Returns the number and amount of the provider's part of a refund, whose first part has the number `first`.
+fn owed_refund(booking: &Booking, first: u32) -> Option<(u32, u64)> {
+    if booking.owes_late() {
+        return Some((LATE_REFUND, booking.total));
+    }
+    let first = movements::refund(booking, first)?;
+    let mut parts = movements::refunds(booking)
+        .filter(|it| it.number >= first.number && it.was_decided_with(&first));
+    parts
+        .find(|it| it.is_owed() && !it.is_at_desk() && it.amount > 0)
+        .map(|it| (it.number, it.amount))
+}
+
+/// Returns the provider's name and id in `ext:NAME:ID`. Programs on the client crate may store any other text.
+fn split_intent(stored: &str) -> (Option<String>, String) {
+    match stored.strip_prefix(EXTERNAL_INTENT_PREFIX).and_then(|it| it.split_once(':')) {
+        Some((provider, id)) => (Some(provider.to_owned()), id.to_owned()),
+        None => (None, stored.to_owned()),
+    }
+}
