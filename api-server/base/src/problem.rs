@@ -151,13 +151,16 @@ impl Problem {
                 let total = decimal(limit, &booking.currency);
                 let what = format!("the booking costs {total} {}", booking.currency);
                 let problem = Self::new(code, what).with("currency", json!(booking.currency));
-                problem.with("totalAmount", json!(Amount::new(limit, &booking.currency)))
+                problem
+                    .with("totalAmount", json!(Amount::new(limit, &booking.currency)))
+                    .with("totalMinor", json!(limit))
             }
             ErrorCode::RefundTooMuch => {
                 let left = decimal(limit, &booking.currency);
                 let what = format!("at most {left} {} can still be refunded", booking.currency);
                 Self::new(code, what)
                     .with("refundable", json!(Amount::new(limit, &booking.currency)))
+                    .with("refundableMinor", json!(limit))
             }
             ErrorCode::ChargebackTooMuch => {
                 let (left, currency) = (decimal(limit, &booking.currency), &booking.currency);

@@ -1,25 +1,30 @@
 //! The OpenAPI document: derived from the routes, then completed with the parts that they share.
 
 mod declarations;
+pub mod engine;
+mod messages;
 pub mod operation_ids;
+mod problems;
 pub mod schemas;
 
 use api_app::app::Call;
+use api_app::delivery::webhook_sender::message::{HoldExpired, PaymentUnresolved, RefundOwed};
 use api_http::route::Route;
 use std::sync::OnceLock;
 
 use axum::response::Response;
-use rowlock_proto::ErrorCode;
 use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
 pub use self::declarations::IDEMPOTENCY_KEY;
+pub use self::problems::NON_HTTP_CODES;
 use crate::endpoint::endpoints;
 use crate::resources::RESOURCES;
 use crate::schema::values;
 
 endpoints! {
     openapi_json: Anyone, AnyKey, NoBody, Safe, session: ByRoute;
+    engine_json: Anyone, AnyKey, NoBody, Safe, session: ByRoute;
 }
 
 #[derive(OpenApi)]
@@ -33,7 +38,10 @@ endpoints! {
     ),
     servers((url = "/api/v1")),
     components(schemas(
-        ProblemDocument,
+        problems::ProblemDocument,
+        HoldExpired,
+        PaymentUnresolved,
+        RefundOwed,
         values::BookingFormat,
         values::EventSort,
         values::Paper,
@@ -46,42 +54,6 @@ endpoints! {
     modifiers(&Bearer)
 )]
 struct Document;
-
-/// An RFC 9457 problem document. Some codes add further members, such as `seatIds`.
-#[derive(utoipa::ToSchema)]
-#[expect(dead_code, reason = "describes what `Problem` writes")]
-struct ProblemDocument {
-    /// `urn:rowlock:problem:` followed by the code.
-    r#type: String,
-    title: String,
-    status: u16,
-    detail: String,
-    /// A stable error code for programs to match on. `x-codes` lists all codes, each with its status and title.
-    code: String,
-}
-
-/// Error codes that are never sent over HTTP.
-pub const NON_HTTP_CODES: [ErrorCode; 7] = [
-    ErrorCode::IdempotencyKeyInFlight,
-    ErrorCode::NotAcceptable,
-    ErrorCode::ConsumerNotFound,
-    ErrorCode::ConsumerLeased,
-    ErrorCode::ConsumerFenced,
-    ErrorCode::ConsumerPositionAhead,
-    ErrorCode::ConsumerLimitReached,
-];
-
-/// Lists all error codes in the problem schema, so that clients can handle each.
-fn add_error_codes(document: &mut Value) {
-    let code = document.pointer_mut("/components/schemas/ProblemDocument/properties/code");
-    let Some(code) = code else { return };
-    let http_codes = ErrorCode::ALL.iter().filter(|code| !NON_HTTP_CODES.contains(code));
-    let all = http_codes.map(|code| {
-        let about = json!({"status": code.http_status(), "title": code.title()});
-        (code.as_str().to_owned(), about)
-    });
-    code["x-codes"] = Value::Object(all.collect());
-}
 
 struct Bearer;
 
@@ -129,12 +101,29 @@ pub fn openapi() -> &'static Value {
         for route in routes() {
             declarations::describe(&mut document, &route.declaration);
         }
+        problems::complete(&mut document);
+        messages::add_seat_stream(&mut document);
+        messages::add_webhooks(&mut document);
         schemas::complete(&mut document);
         let examples = serde_json::from_str(EXAMPLES).unwrap_or_default();
         complete_operations(&mut document, &examples);
-        add_error_codes(&mut document);
         document
     })
+}
+
+/// Returns the document for shops with their own payment provider, which is built on first use.
+pub fn engine_document() -> &'static Value {
+    static DOCUMENT: OnceLock<Value> = OnceLock::new();
+    DOCUMENT.get_or_init(|| engine::cut(openapi()))
+}
+
+/// Get the engine's OpenAPI document.
+///
+/// It has only the operations for a shop with its own customers and payment provider, with amounts in minor units.
+#[utoipa::path(get, path = "/openapi-engine.json", tag = "api",
+    responses((status = 200, description = "The OpenAPI document", body = serde_json::Value)))]
+pub(crate) async fn engine_json(_: Call<()>) -> Response {
+    api_http::reply::json(axum::http::StatusCode::OK, engine_document())
 }
 
 /// Get the OpenAPI document.

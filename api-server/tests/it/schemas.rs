@@ -54,6 +54,12 @@ impl Judge {
         if let Some(values) = schema["enum"].as_array().filter(|values| !values.contains(value)) {
             self.complaints.push(format!("{at} is none of {values:?}: {value}"));
         }
+        if schema.get("const").is_some_and(|only| only != value) {
+            self.complaints.push(format!("{at} is not {}: {value}", schema["const"]));
+        }
+        for (place, its) in list(schema, "prefixItems").iter().enumerate() {
+            self.judge(its, &value[place], &format!("{at}/{place}"));
+        }
         let number = |name: &str| schema[name].as_f64();
         if let Some(amount) = value.as_f64() {
             let low = number("minimum").is_some_and(|least| amount < least);
@@ -141,6 +147,15 @@ fn complaints(content: &Value, value: &Value) -> Vec<String> {
     judge.complaints
 }
 
+/// Asserts that a value is as the named schema says, and returns it.
+#[track_caller]
+pub(crate) fn checked(name: &str, value: Value) -> Value {
+    let mut judge = Judge::default();
+    judge.judge(&serde_json::json!({"$ref": format!("#/components/schemas/{name}")}), &value, "");
+    assert!(judge.complaints.is_empty(), "{value} is no {name}: {:?}", judge.complaints);
+    value
+}
+
 /// Asserts that a request and its answer are as the document says.
 pub(crate) fn check(case: &RouteCase, sent: Option<&Value>, reply: &Reply) {
     let what = format!("{} {}", case.method, case.path);
@@ -156,6 +171,8 @@ pub(crate) fn check(case: &RouteCase, sent: Option<&Value>, reply: &Reply) {
     if content.get(JSON).is_some() {
         let wrong = complaints(content, &reply.json);
         assert!(wrong.is_empty(), "{what} answers {}: {wrong:?}", reply.text);
+    } else if reply.status.as_u16() >= 400 {
+        checked("ProblemDocument", reply.json.clone());
     } else if content.is_null() {
         assert_eq!(reply.text, "", "{what} says that it answers nothing");
     }

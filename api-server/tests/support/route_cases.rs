@@ -170,6 +170,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
     let intent: fn(&World) -> Value = |_| json!({"intent": "pay-1"});
     vec![
         case(GET, "/openapi.json", All, &[200], none),
+        case(GET, "/openapi-engine.json", All, &[200], none),
         case(POST, "/auth/register", All, &[201], |_| account("ann@example.org")),
         case(POST, "/auth/login", All, &[200], |_| account("alice@example.org")),
         case(

@@ -58,9 +58,12 @@ pub struct NewEvent {
     /// An ISO 4217 code.
     #[schema(min_length = 3, max_length = 3)]
     currency: String,
-    /// A price for each category of the seating plan that has places.
+    /// A price for each category of the seating plan that has places. With `pricesMinor` it can be empty or absent.
     #[schema(value_type = BTreeMap<String, f64>)]
-    prices: BTreeMap<String, Decimal>,
+    prices: Option<BTreeMap<String, Decimal>>,
+    /// Prices by category of the seating plan, in minor units such as cents.
+    #[schema(nullable = false)]
+    prices_minor: Option<BTreeMap<String, u64>>,
     #[schema(max_length = 1024)]
     image_url: Option<String>,
     /// Seconds for which places are held. 600 by default.
@@ -141,16 +144,25 @@ pub fn parse_prices(
     layout: &Layout,
     currency: &str,
 ) -> Result<Vec<u64>, Problem> {
+    parse_prices_in("prices", given, layout, currency)
+}
+
+fn parse_prices_in(
+    field: &str,
+    given: &BTreeMap<String, Decimal>,
+    layout: &Layout,
+    currency: &str,
+) -> Result<Vec<u64>, Problem> {
     let categories = &layout.map.categories;
     if let Some(name) = given.keys().find(|name| categories.iter().all(|c| c.name != **name)) {
         let known: Vec<_> = categories.iter().map(|category| category.name.as_str()).collect();
-        let detail = format!("prices: the seating plan has no category {name:?}");
+        let detail = format!("{field}: the seating plan has no category {name:?}");
         return Err(Problem::invalid(detail)
-            .with("field", json!("prices"))
+            .with("field", json!(field))
             .with("categories", json!(known)));
     }
     let price = |category: &Category, has_places: bool| {
-        let field = format!("prices.{}", category.name);
+        let field = format!("{field}.{}", category.name);
         let minor = match given.get(&category.name) {
             Some(price) => price.minor(currency).map_err(|error| Problem::field(&field, error))?,
             None if has_places => return Err(Problem::field(&field, "is missing")),
@@ -168,6 +180,21 @@ pub fn parse_prices(
     Ok(prices.into_iter().map(|price| price.unwrap_or(lowest)).collect())
 }
 
+/// Returns the prices of a new event as decimals, in whichever field they came.
+fn given_prices(new: &NewEvent) -> Result<BTreeMap<String, Decimal>, Problem> {
+    let decimal = |minor| Decimal::from_text(&money::decimal(minor, &new.currency));
+    match (&new.prices, &new.prices_minor) {
+        (Some(prices), Some(_)) if !prices.is_empty() => {
+            Err(Problem::field("pricesMinor", "can't be combined with prices; send one of them"))
+        }
+        (_, Some(minor)) => {
+            Ok(minor.iter().map(|(name, &it)| (name.clone(), decimal(it))).collect())
+        }
+        (Some(prices), None) => Ok(prices.clone()),
+        (None, None) => Err(Problem::malformed("missing field `prices` or `pricesMinor`")),
+    }
+}
+
 /// Returns the price of each category by its name.
 pub fn named_prices(spec: &EventSpec, layout: &Layout) -> BTreeMap<String, Amount> {
     let prices = layout.map.categories.iter().zip(&spec.prices);
@@ -180,6 +207,7 @@ pub async fn check_draft(
     caller: &Caller,
     new: NewEvent,
 ) -> Result<(EventSpec, Arc<Layout>), Problem> {
+    let prices = given_prices(&new)?;
     let organisation = access::authorise_owner(app, caller, new.organisation_id.as_deref()).await?;
     fields::check_name("name", &new.name)?;
     fields::check_name("category", &new.category)?;
@@ -196,7 +224,8 @@ pub async fn check_draft(
     let venue = find::venue(app, &new.venue_id).await?.value;
     check_venue_owner(&venue.venue, organisation)?;
     let layout = app.layout(venue.id.slot(), venue.venue.map).await?;
-    let prices = parse_prices(&new.prices, &layout, &new.currency)?;
+    let field = if new.prices_minor.is_some() { "pricesMinor" } else { "prices" };
+    let prices = parse_prices_in(field, &prices, &layout, &new.currency)?;
     let spec = EventSpec {
         name: new.name,
         description: new.description,

@@ -45,6 +45,8 @@ struct SeatView<'a> {
     seat_number: &'a str,
     #[schema(value_type = f64)]
     price: &'a Amount,
+    /// The price in minor units, such as cents.
+    price_minor: u64,
     #[schema(value_type = values::SeatStatus)]
     status: SeatStatus,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -101,12 +103,14 @@ async fn to_json(
         {
             return None;
         }
+        let (price, price_minor) = prices.get(usize::from(place.seat.category))?;
         Some(SeatView {
             id: SeatId::new(event.id, index).to_string(),
             section: &place.section.name,
             row: &place.row.label,
             seat_number: &place.seat.label,
-            price: prices.get(usize::from(place.seat.category))?,
+            price,
+            price_minor: *price_minor,
             status: SeatStatus::of(state),
             wheelchair: place.has_flag(flag::WHEELCHAIR),
             companion: place.has_flag(flag::COMPANION),
@@ -123,10 +127,10 @@ async fn to_json(
     app.seat_cache.reserve_memory(json).await
 }
 
-fn category_prices(event: &Event, layout: &Layout) -> Vec<Amount> {
+fn category_prices(event: &Event, layout: &Layout) -> Vec<(Amount, u64)> {
     let of = |index: usize| event.spec.prices.get(index).copied().unwrap_or(0);
     let categories = 0..layout.map.categories.len();
-    categories.map(|index| Amount::new(of(index), &event.spec.currency)).collect()
+    categories.map(of).map(|minor| (Amount::new(minor, &event.spec.currency), minor)).collect()
 }
 
 fn parse_state(word: &str) -> Result<SeatState, Problem> {

@@ -16,6 +16,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::schema::file::FileBytes;
 use crate::schema::values;
 
 endpoints! {
@@ -110,7 +111,9 @@ pub(crate) async fn list(
             description = "The credit note for this refund, counted from 0"),
         ("payment" = Option<u16>, Query, minimum = 0, maximum = 65535,
             description = "The receipt for this payment at the desk, counted from 0")),
-    responses((status = 200, description = "The receipt", content((Vec<u8> = "application/pdf"))),
+    responses((status = 200, description = "The receipt",
+            // openapi-python-client reads no other type as bytes, and would leave the answer out.
+            content((FileBytes = "application/pdf"), (FileBytes = "application/octet-stream"))),
         (status = 404, description = "booking-not-found, refund-not-found"),
         (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
 pub(crate) async fn download(

@@ -3,6 +3,7 @@
 /// Operation ids that don't follow from method and path alone.
 pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/openapi.json", "getDocument"),
+    ("get", "/openapi-engine.json", "getEngineDocument"),
     ("post", "/auth/refresh", "refreshTokens"),
     ("post", "/auth/password-reset", "requestPasswordReset"),
     ("post", "/users/me/password", "changePassword"),

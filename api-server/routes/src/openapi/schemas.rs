@@ -8,6 +8,26 @@ const SUFFIX: &str = "View";
 /// Timestamp fields whose names don't end in `At` or `Date`.
 const TIME_FIELDS: [&str; 6] = ["at", "date", "from", "until", "revealBy", "lateSince"];
 
+pub(super) fn reference(name: &str) -> Value {
+    json!({"$ref": format!("#{SCHEMAS}/{name}")})
+}
+
+pub(super) fn list_of(item: &Value) -> Value {
+    json!({"type": "array", "items": item})
+}
+
+/// Returns the schema of an object. A name that ends in `?` is that of an optional field.
+pub(super) fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
+    let (mut required, mut properties) = (Vec::new(), Map::new());
+    for (name, schema) in fields {
+        if !name.ends_with('?') {
+            required.push(name);
+        }
+        properties.insert(name.trim_end_matches('?').to_owned(), schema);
+    }
+    json!({"type": "object", "required": required, "properties": properties})
+}
+
 pub(super) fn complete(document: &mut Value) {
     if let Some(schemas) = document.pointer_mut(SCHEMAS).and_then(Value::as_object_mut) {
         *schemas = std::mem::take(schemas)
@@ -75,11 +95,13 @@ fn set_unsigned_format(schema: &mut Map<String, Value>) {
     }
 }
 
-/// Sets the minimum of the values in maps keyed by category: 0 for prices, 1 for quotas.
+/// Sets the minimum of the values in maps keyed by category: 0 for prices, which are decimals or have 64 bits, and 1 for
+/// quotas.
 fn set_map_minimum(schema: &mut Map<String, Value>) {
     let Some(value) = schema.get_mut("additionalProperties") else { return };
     let min = match value.get("type").and_then(Value::as_str) {
         Some("number") => 0,
+        Some("integer") if value["format"] == "int64" => 0,
         Some("integer") => 1,
         _ => return,
     };

@@ -105,7 +105,8 @@ pub(crate) async fn update(
 ///
 /// The body is the file itself. It is scaled down to fit 640 × 192 pixels, and keeps its transparency.
 #[utoipa::path(put, path = "/organisations/{organisationId}/logo", tag = "organisations",
-    request_body(content((PictureFile = "image/png"), (PictureFile = "image/jpeg"), (PictureFile = "image/webp"))),
+    request_body(content((PictureFile = "image/png"), (PictureFile = "image/jpeg"), (PictureFile = "image/webp"),
+        (PictureFile = "application/octet-stream"))),
     responses((status = 200, description = "The brand", body = BrandView),
         (status = 403, description = "not-allowed: for owners, on a server that has a place for pictures"),
         (status = 409, description = "upgrade-not-finalized"),
@@ -156,7 +157,8 @@ pub(crate) struct PictureView {
     params(("organisationId" = Option<String>, Query, description = "An organisation in which the caller is an owner \
         or manager. Callers with the role organiser need none"),
         ("Idempotency-Key" = Option<String>, Header, description = "Not needed: the request can always be repeated")),
-    request_body(content((PictureFile = "image/png"), (PictureFile = "image/jpeg"), (PictureFile = "image/webp"))),
+    request_body(content((PictureFile = "image/png"), (PictureFile = "image/jpeg"), (PictureFile = "image/webp"),
+        (PictureFile = "application/octet-stream"))),
     responses((status = 201, description = "The picture", body = PictureView),
         (status = 403, description = "not-allowed: for those who can create events, on a server that has a place for \
             pictures"),

@@ -102,6 +102,8 @@ pub(crate) struct AreaView<'a> {
     category: &'a str,
     #[schema(value_type = f64)]
     price: Amount,
+    /// The price in minor units, such as cents.
+    price_minor: u64,
     /// Number of places. If the event has capacities with dates, this is the total for all of those days.
     capacity: u32,
     held: u32,
@@ -125,6 +127,7 @@ pub(crate) fn of_event<'a>(event: &Event, layout: &'a Layout) -> Vec<AreaView<'a
             name: &area.name,
             category: map.categories.get(category).map_or("", |it| it.name.as_str()),
             price: Amount::new(price, &event.spec.currency),
+            price_minor: price,
             capacity: counts.capacity,
             held: counts.held,
             sold: counts.sold,
@@ -145,6 +148,8 @@ pub(crate) struct BookedAreaView {
     /// Price of one place.
     #[schema(value_type = f64)]
     price: Amount,
+    /// The price in minor units, such as cents.
+    price_minor: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket_type: Option<String>,
     /// Numbers of the places in the booking.
@@ -167,6 +172,7 @@ pub(crate) fn of_booking(booking: &Booking, layout: &Layout) -> Vec<BookedAreaVi
                     name: layout.area_name(area).to_owned(),
                     quantity: 1,
                     price: Amount::new(place.price, &booking.currency),
+                    price_minor: place.price,
                     ticket_type: ticket_type_name(place.ticket_type),
                     places: vec![place.number],
                 };

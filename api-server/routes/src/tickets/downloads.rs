@@ -19,6 +19,7 @@ use maud::{DOCTYPE, Markup, html};
 use serde_json::json;
 
 use crate::endpoint::endpoints;
+use crate::schema::file::FileBytes;
 use crate::schema::values;
 
 endpoints! {
@@ -31,9 +32,9 @@ endpoints! {
     params(("format" = Option<values::TicketFormat>, Query, description = "html by default. Wallets only work where they are set up"),
         ("paper" = Option<values::Paper>, Query, description = "a4 by default")),
     responses((status = 200, description = "The ticket", content(
-            (String = "text/html"), (Vec<u8> = "application/pdf"), (String = "image/svg+xml"),
-            (Vec<u8> = "image/png"), (String = "text/calendar"),
-            (Vec<u8> = "application/vnd.apple.pkpass"),
+            (String = "text/html"), (FileBytes = "application/pdf"), (String = "image/svg+xml"),
+            (FileBytes = "image/png"), (String = "text/calendar"),
+            (FileBytes = "application/vnd.apple.pkpass"),
             (serde_json::Value = "application/json"))),
         (status = 409, description = "ticket-void"),
         (status = 422, description = "invalid: unknown format or paper size")))]
@@ -74,7 +75,7 @@ pub(crate) async fn download_ticket(
     params(("format" = Option<values::BookingFormat>, Query, description = "pdf by default"),
         ("paper" = Option<values::Paper>, Query, description = "a4 by default")),
     responses((status = 200, description = "The tickets", content(
-            (Vec<u8> = "application/pdf"), (String = "text/calendar"))),
+            (FileBytes = "application/pdf"), (String = "text/calendar"))),
         (status = 409, description = "booking-state-conflict: it has no tickets, or not yet"),
         (status = 422, description = "invalid: unknown format or paper size")))]
 pub(crate) async fn download_booking(

@@ -15,6 +15,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::schema::file::FileBytes;
 use crate::schema::values;
 use crate::views::ticket::{TicketView, ticket_view};
 
@@ -79,7 +80,7 @@ pub(crate) async fn get(app: App, found: Answered<LinkedTickets>) -> Result<Resp
         ("format" = Option<values::BookingFormat>, Query, description = "pdf by default"),
         ("paper" = Option<values::Paper>, Query, description = "a4 by default")),
     responses((status = 200, description = "The tickets", content(
-            (Vec<u8> = "application/pdf"), (String = "text/calendar"))),
+            (FileBytes = "application/pdf"), (String = "text/calendar"))),
         (status = 404, description = "ticket-not-found: also if none of its tickets is valid"),
         (status = 422, description = "invalid: unknown format or paper size")))]
 pub(crate) async fn download(

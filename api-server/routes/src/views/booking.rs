@@ -72,10 +72,16 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     discount: Option<Amount>,
+    /// The discount in minor units. The total is lower by it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    discount_minor: Option<u64>,
     /// Fees on top of the prices. They are included in `totalAmount`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     fees: Option<Amount>,
+    /// The fees in minor units. The total includes them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fees_minor: Option<u64>,
     /// Difference from rounding a payment in cash. It is included in `totalAmount`, and carries no tax.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
@@ -95,6 +101,9 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     paid_amount: Option<Amount>,
+    /// The amount that was paid, in minor units.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paid_minor: Option<u64>,
     /// `paidAmount` minus all refunds, whether paid or still owed. 0 if everything was refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
@@ -182,6 +191,8 @@ pub(crate) struct BookedSeatView {
     pub(crate) seat_number: String,
     #[schema(value_type = f64)]
     price: Amount,
+    /// The price in minor units, such as cents.
+    price_minor: u64,
     /// Name of the ticket type, such as Child. Missing if the event has no ticket types.
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket_type: Option<String>,
@@ -194,9 +205,9 @@ impl BookedSeatView {
             let PlaceKind::Seat(seat) = place.kind else { return None };
             let SeatLabel { section, row, seat_number, .. } = SeatLabel::of(layout, seat);
             let id = SeatId::new(booking.event, seat).to_string();
-            let price = Amount::new(place.price, &booking.currency);
+            let (price, price_minor) = (Amount::new(place.price, &booking.currency), place.price);
             let (place, ticket_type) = (place.number, ticket_type_name(place.ticket_type));
-            Some(Self { id, place, section, row, seat_number, price, ticket_type })
+            Some(Self { id, place, section, row, seat_number, price, price_minor, ticket_type })
         });
         seats.collect()
     }
@@ -245,12 +256,15 @@ impl BookingView {
             seats: BookedSeatView::list_of_booking(booking, layout),
             areas: areas::of_booking(booking, layout),
             discount: amount(extras.discount),
+            discount_minor: Some(extras.discount).filter(|&minor| minor > 0),
             fees: amount(extras.fees),
+            fees_minor: Some(extras.fees).filter(|&minor| minor > 0),
             cash_rounding: None,
             price_reduction: None,
             total_amount: Amount::new(booking.total, &booking.currency),
             total_minor: booking.total,
             paid_amount: amount(paid_minor),
+            paid_minor: Some(paid_minor).filter(|&minor| minor > 0),
             remaining_amount: amount(paid_minor)
                 .map(|_| Amount::new(remaining_minor, &booking.currency)),
             taxes: TaxLineView::from_lines(&extras.taxes, &booking.currency),

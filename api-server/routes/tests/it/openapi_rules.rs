@@ -195,6 +195,27 @@ fn timestamps_have_date_time_format() {
 #[test]
 fn schema_names_are_unique_without_view_suffix() {
     let derived = serde_json::to_value(derived_document()).unwrap();
-    let count = |document: &Value| document["components"]["schemas"].as_object().unwrap().len();
-    assert_eq!(count(openapi()), count(&derived), "two are called the same without `View`");
+    let names = derived["components"]["schemas"].as_object().unwrap();
+    let stripped: BTreeSet<_> = names.keys().map(|name| name.trim_end_matches("View")).collect();
+    assert_eq!(stripped.len(), names.len(), "two are called the same without `View`");
+    for (name, schema) in names {
+        let complete = &openapi()["components"]["schemas"][name.trim_end_matches("View")];
+        assert_eq!(complete["required"], schema["required"], "another schema has replaced {name}");
+    }
+}
+
+#[test]
+fn files_are_binary_strings() {
+    for Operation { name, value } in operations() {
+        for body in value["responses"].as_object().unwrap().values().chain(value.get("requestBody"))
+        {
+            for (kind, content) in body["content"].as_object().into_iter().flatten() {
+                let is_text = ["text/", "json", "xml"].iter().any(|part| kind.contains(part));
+                assert!(
+                    is_text || resolve_ref(&content["schema"])["format"] == "binary",
+                    "{name} as {kind}"
+                );
+            }
+        }
+    }
 }

@@ -91,7 +91,8 @@ impl<'a> Page<'a> {
                 p {
                     "All paths begin with " code { (BASE) } ". "
                     a href={ (BASE) "/openapi.json" } { "The OpenAPI document" }
-                    " has the same content, for client generators and other tools."
+                    " has the same content, for client generators and other tools. A shop with its own payment provider needs only "
+                    a href={ (BASE) "/openapi-engine.json" } { "the engine's document" } "."
                 }
                 p.jumps {
                     @for title in ["tokens", "payments", "webhooks"] { a href={ "#about-" (title) } { (title) } }
@@ -262,6 +263,10 @@ impl<'a> Page<'a> {
             @if let Some(name) = named {
                 @if schemas[name]["enum"].is_array() { (render_enum_values(&schemas[name])) }
                 @else { a href={ "#schema-" (name) } { code { (name) } } }
+            } @else if let Some(value) = schema["const"].as_str() {
+                code { (value) }
+            } @else if schema["prefixItems"].is_array() {
+                "pair"
             } @else if schema["type"] == "array" {
                 "list of " (self.render_type(&schema["items"]))
             } @else if let Some(choices) = choices {
@@ -284,6 +289,7 @@ impl<'a> Page<'a> {
             schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         html! {
             @if schema["enum"].is_array() { p { "One of " (render_enum_values(schema)) "." } }
+            @if schema["oneOf"].is_array() { p { (self.render_type(schema)) } }
             @for part in schema["allOf"].as_array().into_iter().flatten() {
                 @if part.get("$ref").is_some() { p { "All fields of " (self.render_type(part)) } }
                 @else { (self.render_fields(part)) }
@@ -293,7 +299,7 @@ impl<'a> Page<'a> {
                     thead { tr { th { "name" } th { "type" } th { "description" } } }
                     tbody { @for (name, field) in object_members(&schema["properties"]) { tr {
                         td { code { (name) } @if !required.contains(&name.as_str()) { " (optional)" } }
-                        td { (self.render_type(field)) }
+                        td { (self.render_type(field)) @if field["properties"].is_object() { (self.render_fields(field)) } }
                         td { (render_prose(str_field(field, "description"))) }
                     } } }
                 }

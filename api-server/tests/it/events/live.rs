@@ -54,7 +54,8 @@ impl Stream {
     }
 
     async fn message(&mut self) -> (String, String, Value) {
-        self.next().await.expect("a message")
+        let (kind, id, data) = self.next().await.expect("a message");
+        (kind, id, crate::schemas::checked("SeatsMessage", data))
     }
 }
 

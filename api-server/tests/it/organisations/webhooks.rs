@@ -40,7 +40,7 @@ struct Call {
 
 impl Call {
     fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap()
+        crate::schemas::checked("WebhookMessage", serde_json::from_str(&self.body).unwrap())
     }
 
     /// Returns true if one of its signatures is made with this secret.

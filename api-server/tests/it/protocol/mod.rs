@@ -8,6 +8,7 @@ mod fields;
 mod idempotency;
 mod late_repeats;
 mod middleware;
+mod minor_units;
 mod rate_limits;
 mod retry_walk;
 mod uploads;

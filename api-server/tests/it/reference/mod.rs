@@ -53,3 +53,11 @@ fn errors_page_matches_error_codes() {
 fn openapi_file_matches_routes() {
     page::check_file("openapi.json", &format!("{:#}\n", api_routes::openapi::openapi()));
 }
+
+#[test]
+fn engine_document_file_matches_routes() {
+    page::check_file(
+        "openapi-engine.json",
+        &format!("{:#}\n", api_routes::openapi::engine_document()),
+    );
+}

@@ -29,7 +29,7 @@ pub(crate) const PAYMENT_UNRESOLVED: &str = "payment.unresolved";
 pub(crate) const REFUND_OWED: &str = "refund.owed";
 /// Types that an endpoint gets only if it names them. An on-sale would flood receivers that don't expect them.
 pub const OPT_IN_KINDS: [&str; 3] = [HOLD_EXPIRED, PAYMENT_UNRESOLVED, REFUND_OWED];
-const TEST: &str = "webhook.test";
+pub const TEST: &str = "webhook.test";
 
 /// A message for endpoints. The same change always gives the same message.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -402,6 +402,7 @@ fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
     let expected = money::Amount::new(booking.total, &booking.currency);
     Err(Problem::new(ErrorCode::AmountMismatch, what)
         .with("totalAmount", serde_json::to_value(expected).unwrap_or_default())
+        .with("totalMinor", json!(booking.total))
         .with("currency", json!(booking.currency)))
 }
 
