@@ -30,10 +30,11 @@ build:
 	.ci/tools/install build
 	cargo build --locked $(PROGRAMS) -p rowlock-features -p rowlock-raft-store $(TEST_FEATURES)
 
-# Needs nothing that `make up` does not need.
+# Needs nothing that `make up` does not need. A library is tested if its language is installed, and always in test-system.
 test:
-	.ci/tools/install build
+	.ci/tools/install build test
 	RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --no-fail-fast
+	scripts/libraries/test
 
 lint:
 	.ci/tools/install build lint
