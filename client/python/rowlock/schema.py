@@ -454,7 +454,7 @@ class NewIntent(TypedDict):
 
 class NewRefund(TypedDict):
     amountMinor: NotRequired[int | None]
-    """The same as `amount`, in minor units."""
+    """An amount to refund instead of places, in minor units."""
     block: NotRequired[bool]
     """If true, the refunded places are blocked instead of going back on sale. Only organisers can set this."""
     includeUsed: NotRequired[bool]
@@ -1098,7 +1098,7 @@ class QueuePlace(TypedDict):
 
 class Refund(TypedDict):
     amountMinor: int
-    """`amount` in minor units."""
+    """The refund's amount in minor units."""
     amountOnly: NotRequired[bool | None]
     """Present, and true, for a refund of an amount, for which no places went back."""
     carried: NotRequired[bool | None]
@@ -1292,7 +1292,7 @@ class Booking(TypedDict):
     timeRemaining: int
     """Seconds until the hold expires."""
     totalMinor: int
-    """`totalAmount` in minor units, such as cents."""
+    """Price of the booking's current places with fees and discount, in minor units such as cents."""
     userId: str
 
 

@@ -213,7 +213,7 @@ export interface components {
             timeRemaining: number;
             /**
              * Format: uint64
-             * @description `totalAmount` in minor units, such as cents.
+             * @description Price of the booking's current places with fees and discount, in minor units such as cents.
              */
             totalMinor: number;
             userId: string;
@@ -609,7 +609,7 @@ export interface components {
         NewRefund: {
             /**
              * Format: uint64
-             * @description The same as `amount`, in minor units.
+             * @description An amount to refund instead of places, in minor units.
              */
             amountMinor?: number | null;
             /** @description If true, the refunded places are blocked instead of going back on sale. Only organisers can set this. */
@@ -970,7 +970,7 @@ export interface components {
         Refund: {
             /**
              * Format: uint64
-             * @description `amount` in minor units.
+             * @description The refund's amount in minor units.
              */
             amountMinor: number;
             /** @description Present, and true, for a refund of an amount, for which no places went back. */

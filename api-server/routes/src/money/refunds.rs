@@ -51,7 +51,7 @@ pub(crate) struct NewRefund {
     /// refunds are lower by it. Only organisers can set this.
     #[schema(value_type = Option<f64>, exclusive_minimum = 0)]
     amount: Option<Decimal>,
-    /// The same as `amount`, in minor units.
+    /// An amount to refund instead of places, in minor units.
     #[schema(minimum = 1)]
     amount_minor: Option<u64>,
     /// If true, tickets that were used at a door are refunded too. Only organisers can set this.

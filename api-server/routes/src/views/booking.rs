@@ -94,7 +94,7 @@ pub(crate) struct BookingView {
     /// are released. If everything was refunded, it is the price of the places that were refunded last.
     #[schema(value_type = f64)]
     total_amount: Amount,
-    /// `totalAmount` in minor units, such as cents.
+    /// Price of the booking's current places with fees and discount, in minor units such as cents.
     total_minor: u64,
     /// Total paid for the booking, including amounts that were refunded since. This field and `remainingAmount` are
     /// missing if nothing was paid.
@@ -518,7 +518,7 @@ pub(crate) struct RefundView {
     number: u32,
     #[schema(value_type = f64)]
     amount: Amount,
-    /// `amount` in minor units.
+    /// The refund's amount in minor units.
     amount_minor: u64,
     #[schema(value_type = values::RefundStatus)]
     status: RefundStatus,
