@@ -165,6 +165,8 @@ const ANY_CLOCKS_EVERY: u64 = 4;
 const UPGRADE_EVERY: u64 = 3;
 /// One seed in this many has moves to other dates.
 const DATES_EVERY: u64 = 5;
+/// One seed in this many has shops on the client's engine.
+const SHOPS_EVERY: u64 = 11;
 /// Time for which a node is down while its program is replaced.
 const RESTART_MS: std::ops::Range<u64> = 20..400;
 /// Number of kinds of fault in one seed: few, so that they often coincide.
@@ -179,6 +181,7 @@ impl Plan {
     pub fn of(seed: u64) -> Self {
         let mut plan = Self::with(seed, None);
         plan.parts.extend(seed.is_multiple_of(DATES_EVERY).then_some(Part::Dates));
+        plan.parts.extend((seed % SHOPS_EVERY == SHOPS_EVERY - 1).then_some(Part::Shops));
         if seed.is_multiple_of(UPGRADE_EVERY) {
             plan.with_upgrade(seed)
         } else {

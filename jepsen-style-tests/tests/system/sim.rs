@@ -67,3 +67,13 @@ fn p6_date_changes_under_faults_keep_owners_and_shares() {
         assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
     }
 }
+
+#[test]
+fn p6_shops_on_the_engine_under_faults_keep_charges_and_seats_together() {
+    let _machine = machine::beside_others();
+    for seed in 1..=6 {
+        let plan = Plan { parts: vec![Part::Shops], workers: 0, shoppers: 0, ..Plan::of(seed) };
+        let outcome = simulate(seed, &plan);
+        assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
+    }
+}

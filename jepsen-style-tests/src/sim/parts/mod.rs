@@ -7,6 +7,7 @@ mod dates;
 mod lists;
 mod people;
 mod room;
+mod shops;
 mod terms;
 mod waitlist;
 
@@ -57,13 +58,15 @@ named_enum! {
         Accounts = "accounts",
         /// Clerks who move paid bookings to other dates.
         Dates = "dates",
+        /// Shops that pay, refund and recover through the client's engine.
+        Shops = "shops",
     }
 }
 
 impl Part {
     /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead, and
-    /// [`Self::Dates`] is added to some plans.
-    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 2).0;
+    /// [`Self::Dates`] and [`Self::Shops`] are added to some plans.
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 3).0;
 }
 
 #[derive(Debug)]
@@ -110,6 +113,7 @@ impl Parts {
             Part::Accounts => return workload::accounts::start(env).map(Playing::Callers),
             Part::Lists => return Ok(Playing::Callers(lists::open(people).await?)),
             Part::Dates => return Ok(Playing::Callers(dates::open(people).await?)),
+            Part::Shops => return Ok(Playing::Callers(shops::open(people).await?)),
             Part::Waitlist => waitlist::open(&mut people).await?,
             Part::Room => room::open(&mut people).await?,
             Part::Terms => terms::open(&mut people).await?,
@@ -156,9 +160,12 @@ impl Parts {
                         }
                         [accounts::check(&lines), witness::calls(&lines)].concat()
                     }
-                    Part::Waitlist | Part::Room | Part::Terms | Part::Lists | Part::Dates => {
-                        Vec::new()
-                    }
+                    Part::Waitlist
+                    | Part::Room
+                    | Part::Terms
+                    | Part::Lists
+                    | Part::Dates
+                    | Part::Shops => Vec::new(),
                 })
             });
             match checked {
