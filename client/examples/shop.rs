@@ -7,7 +7,7 @@
 //! curl localhost:3000/orders -H 'Customer: alice' --json '{"cart": "1", "seats": [["Stalls", "A", "12"]]}'
 //! curl -X POST localhost:3000/orders/ID/pay -H 'Customer: alice'
 //! ```
-#![expect(clippy::print_stderr, reason = "an example has no logger")]
+#![cfg_attr(not(test), expect(clippy::print_stderr, reason = "an example has no logger"))]
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

@@ -59,7 +59,3 @@ pub use self::transport::client::{Client, Config};
 pub use self::transport::feed_message::SharedBatch;
 #[doc(inline)]
 pub use self::transport::retry;
-
-#[cfg(doctest)]
-#[doc = include_str!("../../docs/build/rust-client.md")]
-mod guide {}

@@ -1,4 +1,4 @@
-"""Installs the packages of the TypeScript and Python libraries outside the checkout, and sells seats with each."""
+"""Installs the packages of the three libraries outside the checkout, and runs the tutorial and the fault cases."""
 
 import argparse
 import json
@@ -22,8 +22,12 @@ from compat.playground import Playground
 from compat.programs import Programs, environment
 from compat.timing import wait_for
 
+from libraries import cases, crates, tutorial
+from libraries.shop import Language
+
 ROOT = Path(__file__).resolve().parents[2]
 SECONDS_MAX = 180
+CALLERS = {"owner": {"role": "organiser", "subject": "owner"}}
 SCOPES = ["customers:act", "payments:write", "events:read", "events:edit", "bookings:read", "refunds:write"]
 
 
@@ -75,19 +79,24 @@ def check_packages(folder: Path) -> None:
         require(b"\n# Rowlock" in wheel.read(f"{info}/METADATA"), "the wheel lacks its README")
 
 
+def new_organisation(api: Api, name: str) -> tuple[str, dict[str, str]]:
+    """Returns its path, and the environment of its shop."""
+    organisation = f"/organisations/{api.post('/organisations', 'owner', {'name': name})['id']}"
+    key = api.post(f"{organisation}/api-keys", "owner", {"name": "shop", "role": "manager", "scopes": SCOPES})["key"]
+    return organisation, environment() | {
+        "PYTHONPATH": "",
+        "ROWLOCK_URL": f"http://127.0.0.1:{api.playground.ports.http}",
+        "ROWLOCK_API_KEY": key,
+    }
+
+
 def check_library(library: Library, folder: Path, api: Api) -> None:
     source, port = ROOT / "client" / library.name, api.playground.ports
     example = source / f"examples/sell.{library.suffix}"
     shown = re.findall(r"(?ms)^```(?:js|python)\n(.*?)^```", (source / "README.md").read_text())[0]
     require(shown in example.read_text(), f"copy the first example of {source}/README.md from {example}")
 
-    organisation = f"/organisations/{api.post('/organisations', 'owner', {'name': library.name})['id']}"
-    key = api.post(f"{organisation}/api-keys", "owner", {"name": "shop", "role": "manager", "scopes": SCOPES})["key"]
-    variables = environment() | {
-        "PYTHONPATH": "",
-        "ROWLOCK_URL": f"http://127.0.0.1:{port.http}",
-        "ROWLOCK_API_KEY": key,
-    }
+    organisation, variables = new_organisation(api, library.name)
 
     def shop(*arguments: str | Path) -> str:
         return run(folder, variables, library.interpreter, *arguments)
@@ -107,6 +116,34 @@ def check_library(library: Library, folder: Path, api: Api) -> None:
     print(f"ok: {library.name}, {first}")
 
 
+def check_tutorial(folder: Path, playground: Playground) -> None:
+    (folder / "shop.mts").write_text(tutorial.code("typescript", playground.ports))
+    (folder / "shop.py").write_text(tutorial.code("python", playground.ports))
+    tool, variables, python = ROOT / ".ci/tool", dict(os.environ), folder / "venv/bin/python"
+    types = ["--typeRoots", f"{variables['NPM_HOME']}/node_modules/@types", "--types", "node"]
+    run(folder, variables, tool, "tsc", "--strict", "--module", "nodenext", "--skipLibCheck", *types, "shop.mts")
+    run(folder, variables, tool, "mypy", "--strict", "--python-executable", python, "shop.py")
+    tutorial.run(playground, "node", folder / "shop.mjs")
+    tutorial.run(playground, python, folder / "shop.py")
+    tutorial.run(playground, folder / "tutorial-package")
+
+
+def check_faults(folder: Path, api: Api) -> None:
+    certs, port = api.playground.folder / "certs", api.playground.ports.first_grpc
+    variables = environment() | {
+        "ROWLOCK_ENDPOINTS": ",".join(f"127.0.0.1:{port + node}" for node in range(3)),
+        "ROWLOCK_TLS_CA": f"{certs}/ca.crt",
+        "ROWLOCK_TLS_CERT": f"{certs}/api-playground.crt",
+        "ROWLOCK_TLS_KEY": f"{certs}/api-playground.key",
+    }
+    languages = [Language("rust", [folder / "driver"], variables)]
+    for it in LIBRARIES:
+        driver = shutil.copy(ROOT / f"client/{it.name}/tests/driver.{it.suffix}", folder)
+        interpreter = shutil.which(it.interpreter) or folder / it.interpreter
+        languages.append(Language(it.name, [interpreter, driver], new_organisation(api, it.name)[1]))
+    cases.run(api, languages, new_organisation(api, "other")[1]["ROWLOCK_API_KEY"])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     built = ROOT / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug"
@@ -119,10 +156,16 @@ def main() -> None:
         folder = Path(name)
         run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
         check_packages(folder)
-        with Playground(programs, reserved, folder / "data").running("--shards", 2) as playground:
-            api = Api(playground, {"owner": {"role": "organiser", "subject": "owner"}})
+        crates.build(folder, tutorial.code("rust", reserved))
+        first, second = (Playground(programs, reserved, folder / data) for data in ("first", "second"))
+        with first.running("--shards", 2, "--payment", "none"):
             for library in LIBRARIES:
-                check_library(library, folder, api)
+                check_library(library, folder, Api(first, CALLERS))
+            check_tutorial(folder, first)
+        # This API server has a provider of its own, and must leave the shops' payments alone.
+        with second.running("--shards", 1):
+            tutorial.run(second, folder / "tutorial-git")
+            check_faults(folder, Api(second, CALLERS))
 
 
 if __name__ == "__main__":

@@ -56,6 +56,7 @@ pub enum Token {
 
 /// Credentials that the middleware found in the request.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "most requests are valid, and a box would allocate")]
 pub enum Credentials {
     Missing,
     Invalid(&'static str),

@@ -16,7 +16,9 @@ use super::order::Order;
 use super::step::Step;
 use crate::inventory::terms::terms_command;
 use crate::model::error::Error as CallError;
-use crate::model::types::{Answered, BookingId, Cart, DirectSale, ErrorCode, EventId, Tender, UserId};
+use crate::model::types::{
+    Answered, BookingId, Cart, DirectSale, ErrorCode, EventId, Tender, UserId,
+};
 use crate::sales::buyers;
 use crate::sales::money::money;
 use crate::transport::client::Client;
@@ -36,13 +38,21 @@ pub(super) struct Command {
 
 #[derive(Clone, Debug)]
 pub(super) enum Action {
-    Hold { event: EventId, cart: Cart, code: String },
+    Hold {
+        event: EventId,
+        cart: Cart,
+        code: String,
+    },
     Release(BookingId),
     Extend(BookingId),
     SellFree(BookingId),
     /// Without seats, the whole order is refunded.
     Refund(BookingId, Vec<u32>),
-    Step { id: BookingId, provider: String, step: Step },
+    Step {
+        id: BookingId,
+        provider: String,
+        step: Step,
+    },
 }
 
 impl Command {
@@ -51,10 +61,18 @@ impl Command {
         self.run(scope, Retry::new(), limit)
     }
 
-    pub(super) fn run(self, scope: Arc<Scope>, mut retry: Retry, limit: Duration) -> BoxFuture<'static, Result<Order, Error>> {
+    pub(super) fn run(
+        self,
+        scope: Arc<Scope>,
+        mut retry: Retry,
+        limit: Duration,
+    ) -> BoxFuture<'static, Result<Order, Error>> {
         Box::pin(async move {
             match retry.run(limit, || self.send(&scope.engine.client)).await {
-                Ok(found) if !found.value.state.owns_seats() && matches!(self.action, Action::Hold { .. }) => {
+                Ok(found)
+                    if !found.value.state.owns_seats()
+                        && matches!(self.action, Action::Hold { .. }) =>
+                {
                     Err(Error::Ended(Box::new(Order::new(scope, found))))
                 }
                 Ok(found) => Ok(Order::new(scope, found)),
@@ -75,15 +93,20 @@ impl Command {
         let (user, key) = (self.user, self.key.0);
         let write = |slot, kind| client.write::<buyers::Order>(slot, user, key, kind, booking);
         let sent = match self.action {
-            Action::Hold { event, ref cart, ref code } => write(event.slot(), hold(event, cart, code)),
-            Action::Extend(id) => write(id.slot(), Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() })),
+            Action::Hold { event, ref cart, ref code } => {
+                write(event.slot(), hold(event, cart, code))
+            }
+            Action::Extend(id) => {
+                write(id.slot(), Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() }))
+            }
             Action::SellFree(id) => {
                 let (reference, reason) = (String::new(), String::new());
                 let sale = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
                 write(id.slot(), money(id, Deed::ConfirmDirect(sale.into_wire())))
             }
             Action::Refund(id, ref seats) => {
-                let (booking, seats, reason) = (id.into_wire(), seats.clone(), REFUND_REASON.to_owned());
+                let (booking, seats, reason) =
+                    (id.into_wire(), seats.clone(), REFUND_REASON.to_owned());
                 let refund = v1::RefundPlaces { booking, seats, reason, ..Default::default() };
                 write(id.slot(), Kind::RefundPlaces(refund))
             }

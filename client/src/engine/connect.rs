@@ -136,15 +136,18 @@ impl Engine {
     }
 
     /// Repeats a query until it is answered, or the timeout has passed.
-    pub(super) async fn read<T, F: Future<Output = Raw<T>>>(&self, query: impl FnMut() -> F) -> Result<T, Error> {
+    pub(super) async fn read<T, F: Future<Output = Raw<T>>>(
+        &self,
+        query: impl FnMut() -> F,
+    ) -> Result<T, Error> {
         Retry::new().run(self.timeout, query).await.map_err(Error::from_query)
     }
 
     /// Keeps a doubt from one call to the next: while a command may be under way, its repeat is never "not done".
     pub(super) fn keep_doubt(&self, command: Key, error: CallError) -> CallError {
         if decides(&error) {
- return error;
- }
+            return error;
+        }
         let mut doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
         if doubts.contains(&command) {
             return CallError::Unknown;

@@ -89,8 +89,12 @@ impl Pending {
     /// The refusals of the original call, or [`Error::InDoubt`] again. Never [`Error::NotDone`].
     pub async fn resolve(self, limit: Duration) -> Result<Option<Order>, Error> {
         match *self.0 {
-            Work::Order(scope, command) => command.run(scope, Retry::in_doubt(), limit).await.map(Some),
-            Work::Setup(engine, setup) => setup.run(&engine, Retry::in_doubt(), limit).await.map(|()| None),
+            Work::Order(scope, command) => {
+                command.run(scope, Retry::in_doubt(), limit).await.map(Some)
+            }
+            Work::Setup(engine, setup) => {
+                setup.run(&engine, Retry::in_doubt(), limit).await.map(|()| None)
+            }
         }
     }
 }
@@ -132,7 +136,8 @@ impl Error {
         match error {
             CallError::Refused(original) if original.code != ErrorCode::Overloaded => {
                 let seats = labels.map(|it| it.seats_at(&original.seats)).unwrap_or_default();
-                let (code, limit, detail) = (original.code, original.limit, original.detail.clone());
+                let (code, limit, detail) =
+                    (original.code, original.limit, original.detail.clone());
                 Self::Refused(Box::new(Refusal { code, seats, limit, detail, original }))
             }
             error => Self::NotDone(error),

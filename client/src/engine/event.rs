@@ -80,7 +80,8 @@ impl Event {
     /// [`Error::NotDone`] if the cluster does not answer.
     pub async fn orders(&self, after: Option<BookingId>) -> Result<Page<Order>, Error> {
         let (engine, after) = (&self.scope.engine, after.map_or(0, |id| id.locator().seq()));
-        let Answered { value: page, at } = engine.read(|| engine.client.orders(self.id, after, PAGE_ITEMS)).await?;
+        let Answered { value: page, at } =
+            engine.read(|| engine.client.orders(self.id, after, PAGE_ITEMS)).await?;
         let order = |value| Order::new(Arc::clone(&self.scope), Answered { value, at });
         Ok(Page { items: page.items.into_iter().map(order).collect(), more: page.more })
     }

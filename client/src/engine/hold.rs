@@ -52,8 +52,9 @@ impl Event {
     /// - [`Error::Ended`] if the key's order no longer has its seats.
     /// - [`Error::NotDone`] or [`Error::InDoubt`] if the cluster does not answer.
     pub fn hold(&self, customer: Customer, key: Key) -> HoldRequest {
-        let mistake = (customer == Customer::ANY)
-            .then(|| (ErrorCode::Invalid, "Customer::ANY can't hold seats; use Customer::new".to_owned()));
+        let mistake = (customer == Customer::ANY).then(|| {
+            (ErrorCode::Invalid, "Customer::ANY can't hold seats; use Customer::new".to_owned())
+        });
         let (cart, scope, code) = (Cart::default(), Arc::clone(&self.scope), String::new());
         HoldRequest { cart, scope, event: self.id, customer, key, code, mistake }
     }
@@ -76,7 +77,8 @@ impl HoldRequest {
         match self.scope.labels.index_of([section, row, number]) {
             Some(index) => self.cart.seats.push(index),
             None => {
-                let detail = format!("there is no seat {number:?} in row {row:?} of section {section:?}");
+                let detail =
+                    format!("there is no seat {number:?} in row {row:?} of section {section:?}");
                 self.mistake.get_or_insert((ErrorCode::SeatUnknown, detail));
             }
         }
@@ -158,6 +160,7 @@ impl IntoFuture for HoldRequest {
         if let Some((code, detail)) = mistake {
             return Box::pin(ready(Err(Error::refused(code, detail))));
         }
-        Command { user: customer.into(), key, action: Action::Hold { event, cart, code } }.start(scope)
+        Command { user: customer.into(), key, action: Action::Hold { event, cart, code } }
+            .start(scope)
     }
 }

@@ -74,12 +74,18 @@ impl Engine {
         check_name(provider.name())?;
         let (mut recovered, mut result) = (Recovered::default(), Ok(()));
         for shard in (0..self.client.shard_count()).map(ShardId) {
-            result = result.and(Box::pin(self.recover_shard(shard, provider, &mut recovered)).await);
+            result =
+                result.and(Box::pin(self.recover_shard(shard, provider, &mut recovered)).await);
         }
         result.map(|()| recovered)
     }
 
-    async fn recover_shard(&self, shard: ShardId, provider: &impl Provider, recovered: &mut Recovered) -> Result<(), Error> {
+    async fn recover_shard(
+        &self,
+        shard: ShardId,
+        provider: &impl Provider,
+        recovered: &mut Recovered,
+    ) -> Result<(), Error> {
         let mut after = None;
         loop {
             let page = self.read(|| self.client.events_of(shard, after, PAGE_ITEMS)).await?.value;
@@ -106,22 +112,33 @@ impl Engine {
         Ok(self.read(|| self.client.event_money(event.id)).await?.value.owed > 0)
     }
 
-    async fn recover_event(&self, event: &types::Event, provider: &impl Provider, recovered: &mut Recovered) -> Result<(), Error> {
+    async fn recover_event(
+        &self,
+        event: &types::Event,
+        provider: &impl Provider,
+        recovered: &mut Recovered,
+    ) -> Result<(), Error> {
         let (event, mut after) = (self.event(event.id).await?, None);
         loop {
             let mut page = event.orders(after).await?;
             after = page.items.last().map(|order| order.id);
             page.items.retain(|order| order.needs(provider.name()));
-            let work: Vec<_> = page.items.iter().map(|order| Box::pin(order.finish(provider))).collect();
-            let mut finished = futures_util::stream::iter(work).buffer_unordered(CONCURRENT_ORDERS_MAX);
+            let work: Vec<_> =
+                page.items.iter().map(|order| Box::pin(order.finish(provider))).collect();
+            let mut finished =
+                futures_util::stream::iter(work).buffer_unordered(CONCURRENT_ORDERS_MAX);
             while let Some(paid) = finished.next().await {
                 match paid {
                     // An attempt without a payment has turned out to be another provider's.
                     Paid::Sold(order) if order.payment_at(provider.name()).is_none() => {}
                     Paid::Sold(order) => recovered.sold.push(order.id),
                     Paid::Declined(order) => recovered.failed.push(order.id),
-                    Paid::Refunded(order) if order.owed.is_empty() => recovered.refunded.push(order.id),
-                    Paid::Refunded(order) | Paid::Action(order, _) | Paid::Open(order) => recovered.open.push(order.id),
+                    Paid::Refunded(order) if order.owed.is_empty() => {
+                        recovered.refunded.push(order.id)
+                    }
+                    Paid::Refunded(order) | Paid::Action(order, _) | Paid::Open(order) => {
+                        recovered.open.push(order.id)
+                    }
                 }
             }
             if !page.more || after.is_none() {
@@ -166,7 +183,11 @@ impl Order {
             },
             None => None,
         };
-        let step = if order.details.intent == NO_INTENT { SagaStep::Close } else { saga::resume(attached, why) };
+        let step = if order.details.intent == NO_INTENT {
+            SagaStep::Close
+        } else {
+            saga::resume(attached, why)
+        };
         order.run_saga(provider, step).await
     }
 }

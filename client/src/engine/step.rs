@@ -66,7 +66,11 @@ impl Order {
             | Step::Settle { reference: id, .. } => check_id(id)?,
         }
         // The cluster recognises a repeat of the other steps by their content.
-        let key = if let Step::Begin { key, .. } = step { key } else { self.key_for(&format!("{provider}:{step:?}")) };
+        let key = if let Step::Begin { key, .. } = step {
+            key
+        } else {
+            self.key_for(&format!("{provider}:{step:?}"))
+        };
         self.send(key, Action::Step { id: self.id, provider: provider.to_owned(), step }).await
     }
 }
@@ -95,27 +99,47 @@ impl Step {
             Self::Settle { refund, reference } => {
                 let order = client.order(id).await?.value;
                 if split_intent(&order.intent).is_none_or(|it| it.0 != provider)
-                    || order.extras.money.as_ref().is_some_and(|it| it.desk_refunds.contains(refund))
+                    || order
+                        .extras
+                        .money
+                        .as_ref()
+                        .is_some_and(|it| it.desk_refunds.contains(refund))
                 {
                     return Err(fenced("this provider does not owe the refund"));
                 }
-                let settle = v1::SettleRefund { booking: id.into_wire(), refund: *refund, reference: reference.clone() };
-                return client.write(id.slot(), user, key, Kind::SettleRefund(settle), booking).await;
+                let settle = v1::SettleRefund {
+                    booking: id.into_wire(),
+                    refund: *refund,
+                    reference: reference.clone(),
+                };
+                return client
+                    .write(id.slot(), user, key, Kind::SettleRefund(settle), booking)
+                    .await;
             }
-            Self::Attach { attempt, payment } => (*attempt, saga::Step::Attach { intent: intent(provider, payment) }),
-            Self::Authorize { attempt, payment } => (*attempt, saga::Step::Commit { intent: intent(provider, payment) }),
-            Self::Confirm { attempt, payment } => (*attempt, saga::Step::Record { intent: intent(provider, payment) }),
+            Self::Attach { attempt, payment } => {
+                (*attempt, saga::Step::Attach { intent: intent(provider, payment) })
+            }
+            Self::Authorize { attempt, payment } => {
+                (*attempt, saga::Step::Commit { intent: intent(provider, payment) })
+            }
+            Self::Confirm { attempt, payment } => {
+                (*attempt, saga::Step::Record { intent: intent(provider, payment) })
+            }
             Self::Fail { attempt, payment, reason } => {
                 // An attempt's intent never changes once it is attached, so this check can't be overtaken.
                 let order = client.order(id).await?.value;
                 let named = payment.as_ref().map(|payment| intent(provider, payment));
-                if order.attempt != *attempt || attached_intent_id(&order.intent) != named.as_deref() {
+                if order.attempt != *attempt
+                    || attached_intent_id(&order.intent) != named.as_deref()
+                {
                     return Err(fenced("the order has another attempt or payment"));
                 }
                 if order.intent.is_empty() && is_in_payment(&order) {
                     // P6: otherwise a slow process could attach and charge a payment before the attempt fails.
                     let key = RequestKey(!key.0);
-                    client.send_payment_step::<(), ()>((id, *attempt), &saga::Step::Close, user, key).await?;
+                    client
+                        .send_payment_step::<(), ()>((id, *attempt), &saga::Step::Close, user, key)
+                        .await?;
                 }
                 // A provider's long text must not keep the attempt open.
                 let reason = reason[..reason.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();

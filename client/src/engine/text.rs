@@ -14,7 +14,9 @@ pub(super) fn serialize<S: Serializer>(id: &impl Display, to: S) -> Result<S::Ok
     to.collect_str(id)
 }
 
-pub(super) fn deserialize<'de, T: FromStr<Err: Display>, D: Deserializer<'de>>(from: D) -> Result<T, D::Error> {
+pub(super) fn deserialize<'de, T: FromStr<Err: Display>, D: Deserializer<'de>>(
+    from: D,
+) -> Result<T, D::Error> {
     String::deserialize(from)?.parse().map_err(de::Error::custom)
 }
 
@@ -26,7 +28,10 @@ pub(super) fn variant<S: Serializer>(state: &impl Debug, to: S) -> Result<S::Ok,
     to.collect_str(&format_args!("{state:?}"))
 }
 
-pub(super) fn states<S: Serializer>(seats: &[(Arc<Seat>, SeatState)], to: S) -> Result<S::Ok, S::Error> {
+pub(super) fn states<S: Serializer>(
+    seats: &[(Arc<Seat>, SeatState)],
+    to: S,
+) -> Result<S::Ok, S::Error> {
     to.collect_seq(seats.iter().map(|(seat, state)| (seat, format!("{state:?}"))))
 }
 

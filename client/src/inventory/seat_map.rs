@@ -2,7 +2,9 @@
 //!
 //! Calls name a seat by its index: its place in the map. People name it by section, row and number.
 
-pub use rowlock_proto::seat_map::{Area, Category, Error as MapError, Row, Seat, SeatMap, Section, Shape, flag};
+pub use rowlock_proto::seat_map::{
+    Area, Category, Error as MapError, Row, Seat, SeatMap, Section, Shape, flag,
+};
 
 use crate::model::error::Error;
 use crate::model::types::Event;

@@ -33,11 +33,13 @@ impl Client {
                 (StepResult::Committed, money(id, Deed::CommitAuthorized(commit)))
             }
             Step::Record { intent } => {
-                let confirm = v1::ConfirmPayment { booking: id.into_wire(), attempt, intent: intent.clone() };
+                let confirm =
+                    v1::ConfirmPayment { booking: id.into_wire(), attempt, intent: intent.clone() };
                 (StepResult::Sold, Kind::ConfirmPayment(confirm))
             }
             Step::Fail { reason } => {
-                let fail = v1::FailPayment { booking: id.into_wire(), attempt, reason: reason.clone() };
+                let fail =
+                    v1::FailPayment { booking: id.into_wire(), attempt, reason: reason.clone() };
                 (StepResult::Failed, Kind::FailPayment(fail))
             }
             Step::Create
@@ -48,7 +50,8 @@ impl Client {
             | Step::End(_) => return Ok((StepResult::NoCluster, None)),
         };
         let order: Answered<Order> = self.write(id.slot(), user, key, kind, booking).await?;
-        let is_late = matches!(step, Step::Record { .. }) && order.value.state == BookingState::RefundDue;
+        let is_late =
+            matches!(step, Step::Record { .. }) && order.value.state == BookingState::RefundDue;
         Ok((if is_late { StepResult::SeatsGone } else { result }, Some(order)))
     }
 

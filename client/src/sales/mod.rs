@@ -6,8 +6,8 @@ mod bookings;
 pub mod buyers;
 pub mod doors;
 pub mod exchange;
-mod if_held;
 mod fence;
+mod if_held;
 #[cfg(feature = "plan")]
 pub mod imports;
 pub mod ledger;

@@ -182,17 +182,20 @@ pub const OVERTAKEN: &str = "overtaken";
 pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::Action> {
     let open = Step::End(Outcome::Open);
     match (step, result) {
-        (Step::Create, StepResult::Intent(made)) => { let (intent, state) = made.into_parts(); match state {
-            IntentState::RequiresConfirmation
-            | IntentState::RequiresAction(_)
-            | IntentState::Approved
-            | IntentState::Processing
-            | IntentState::Refused(_)
-            | IntentState::Authorized
-            | IntentState::Succeeded => Step::Attach { intent },
-            IntentState::Declined(reason) => Step::Fail { reason },
-            IntentState::Canceled => fail_step(CANCELED),
-        }}
+        (Step::Create, StepResult::Intent(made)) => {
+            let (intent, state) = made.into_parts();
+            match state {
+                IntentState::RequiresConfirmation
+                | IntentState::RequiresAction(_)
+                | IntentState::Approved
+                | IntentState::Processing
+                | IntentState::Refused(_)
+                | IntentState::Authorized
+                | IntentState::Succeeded => Step::Attach { intent },
+                IntentState::Declined(reason) => Step::Fail { reason },
+                IntentState::Canceled => fail_step(CANCELED),
+            }
+        }
         (Step::Create, StepResult::Refused(reason)) => Step::Fail { reason },
         // An intent may have been created, but its id is not in the log, so it is never confirmed.
         (Step::Create, StepResult::NoProvider) => fail_step(PROVIDER_DOWN),
@@ -204,17 +207,20 @@ pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::
         // The attempt's server was only slow, and has attached an intent. The next check asks about that intent.
         (Step::Close, StepResult::Fenced) => open,
 
-        (Step::Charge { .. }, StepResult::Intent(now)) => { let (intent, state) = now.into_parts(); match state {
-            // The confirmation was not carried out: a later check cancels the intent.
-            IntentState::RequiresConfirmation | IntentState::Approved => open,
-            IntentState::RequiresAction(_)
-            | IntentState::Processing
-            | IntentState::Refused(_)
-            | IntentState::Authorized
-            | IntentState::Succeeded
-            | IntentState::Declined(_)
-            | IntentState::Canceled => resume(Some((intent, state)), ResumeReason::Poll),
-        }}
+        (Step::Charge { .. }, StepResult::Intent(now)) => {
+            let (intent, state) = now.into_parts();
+            match state {
+                // The confirmation was not carried out: a later check cancels the intent.
+                IntentState::RequiresConfirmation | IntentState::Approved => open,
+                IntentState::RequiresAction(_)
+                | IntentState::Processing
+                | IntentState::Refused(_)
+                | IntentState::Authorized
+                | IntentState::Succeeded
+                | IntentState::Declined(_)
+                | IntentState::Canceled => resume(Some((intent, state)), ResumeReason::Poll),
+            }
+        }
 
         (Step::Commit { intent }, StepResult::Committed) => Step::Capture { intent },
         // Another attempt has replaced this one, or the event was cancelled, so the authorisation is released.

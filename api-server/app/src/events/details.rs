@@ -181,7 +181,7 @@ fn parse_prices_in(
 }
 
 /// Returns the prices of a new event as decimals, in whichever field they came.
-fn given_prices(new: &NewEvent) -> Result<BTreeMap<String, Decimal>, Problem> {
+pub(super) fn given_prices(new: &NewEvent) -> Result<BTreeMap<String, Decimal>, Problem> {
     let decimal = |minor| Decimal::from_text(&money::decimal(minor, &new.currency));
     match (&new.prices, &new.prices_minor) {
         (Some(prices), Some(_)) if !prices.is_empty() => {

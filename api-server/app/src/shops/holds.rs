@@ -156,9 +156,11 @@ fn holder_of(organisation: OrganisationId, reference: &str) -> Holder {
 fn taken(by: Option<BookingId>) -> Problem {
     let detail =
         "another order has this reference; release that order, or choose another reference";
-    Problem::new(ErrorCode::AlreadyExists, detail)
-        .with("field", json!("reference"))
-        .with("bookingId", json!(by.map(|id| id.to_string())))
+    let problem = Problem::new(ErrorCode::AlreadyExists, detail).with("field", json!("reference"));
+    match by {
+        Some(id) => problem.with("bookingId", json!(id.to_string())),
+        None => problem,
+    }
 }
 
 /// Returns the latest order with this reference, and the shop's id of its customer.

@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::time::SystemTime;
 
-#[expect(unused_imports, reason = "they only have to exist")]
 use rowlock_client::dependencies::{
     bytes as _, futures_util as _, jiff as _, serde_json as _, tokio as _, tonic as _,
 };

@@ -15,7 +15,7 @@ use self::job::{CONCURRENT_CREATES_MAX, EVENTS_MAX};
 use self::results::ImportedEvent;
 use crate::access;
 use crate::app::Call;
-use crate::events::details::{NewEvent, check_draft, create_draft};
+use crate::events::details::{NewEvent, check_draft, create_draft, given_prices};
 
 pub use self::job::Job;
 pub use self::results::EventImportResult;
@@ -41,6 +41,8 @@ pub async fn import(
     if events.is_empty() || events.len() > EVENTS_MAX {
         return Err(Problem::field("events", format!("must have 1 to {EVENTS_MAX} items")));
     }
+    // Like any other missing field, missing prices refuse the whole list.
+    events.iter().try_for_each(|new| given_prices(new).map(|_| ()))?;
     // Check access to every organisation first, so that one forbidden event stops the whole import.
     let owners: BTreeSet<Option<&str>> =
         events.iter().map(|new| new.organisation_id.as_deref()).collect();

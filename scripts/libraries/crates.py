@@ -1,0 +1,100 @@
+"""Builds programs outside the checkout on the packaged crates, and on the client from a git URL."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+from compat.errors import Failure
+
+ROOT = Path(__file__).resolve().parents[2]
+# Kept between runs, and apart from the workspace's objects, whose features and profile differ.
+TARGET = ROOT / (os.environ.get("CARGO_TARGET_DIR") or "target") / "outside"
+SECONDS_MAX = 1800
+UNWANTED = {"axum", "calamine", "csv", "rowlock-plan"}
+# A network client can't do without these.
+FEATURES = {
+    "serde_json": {"default", "std"},
+    "tokio": {"default", "io-util", "macros", "net", "rt", "sync", "time"}
+    | {"bytes", "libc", "mio", "socket2", "tokio-macros"},
+}
+TOKIO = 'tokio = { version = "1", features = ["full"] }\n'
+
+
+def run(folder: Path, *command: str | Path) -> str:
+    variables = os.environ | {"CARGO_TARGET_DIR": str(TARGET), "CARGO_INCREMENTAL": "0", "CXX": "false"}
+    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, timeout=SECONDS_MAX)
+    if done.returncode:
+        raise Failure(f"{' '.join(map(str, command[:2]))} failed in {folder}:\n{done.stdout}{done.stderr[-6000:]}")
+    return done.stdout
+
+
+def unpack(folder: Path) -> dict[str, Path]:
+    """Packages all crates that may be published, and returns where each is unpacked."""
+    members = json.loads(run(ROOT, "cargo", "metadata", "--no-deps", "--format-version=1"))["packages"]
+    crates = {it["name"]: folder / f"{it['name']}-{it['version']}" for it in members if it["publish"] is None}
+    # The builds below verify them, without the RocksDB of the node's default features.
+    run(ROOT, "cargo", "package", "--no-verify", "--allow-dirty", *(f"--package={name}" for name in crates))
+    for path in crates.values():
+        with tarfile.open(TARGET / f"package/{path.name}.crate") as archive:
+            archive.extractall(folder, filter="data")
+        if not (path / "LICENSE").is_file() or not any(path.glob("*.md")):
+            raise Failure(f"the package {path.name} lacks its licence or README")
+    return crates
+
+
+def create_project(folder: Path, dependencies: str, sources: dict[str, str]) -> None:
+    manifest = (
+        '[package]\nname = "shop"\nedition = "2024"\n[lints.rust]\nwarnings = "deny"\n[profile.dev]\ndebug = false\n'
+    )
+    for name, text in (sources | {"Cargo.toml": f"{manifest}[dependencies]\n{dependencies}"}).items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    shutil.copy(ROOT / "rust-toolchain.toml", folder)
+
+
+def check_dependencies(project: Path) -> None:
+    for line in run(project, "cargo", "tree", "--edges=normal", "--prefix=none", "--format={p}|{f}|").splitlines():
+        name, features = line.split()[0], set(line.split("|")[1].split(","))
+        if name in UNWANTED or not features <= FEATURES.get(name, features):
+            raise Failure(f"without default features, the client brings {line}")
+
+
+def snapshot(repository: Path) -> str:
+    """Commits the working tree to a new repository, and returns its URL. So uncommitted changes are tested too."""
+    git = ["git", f"--git-dir={repository}", "--work-tree=.", "-c", "user.name=test", "-c", "user.email=test@localhost"]
+    run(ROOT, "git", "init", "--bare", repository)
+    run(ROOT, *git, "add", "--all", ".", ":!scripts", ":!docs")
+    run(ROOT, *git, "commit", "--no-gpg-sign", "--message=Snapshot")
+    return repository.as_uri()
+
+
+def build(folder: Path, tutorial: str) -> None:
+    """Leaves the programs `driver`, `tutorial-package` and `tutorial-git` in `folder`. Lock files are fresh."""
+    crates, project = unpack(folder / "crates"), folder / "rust"
+    patch = "[patch.crates-io]\n" + "".join(f'{name}.path = "{path}"\n' for name, path in crates.items())
+    client = 'rowlock-client = { version = "*", default-features = false }\n'
+    create_project(project, client + patch, {"src/main.rs": tutorial})
+    check_dependencies(project)
+
+    example = re.findall(r"(?ms)^```rust\n(.*?)^```", (crates["rowlock-testkit"] / "README.md").read_text())[0]
+    sources = {
+        "tests/readme.rs": example.replace("tokio::main", "tokio::test"),
+        "src/bin/driver.rs": (ROOT / "client/testkit/examples/driver.rs").read_text(),
+    }
+    create_project(project, f'{TOKIO}{client}[dev-dependencies]\nrowlock-testkit = "*"\n{patch}', sources)
+    try:
+        print("the test kit, without a C++ compiler:", run(project, "cargo", "test", "--test=readme").split("\n")[-3])
+        shutil.copy(TARGET / "debug/driver", folder)
+        shutil.copy(TARGET / "debug/shop", folder / "tutorial-package")
+
+        from_git = client.replace('version = "*"', f'git = "{snapshot(folder / "rowlock.git")}"')
+        create_project(folder / "rust-git", TOKIO + from_git, {"src/main.rs": tutorial})
+        run(folder / "rust-git", "cargo", "build")
+        shutil.copy(TARGET / "debug/shop", folder / "tutorial-git")
+    finally:
+        # Their sources have another path in each run, so these objects would only pile up.
+        run(project, "cargo", "clean", *(f"--package={name}" for name in {*crates, "shop"} - UNWANTED))
