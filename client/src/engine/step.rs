@@ -36,7 +36,8 @@ pub enum Step {
 
 impl Order {
     /// Takes one step of a payment, for a server whose callers talk to the provider themselves. [`Self::pay`] takes all
-    /// of them for you. `provider` is as in [`Provider::name`](super::Provider::name).
+    /// of them for you. `provider` is as in [`Provider::name`](super::Provider::name). If your callers choose it, put
+    /// `http/` before it, so that no other shop's [`recover`](super::Engine::recover) takes the payment for its own.
     ///
     /// ```no_run
     /// # use rowlock_client::engine::*;
@@ -56,7 +57,7 @@ impl Order {
     ///   `refund-not-found`; and for `Begin` as [`Self::pay`] is.
     /// - [`Error::NotDone`] or [`Error::InDoubt`] if the cluster does not answer.
     pub async fn step(&self, provider: &str, step: Step) -> Result<Self, Error> {
-        check_name(provider)?;
+        check_name(provider.strip_prefix("http/").unwrap_or(provider))?;
         match &step {
             Step::Begin { .. } | Step::Fail { payment: None, .. } => {}
             Step::Attach { payment: id, .. }

@@ -25,6 +25,9 @@ use crate::identity::caller::{Caller, ShopCustomer};
 /// Longest id of a customer or an order, and largest metadata. All three fit into a booking's attributes.
 pub const ID_BYTES_MAX: usize = 128;
 pub const METADATA_BYTES_MAX: usize = 640;
+/// Stored before the name of a shop's provider. Programs on the client crate recover payments by name in the whole
+/// cluster, and their names can't begin with this.
+pub(crate) const PROVIDER_PREFIX: &str = "http/";
 const CONCURRENT_READS_MAX: usize = 16;
 
 // Stored keys of attributes.
@@ -124,6 +127,11 @@ pub fn is_paid_externally(booking: &Booking) -> bool {
 /// True if the booking's latest payment is with one of this server's providers.
 pub(crate) fn is_paid_here(booking: &Booking) -> bool {
     attached_intent_id(&booking.intent).is_some() && !is_paid_externally(booking)
+}
+
+/// Returns a provider's name as its shop gave it.
+pub(crate) fn provider_name(stored: &str) -> String {
+    stored.strip_prefix(PROVIDER_PREFIX).unwrap_or(stored).to_owned()
 }
 
 fn waiting_customer(user: UserId) -> Holder {

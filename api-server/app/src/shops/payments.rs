@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::access::shop::{ShopOrder, is_paid_here, order_facts};
+use crate::access::shop::{PROVIDER_PREFIX, ShopOrder, is_paid_here, order_facts, provider_name};
 use crate::app::{App, Call};
 use crate::fields::{NAME_BYTES_MAX, REASON_BYTES_MAX, check_id, check_text};
 
@@ -94,7 +94,7 @@ impl Attempt {
             reference: facts.reference.clone(),
             attempt: booking.attempt,
             state,
-            provider: attempt.and_then(|it| it.provider.clone()),
+            provider: attempt.and_then(|it| it.provider.as_deref()).map(provider_name),
             intent: intent_of(order),
             amount_minor: if booking.state.was_sold() {
                 booking.extras.charged
@@ -140,7 +140,7 @@ impl OwedRefund {
             customer: facts.customer.clone(),
             reference: facts.reference.clone(),
             number: refund.number,
-            provider: provider_of(order).to_owned(),
+            provider: provider_name(provider_of(order)),
             intent: refund.payment.clone(),
             amount_minor: refund.amount,
             currency: refund.currency.clone(),
@@ -226,7 +226,8 @@ impl Purchase {
         payment: String,
     ) -> Result<Self, Problem> {
         check_id("intent", &payment, NAME_BYTES_MAX)?;
-        self.step(Some(provider.unwrap_or(PROVIDER)), Step::Attach { attempt, payment }).await
+        let provider = format!("{PROVIDER_PREFIX}{}", provider.unwrap_or(PROVIDER));
+        self.step(Some(&provider), Step::Attach { attempt, payment }).await
     }
 
     pub async fn authorize(self, attempt: u32, intent: Option<String>) -> Result<Self, Problem> {

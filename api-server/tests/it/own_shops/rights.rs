@@ -3,8 +3,9 @@
 use api_app::identity::scopes::Scope;
 use api_http::rules::Shops;
 use rowlock_api_server::declarations;
+use rowlock_client::engine::{BoxError, Engine, Payment, Provider, Recovered, Refund, Status};
 use rowlock_client::key::request_key;
-use rowlock_client::{CLUSTER, subject};
+use rowlock_client::{CLUSTER, Client, subject};
 use serde_json::json;
 
 use super::open;
@@ -109,4 +110,39 @@ async fn p6_shop_cannot_touch_a_payment_of_the_servers_provider() {
         http!(server, "shop" POST "/bookings/{held}/refunds/0/settle" {"reference": "re-1"} => 403 "not-allowed");
     }
     http!(server, "shop" GET "{event}/attempts" => .attempts len 0);
+}
+
+/// The provider of a program on the client crate. It has the name that providers get over HTTP by default.
+struct Namesake;
+
+impl Provider for Namesake {
+    fn name(&self) -> &'static str {
+        "shop"
+    }
+    async fn create(&self, payment: &Payment) -> Result<String, BoxError> {
+        Ok(payment.key.clone())
+    }
+    async fn charge(&self, _: &str) -> Result<Status, BoxError> {
+        Ok(Status::Charged)
+    }
+    async fn status(&self, _: &str) -> Result<Status, BoxError> {
+        Ok(Status::Charged)
+    }
+    async fn cancel(&self, _: &str) -> Result<Status, BoxError> {
+        Ok(Status::Charged)
+    }
+    async fn refund(&self, refund: &Refund) -> Result<String, BoxError> {
+        Ok(refund.key.clone())
+    }
+}
+
+#[tokio::test]
+async fn p6_shop_cannot_name_the_provider_of_another_program() {
+    let (server, shop, _) = open().await;
+    let charging = shop.charging(&server, 1).await;
+    let sold = shop.sell(&server, 2).await;
+    http!(server, "sue" POST "/bookings/{sold}/refund" {"reason": "ill"} => 200);
+    let engine = Engine::from(Client::clone(&server.cluster));
+    assert_eq!(Box::pin(engine.recover(&Namesake)).await.unwrap(), Recovered::default());
+    http!(server, "shop" POST "/bookings/{charging}/attempts/1/confirm" => 200, .provider == "shop");
 }

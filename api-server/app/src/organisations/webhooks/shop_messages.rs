@@ -103,7 +103,7 @@ fn owed_refund(booking: &Booking, first: u32) -> Option<(u32, u64)> {
 /// Returns the provider's name and id in `ext:NAME:ID`. Programs on the client crate may store any other text.
 fn split_intent(stored: &str) -> (Option<String>, String) {
     match stored.strip_prefix(EXTERNAL_INTENT_PREFIX).and_then(|it| it.split_once(':')) {
-        Some((provider, id)) => (Some(provider.to_owned()), id.to_owned()),
+        Some((provider, id)) => (Some(shop::provider_name(provider)), id.to_owned()),
         None => (None, stored.to_owned()),
     }
 }
