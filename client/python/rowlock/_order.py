@@ -155,14 +155,19 @@ class Order:
             return self._reload()
 
     def _refund(self, provider: Provider, key: Key, body: schema.NewRefund) -> "Order":
-        order = self if self.state == "confirmed" else self._reload()
-        kind = outcome(order).kind
+        if self.state == "confirmed":
+            return self._send_refund(provider, key, body)
+        request, is_in_doubt = self._client._build("GET", self._path), key.value in self._client._doubts
+        return self._client._call(request, lambda it: self._of(it)._send_refund(provider, key, body), is_in_doubt)
+
+    def _send_refund(self, provider: Provider, key: Key, body: schema.NewRefund) -> "Order":
+        kind = outcome(self).kind
         if kind in ("declined", "open"):
             raise refusal(409, "booking-state-conflict", "the order is not paid")
-        if order.total and not order._is_paid_at(provider):
+        if self.total and not self._is_paid_at(provider):
             raise refusal(403, "not-allowed", f"the order was not paid through {provider.name}")
         if kind == "refunded" and "seatIds" not in body:
-            return order._pay_owed(provider)
+            return self._pay_owed(provider)
         request = self._client._build("POST", f"{self._path}/refund", body, key)
         return self._client._call(request, lambda details: self._of(details)._pay_owed(provider))
 

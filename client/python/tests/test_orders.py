@@ -89,3 +89,14 @@ class Orders(TestCase):
     def test_date_without_a_time_zone_is_a_mistake(self):
         event = NewEvent("Hamlet", datetime.now(), "EUR")
         self.assertRaisesRegex(ValueError, "time zone", Server([]).engine.create_event, "v", Key.of("1"), event)
+
+    def test_repeat_of_a_refund_in_doubt_stays_in_doubt(self):
+        order = Server(["held", "sold", "reset", "refused", "sold", "refunded"], 0).engine.order("ann", "b")
+        self.assertRaises(InDoubt, order.refund, BANK)
+        with self.assertRaises(InDoubt) as doubt:
+            order.refund(BANK)
+        self.assertEqual(doubt.exception.pending.resolve(0).state, "refunded")
+
+    def test_best_seats_add_up(self):
+        hold = Server([EVENT]).engine.event("e").hold("ann", Key.of("1"))
+        self.assertEqual(hold.best(1).best(2).cart["bestAvailable"], {"quantity": 3})

@@ -135,6 +135,11 @@ export class Client {
   }
 
   /** @internal */
+  isInDoubt(key: Key): boolean {
+    return this.#doubts.includes(key.value);
+  }
+
+  /** @internal */
   log(message: string, error?: unknown): void {
     this.#options.log(`rowlock: ${message}`, error);
   }
@@ -183,7 +188,7 @@ export class Client {
         if (!(result instanceof Failure)) return finish(result as A);
 
         const { cause } = result;
-        isInDoubt ||= method !== "GET" && (result.mayHaveRun || this.#doubts.includes(key.value));
+        isInDoubt ||= method !== "GET" && (result.mayHaveRun || this.isInDoubt(key));
         if (cause instanceof Refused) {
           // The server checks the API key first, so such a refusal says nothing about earlier tries.
           const isDenied = cause.problem.status === 401 || cause.code === "not-allowed";
@@ -193,7 +198,7 @@ export class Client {
         if (result.isPermanent || clock.now() + pauseMs > deadline) {
           const message = `${method} ${this.#url}${call.path}: ${result.message}`;
           if (!isInDoubt) throw new (result.isPermanent ? ConnectError : NotDone)(message, { cause });
-          if (!this.#doubts.includes(key.value) && this.#doubts.push(key.value) > DOUBTS_MAX) this.#doubts.shift();
+          if (!this.isInDoubt(key) && this.#doubts.push(key.value) > DOUBTS_MAX) this.#doubts.shift();
           throw new InDoubt(message, { resolve: (ms) => run(ms ?? timeoutMs, true) }, { cause });
         }
         await clock.sleep(pauseMs);

@@ -205,13 +205,18 @@ export class Order {
   }
 
   async #refund(provider: Provider, key: Key, seatIds?: string[]): Promise<Order> {
-    const order = this.state === "confirmed" ? this : await this.reload();
-    const { kind } = outcome(order);
+    if (this.state === "confirmed") return this.#sendRefund(provider, key, seatIds);
+    const finish = (details: schema.Booking) => this.#of(details).#sendRefund(provider, key, seatIds);
+    return this.#client.call({ method: "GET", path: this.#path, isInDoubt: this.#client.isInDoubt(key) }, finish);
+  }
+
+  async #sendRefund(provider: Provider, key: Key, seatIds?: string[]): Promise<Order> {
+    const { kind } = outcome(this);
     if (kind === "declined" || kind === "open") throw refusal(409, "booking-state-conflict", "the order is not paid");
-    if (order.total && !order.#isPaidAt(provider)) {
+    if (this.total && !this.#isPaidAt(provider)) {
       throw refusal(403, "not-allowed", `the order was not paid through ${provider.name}`);
     }
-    if (kind === "refunded" && !seatIds) return order.payOwed(provider);
+    if (kind === "refunded" && !seatIds) return this.payOwed(provider);
     const body: schema.NewRefund = { reason: "refund", seatIds };
     const finish = (details: schema.Booking) => this.#of(details).payOwed(provider);
     return this.#client.call({ method: "POST", path: `${this.#path}/refund`, body, key }, finish);

@@ -63,3 +63,16 @@ test("outage_after_the_draft_is_a_doubt", async () => {
   const { engine } = serve([EVENT, "refused*"]);
   await assert.rejects(engine.createEvent("v", Key.of("1"), new NewEvent("Hamlet", new Date(), "EUR")), InDoubt);
 });
+
+test("repeat_of_a_refund_in_doubt_stays_in_doubt", async () => {
+  const order = await serve(["held", "sold", "reset", "refused", "sold", "refunded"], 0).engine.order("ann", "b");
+  await assert.rejects(order.refund({ name: "bank" }), InDoubt);
+  const doubt = await order.refund({ name: "bank" }).catch((error) => error);
+  assert.equal(doubt.name, "InDoubt");
+  assert.equal((await doubt.pending.resolve(0)).state, "refunded");
+});
+
+test("best_seats_add_up", async () => {
+  const hold = (await serve([EVENT]).engine.event("e")).hold("ann", Key.of("1"));
+  assert.deepEqual(hold.best(1).best(2).cart.bestAvailable, { quantity: 3 });
+});
