@@ -40,8 +40,9 @@ class HoldRequest:
         return self
 
     def best(self, count: int) -> Self:
-        """Asks for the best `count` seats that are free."""
-        self.cart["bestAvailable"] = {**(self.cart.get("bestAvailable") or {"quantity": 0}), "quantity": count}
+        """Adds the best `count` seats that are free."""
+        best = self.cart.get("bestAvailable") or {"quantity": 0}
+        self.cart["bestAvailable"] = {**best, "quantity": best["quantity"] + count}
         return self
 
     def area(self, name: str, count: int) -> Self:

@@ -92,9 +92,10 @@ export class HoldRequest {
     return this;
   }
 
-  /** Asks for the best `count` seats that are free. */
+  /** Adds the best `count` seats that are free. */
   best(count: number): this {
-    this.cart.bestAvailable = { ...this.cart.bestAvailable, quantity: count };
+    const best = this.cart.bestAvailable;
+    this.cart.bestAvailable = { ...best, quantity: (best?.quantity ?? 0) + count };
     return this;
   }
 
