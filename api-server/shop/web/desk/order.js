@@ -115,7 +115,7 @@ function contact(booking, event, buyer, me) {
       me.manages(event) && ["recall", t("Take back tickets that were sent on, and replace all codes.")],
     ].filter(Boolean).map(([value, words]) => el("label.check", el("input", { type: "radio", name: "codes", value, checked: value === (keepCodes ? "keep" : "replace") }), words));
     const done = await dialog(t("Who bought this"), (close) => [
-      el("p.soft", t("If the email address changes, the tickets are sent to the new address."), isMoved && [" ", t("The change also applies to the buyer's orders before and after a move.")]),
+      el("p.soft", event.soldBy === "api" ? t("If the email address changes, the tickets may get new codes. Your own shop has to send them.") : t("If the email address changes, the tickets are sent to the new address."), isMoved && [" ", t("The change also applies to the buyer's orders before and after a move.")]),
       form(
         {
           action: t("Save"),

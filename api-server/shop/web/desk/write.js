@@ -75,5 +75,5 @@ export default async function write({ event: id, me, signal }) {
     field(t("Text"), { type: "textarea", name: "text", value: before.text ?? "", required: true, maxlength: 10_000, rows: 12, hint: t("Event, date and the link to the tickets are added below it.") }),
   );
   about();
-  return el("div.stack.wide", eventHead(event, me, "write"), el("div.sides.even", el("section.card.stack", el("h2", t("Email buyers")), letter), side));
+  return el("div.stack.wide", eventHead(event, me, "write"), event.soldBy === "api" && el("p.notice", t("Only your own shop and the desk sell this event. It has no page here, and buyers get no emails from here.")), el("div.sides.even", el("section.card.stack", el("h2", t("Email buyers")), letter), side));
 }
