@@ -10,7 +10,7 @@ pub(super) const STREAM_MESSAGE: &str = "x-message";
 pub(super) const EVENT_STREAM: &str = "text/event-stream";
 
 enum Data {
-    /// The fields that `rowlock_client::messages` writes, beside `eventId`.
+    /// The fields beside `eventId`.
     Fields(&'static [&'static str]),
     Schema(&'static str),
     Empty,
@@ -21,9 +21,9 @@ enum Data {
 fn describe(kind: &str) -> Option<(&'static str, Data)> {
     use Data::{Empty, Fields, Schema};
     Some(match kind {
-        "booking.confirmed" => ("A booking was paid, free or imported.", Fields(&["bookingId", "userId", "imported?"])),
-        "booking.exchanged" => ("Places were exchanged.", Fields(&["bookingId", "userId"])),
-        "booking.refunded" => ("Places were refunded, also by a cancellation.", Fields(&["bookingId"])),
+        "booking.confirmed" => ("A booking was paid, free or imported.", Fields(&["bookingId", "userId", "imported?", "customer?", "reference?"])),
+        "booking.exchanged" => ("Places were exchanged.", Fields(&["bookingId", "userId", "customer?", "reference?"])),
+        "booking.refunded" => ("Places were refunded, also by a cancellation.", Fields(&["bookingId", "customer?", "reference?"])),
         "ticket.transferred" => ("A ticket has a new holder or code.", Fields(&["bookingId", "ticketId", "userId"])),
         "ticket.redeemed" => ("A ticket was admitted.", Fields(&["bookingId", "ticketId", "door"])),
         "ticket.unredeemed" => ("A ticket can be used again.", Fields(&["bookingId", "ticketId", "left?"])),

@@ -461,3 +461,19 @@ async fn messages_for_a_shop_name_its_customer_and_reference() {
         check!(call.json() => .type == kind, .data.customer == "c-1", .data.reference == "order-1");
     }
 }
+
+#[tokio::test]
+async fn sale_and_refund_of_a_shop_name_its_customer_and_reference() {
+    let (server, receiver) = (Server::new(), Receiver::start().await);
+    let shop = OwnShop::open(&server, json!({})).await;
+    http!(server, "sue" POST ("/organisations/{}/webhooks", shop.organisation)
+        {"url": receiver.url, "types": ["booking.confirmed", "booking.refunded"]} => 201);
+    let sold = shop.sell(&server, 1).await;
+    http!(server, "sue" POST "/bookings/{sold}/refund" {"reason": "ill"} => 200);
+    let changes = server.cluster.changes(0).await;
+    Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
+    assert_eq!(receiver.calls().len(), 2);
+    for call in receiver.calls() {
+        check!(call.json() => .data.customer == "c-1", .data.reference == "order-1");
+    }
+}

@@ -59,6 +59,12 @@ impl Reader {
         Ok(self.owner_of(event).await?.map(|owner| (event, owner)))
     }
 
+    async fn is_wanted(&self, owner: OrganisationId, kind: &str) -> Result<bool, Error> {
+        let organisation = self.app.members.get(&self.app.inventory, owner).await?;
+        let mut webhooks = organisation.iter().flat_map(|it| it.webhooks.iter());
+        Ok(webhooks.any(|(_, it)| it.endpoint.enabled && is_subscribed(&it.endpoint.kinds, kind)))
+    }
+
     async fn of_sale(
         &mut self,
         shard: ShardId,
@@ -66,9 +72,15 @@ impl Reader {
     ) -> Result<Option<Addressed>, Error> {
         let Some(sale) = of_sale(change) else { return Ok(None) };
         let Some((event, owner)) = self.locate(change, sale.about).await? else { return Ok(None) };
-        let kind = sale.kind;
-        let data = self.changes.data(change, sale, event).await?;
-        Ok(data.map(|data| (owner, message(shard, change, (0, kind), &data))))
+        let (kind, about) = (sale.kind, sale.about);
+        let Some(mut data) = self.changes.data(change, sale, event).await? else { return Ok(None) };
+        if let About::Booking(booking) | About::Exchange(booking) = about
+            && kind.starts_with("booking.")
+            && self.is_wanted(owner, kind).await?
+        {
+            Box::pin(shop_messages::add_customer(&self.app, booking, &mut data)).await?;
+        }
+        Ok(Some((owner, message(shard, change, (0, kind), &data))))
     }
 
     async fn for_shops(
@@ -84,13 +96,7 @@ impl Reader {
                 continue;
             };
             // Thousands of holds expire at an on-sale, so they are read only for an endpoint that wants them.
-            let organisation = self.app.members.get(&self.app.inventory, owner).await?;
-            let is_wanted = organisation.is_some_and(|it| {
-                it.webhooks
-                    .iter()
-                    .any(|(_, it)| it.endpoint.enabled && is_subscribed(&it.endpoint.kinds, kind))
-            });
-            if is_wanted {
+            if self.is_wanted(owner, kind).await? {
                 let app = self.app.clone();
                 reads.push(async move {
                     let data = shop_messages::data(&app, change, event, booking).await?;

@@ -87,6 +87,19 @@ pub(super) async fn data(
     Ok(Some(json!(data)))
 }
 
+/// Adds the shop's own ids to a message about one of its bookings.
+pub(super) async fn add_customer(app: &App, id: BookingId, data: &mut Value) -> Result<(), Error> {
+    if let Some(booking) = find::optional(app.inventory.booking(id).await)?
+        && let Some(facts) = shop::order_facts(app, &booking.value).await?
+    {
+        data["customer"] = json!(facts.customer);
+        if let Some(reference) = facts.reference {
+            data["reference"] = json!(reference);
+        }
+    }
+    Ok(())
+}
+
 /// Returns the number and amount of the provider's part of a refund, whose first part has the number `first`.
 fn owed_refund(booking: &Booking, first: u32) -> Option<(u32, u64)> {
     if booking.owes_late() {
