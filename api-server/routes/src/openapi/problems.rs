@@ -23,6 +23,8 @@ pub(super) enum Type {
     Time,
     Integer,
     Decimal,
+    /// The type depends on the code.
+    Any,
     /// An object with these strings, and perhaps more.
     Object(&'static [&'static str]),
     Objects(&'static [&'static str]),
@@ -36,6 +38,7 @@ impl Type {
             Time => json!({"type": "string", "format": "date-time"}),
             Integer => json!({"type": "integer", "format": "int64"}),
             Decimal => json!({"type": "number", "format": "double"}),
+            Any => json!({}),
             Object(names) => {
                 let mut schema = object(names.iter().map(|name| (*name, Text.schema())));
                 schema["additionalProperties"] = json!(true);
@@ -46,7 +49,7 @@ impl Type {
     }
 }
 
-use Type::{Decimal, Integer, Object, Objects, Text, Texts, Time};
+use Type::{Any, Decimal, Integer, Object, Objects, Text, Texts, Time};
 
 /// Members that the engine's operations can add.
 #[rustfmt::skip]
@@ -75,7 +78,7 @@ const ENGINE_MEMBERS: &[(&str, Type, &str)] = &[
     ("opensAt", Time, "sale-not-open, queue-not-open: the opening."),
     ("place", Integer, "The number of the booking's place that the problem is about."),
     ("problemCount", Integer, "seat-map-invalid: the number of mistakes."),
-    ("problems", Objects(&["place", "what"]), "seat-map-invalid: the first mistakes."),
+    ("problems", Objects(&["place?", "what?"]), "The first mistakes in a seating plan, or in an order list with `line` and `detail`."),
     ("refundId", Text, "The reference under which the refund was settled."),
     ("refundableMinor", Integer, "refund-too-much: the amount that is left, in minor units."),
     ("seatIds", Texts, "The seats that the problem is about, such as those that are taken. At most 100."),
@@ -116,7 +119,7 @@ pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("refundable", Decimal, "refund-too-much: the amount that is left."),
     ("scan", Integer, "The index of the scan that is wrong."),
     ("ticketStatus", Text, "The status of a ticket that has no valid code."),
-    ("tickets", Objects(&["ticketId"]), "The tickets to choose from, with `seat`, `ticketType` and `status`."),
+    ("tickets", Any, "The tickets to choose from, with `ticketId`, `seat`, `ticketType` and `status`. For an import, their number."),
     ("totalAmount", Decimal, "amount-mismatch: the booking's total."),
     ("validFrom", Time, "ticket-not-today: the start of the ticket's validity."),
 ];
