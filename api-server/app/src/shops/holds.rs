@@ -101,6 +101,9 @@ impl Claim {
         reference: &str,
     ) -> Result<Option<Self>, Problem> {
         check_id("reference", reference, ID_BYTES_MAX)?;
+        if matches!(reference, "." | "..") {
+            return Err(Problem::field("reference", "can't be part of a URL; choose another"));
+        }
         let holder = holder_of(shop.organisation, reference);
         let stored = app.fresh_attributes(holder).await?;
         let key = format!("{:x}", request.key().0);

@@ -50,6 +50,7 @@ export default async function order({ order: id, me }) {
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.carried ? origin : receipt.reference !== `desk ${booking.bookingReference}` && receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
           booking.customer && el("p.small.soft", [t("Your own shop"), t("Customer {0}", booking.customer), booking.reference].filter(Boolean).join(" · ")),
+          ["OPEN", "AUTHORIZED"].includes(booking.payment?.state) && el("p.small", t("Your shop has begun a payment. The customer may have been charged.")),
           booking.paymentId && el("p.small.soft", [t("Paid online"), booking.carriedOnline && amount(booking.carriedOnline), booking.paymentId, booking.carriedOnline && origin].filter(Boolean).join(" · ")),
           me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Refund an amount"), () => refundAmount(booking))),
         ),

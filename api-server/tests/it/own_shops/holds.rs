@@ -50,6 +50,7 @@ async fn bad_hold_is_refused_and_changes_nothing() {
         (json!({"customer": 7}), 422, "invalid"),
         (json!({"customer": "ann "}), 422, "invalid"),
         (json!({"reference": "r".repeat(129)}), 422, "invalid"),
+        (json!({"reference": ".."}), 422, "invalid"),
         (json!({"metadata": {"a": "m".repeat(633)}}), 422, "invalid"),
         (json!({"metadata": {"card": "4242424242424242"}}), 422, "card-number-refused"),
         (json!({"holdSeconds": 60}), 400, "malformed"),
