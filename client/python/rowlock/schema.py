@@ -92,6 +92,8 @@ class BookingConfirmedMessageData(TypedDict):
     bookingId: str
     userId: str
     imported: NotRequired[bool]
+    customer: NotRequired[str]
+    reference: NotRequired[str]
 
 
 class BookingConfirmedMessage(TypedDict):
@@ -106,6 +108,8 @@ class BookingExchangedMessageData(TypedDict):
     eventId: str
     bookingId: str
     userId: str
+    customer: NotRequired[str]
+    reference: NotRequired[str]
 
 
 class BookingExchangedMessage(TypedDict):
@@ -119,6 +123,8 @@ class BookingExchangedMessage(TypedDict):
 class BookingRefundedMessageData(TypedDict):
     eventId: str
     bookingId: str
+    customer: NotRequired[str]
+    reference: NotRequired[str]
 
 
 class BookingRefundedMessage(TypedDict):
@@ -152,6 +158,15 @@ class Buyer(TypedDict):
     Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
     all get new codes. Their holders are told.
     """
+
+
+class Clash(TypedDict):
+    """Another event in the same hall at the same time. An event without an end is taken to last an hour."""
+
+    date: str
+    eventId: NotRequired[str | None]
+    """Missing for another event of a dry run."""
+    name: str
 
 
 ErrorCode: TypeAlias = Literal[
@@ -595,8 +610,8 @@ side, or places in one standing area.
 
 
 class ProblemDocumentProblem(TypedDict):
-    place: str
-    what: str
+    place: NotRequired[str]
+    what: NotRequired[str]
 
 
 class ProblemDocumentSeat(TypedDict):
@@ -664,7 +679,7 @@ class ProblemDocument(TypedDict):
     problemCount: NotRequired[int]
     """seat-map-invalid: the number of mistakes."""
     problems: NotRequired[list[ProblemDocumentProblem]]
-    """seat-map-invalid: the first mistakes."""
+    """The first mistakes in a seating plan, or in an order list with `line` and `detail`."""
     refundId: NotRequired[str]
     """The reference under which the refund was settled."""
     refundableMinor: NotRequired[int]
@@ -955,6 +970,11 @@ class Event(TypedDict):
     """
     category: str
     city: str
+    clashes: NotRequired[list[Clash]]
+    """
+    Other events in the hall at this time. Missing if there are none. This field and the next two are
+    only shown to those who can change the event, and not with `maxAge`.
+    """
     country: str
     createdAt: str
     currency: str
@@ -967,6 +987,10 @@ class Event(TypedDict):
     """
     doorsDate: NotRequired[str | None]
     """When doors open."""
+    emailsDelayedUntil: NotRequired[str | None]
+    """Present while emails wait for the organisation's daily budget: the time at which sending resumes."""
+    emailsDroppedAt: NotRequired[str | None]
+    """Present for 30 days after waiting emails were dropped, so that their recipients may have missed a change."""
     endDate: NotRequired[str | None]
     """When the event ends."""
     holdSeconds: int

@@ -232,6 +232,8 @@ export interface components {
                 bookingId: string;
                 userId: string;
                 imported?: boolean;
+                customer?: string;
+                reference?: string;
             };
         };
         /** @description Places were exchanged. */
@@ -247,6 +249,8 @@ export interface components {
                 eventId: string;
                 bookingId: string;
                 userId: string;
+                customer?: string;
+                reference?: string;
             };
         };
         /** @description Places were refunded, also by a cancellation. */
@@ -261,6 +265,8 @@ export interface components {
             data: {
                 eventId: string;
                 bookingId: string;
+                customer?: string;
+                reference?: string;
             };
         };
         /**
@@ -287,6 +293,14 @@ export interface components {
              */
             recallTickets?: boolean | null;
         };
+        /** @description Another event in the same hall at the same time. An event without an end is taken to last an hour. */
+        Clash: {
+            /** Format: date-time */
+            date: string;
+            /** @description Missing for another event of a dry run. */
+            eventId?: string | null;
+            name: string;
+        };
         /**
          * @description A stable error code. Later versions add codes: handle an unknown one by its status.
          * @enum {string}
@@ -302,6 +316,11 @@ export interface components {
             availableSeats: number;
             category: string;
             city: string;
+            /**
+             * @description Other events in the hall at this time. Missing if there are none. This field and the next two are
+             *     only shown to those who can change the event, and not with `maxAge`.
+             */
+            clashes?: components["schemas"]["Clash"][];
             country: string;
             /** Format: date-time */
             createdAt: string;
@@ -320,6 +339,13 @@ export interface components {
              * @description When doors open.
              */
             doorsDate?: string | null;
+            /** @description Present while emails wait for the organisation's daily budget: the time at which sending resumes. */
+            emailsDelayedUntil?: string | null;
+            /**
+             * Format: date-time
+             * @description Present for 30 days after waiting emails were dropped, so that their recipients may have missed a change.
+             */
+            emailsDroppedAt?: string | null;
             /**
              * Format: date-time
              * @description When the event ends.
@@ -882,10 +908,10 @@ export interface components {
              * @description seat-map-invalid: the number of mistakes.
              */
             problemCount?: number;
-            /** @description seat-map-invalid: the first mistakes. */
+            /** @description The first mistakes in a seating plan, or in an order list with `line` and `detail`. */
             problems?: ({
-                place: string;
-                what: string;
+                place?: string;
+                what?: string;
             } & {
                 [key: string]: unknown;
             })[];
@@ -1368,6 +1394,7 @@ export type BookingExchangedMessage = components['schemas']['BookingExchangedMes
 export type BookingRefundedMessage = components['schemas']['BookingRefundedMessage'];
 export type BookingStatus = components['schemas']['BookingStatus'];
 export type Buyer = components['schemas']['Buyer'];
+export type Clash = components['schemas']['Clash'];
 export type ErrorCode = components['schemas']['ErrorCode'];
 export type Event = components['schemas']['Event'];
 export type EventCancelledMessage = components['schemas']['EventCancelledMessage'];
