@@ -65,7 +65,7 @@ class Case:
             return "RESERVED" not in self.seats()
 
         wait_for(f"the recovery of {self.bank.name}", is_settled)
-        self.expect((self.seats().count("BOOKED"), self.bank.balance()), (sold, sold * PRICE))
+        self.expect((self.seats().count("SOLD"), self.bank.balance()), (sold, sold * PRICE))
         shop.kill()
 
 
@@ -161,8 +161,15 @@ def run(api: Api, languages: list[Language], other_key: str) -> None:
     """Needs a playground of three nodes and one shard."""
     playground, nodes = api.playground, {1, 2, 3}
 
+    def find_leader() -> int:
+        try:
+            return int(playground.rowctl("group", "list")[0]["leader"] or 0)
+        except Failure:
+            # It fails until a restarted replica has caught up.
+            return 0
+
     def leader() -> int:
-        return int(wait_for("a leader", lambda: playground.rowctl("group", "list")["shards"][0]["leader"]))
+        return wait_for("a healthy shard", find_leader)
 
     def restart(stopped: set[int]) -> None:
         for node in stopped:

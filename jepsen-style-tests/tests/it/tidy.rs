@@ -212,7 +212,8 @@ fn test_kit_brings_no_cpp_and_keeps_the_order_of_json_fields() {
     cargo.args(["--edges", "normal,build", "--format", "{p} {f}"]);
     let tree = String::from_utf8(cargo.current_dir(root()).output().unwrap().stdout).unwrap();
     assert!(tree.contains("rowlock-node"), "{tree}");
-    for banned in ["rocksdb", "bindgen", "mimalloc", "object_store", "calamine", "preserve_order"] {
+    for banned in ["rocksdb", "clang-sys", "mimalloc", "object_store", "calamine", "preserve_order"]
+    {
         assert!(!tree.contains(banned), "the test kit brings {banned}");
     }
 }

@@ -178,7 +178,7 @@ async fn seats_are_listed_and_filtered() {
         => .seats len 5, has "\"price\":80.00");
     let first = all.at("/seats/0").as_object().unwrap();
     let names: Vec<&str> = first.keys().map(String::as_str).collect();
-    assert_eq!(names, ["id", "section", "row", "seatNumber", "price", "status"]);
+    assert_eq!(names, ["id", "section", "row", "seatNumber", "price", "priceMinor", "status"]);
     http!(server, anyone GET "/events/{event}/seats?section=FLOOR" => .seats[*].section == ["FLOOR", "FLOOR"]);
     check!(server.book(&event, "alice").await => 201);
     http!(server, anyone GET "/events/{event}/seats?status=RESERVED" => .seats len 2);

@@ -70,8 +70,8 @@ async fn members_find_events_of_their_organisation() {
     // An event without an organisation, which is not theirs.
     server.event().await;
     let path = format!("/organisations/{}/events", world.organisation);
-    let all = |reply: &Reply| reply.at("/pagination/total") == 4;
-    server.until_as("/events?status=ON_SALE", "admin", |it| it.list("/events").len() == 3).await;
+    let all = |reply: &Reply| reply.at("/pagination/total") == 5;
+    server.until_as("/events?status=ON_SALE", "admin", |it| it.list("/events").len() == 4).await;
     server.until_as("/events", "admin", all).await;
     for (who, count) in [("olga", 3), ("max", 3), ("admin", 3), ("sam", 2), ("dora", 2)] {
         let found = http!(server, who GET path

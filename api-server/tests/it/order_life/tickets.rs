@@ -88,9 +88,11 @@ impl History<'_> {
 
     async fn check_holders(&mut self, at: usize) {
         let order = self.orders[at].clone();
+        // A corrected address gets no link to an order that has no tickets left.
+        let has_link = self.buyer_token(&order).is_some();
         assert_eq!(
-            self.buyer_token(&order).is_some(),
-            order.address.is_some(),
+            has_link,
+            order.address.is_some() && (has_link || order.live().next().is_some()),
             "the buyer's link to {}",
             order.id
         );

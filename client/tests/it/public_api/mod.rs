@@ -37,7 +37,6 @@ mod requests;
 mod retries;
 mod sales;
 mod traits;
-mod unavailable;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

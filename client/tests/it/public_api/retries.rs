@@ -46,3 +46,14 @@ functions! { Client:
         it: &Client, id: BookingId, attempt: u32, by: UserId, key: RequestKey,
     ) -> Answer<()>;
 }
+
+implements! {
+    UnavailableCode: [Data, Copy];
+}
+
+const _: [UnavailableCode; 3] =
+    [UnavailableCode::Overloaded, UnavailableCode::DiskLow, UnavailableCode::Sealed];
+
+functions! { Error:
+    fn unavailable_code(it: &Error) -> Option<UnavailableCode>;
+}
