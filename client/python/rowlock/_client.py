@@ -52,6 +52,8 @@ class Key:
     @classmethod
     def of(cls, text: str) -> Self:
         """Makes a key from any text that names the request, such as your order number."""
+        if not isinstance(text, str):
+            raise TypeError('the text of a key must be a string, such as "order-88"')
         if not text:
             raise ValueError("the text of a key must not be empty")
         return cls(value=hashlib.sha256(text.encode()).hexdigest())

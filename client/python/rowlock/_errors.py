@@ -12,7 +12,10 @@ class RowlockError(Exception):
 
 
 class Refused(RowlockError):
-    """Rowlock refused the request, which changed nothing. Branch on `code`; later servers may add codes."""
+    """Rowlock refused the request, which changed nothing. Branch on `code`; later servers may add codes.
+
+    `detail` says why, `seats` and `limit` name the cause where they apply, and `problem` is the API's whole answer.
+    """
 
     def __init__(self, problem: ProblemDocument) -> None:
         super().__init__(problem)

@@ -34,9 +34,9 @@ class HoldRequest:
     cart: schema.NewHold
     """The request's body, where you can set the API's other fields, such as ticket types."""
 
-    def seat(self, section: str, row: str, number: str) -> Self:
+    def seat(self, section: str, row: str, number: str | int) -> Self:
         """Adds a seat by its label."""
-        self.cart["seats"] = [*(self.cart.get("seats") or []), {"section": section, "row": row, "number": number}]
+        self.cart["seats"] = [*(self.cart.get("seats") or []), {"section": section, "row": row, "number": str(number)}]
         return self
 
     def best(self, count: int) -> Self:
@@ -71,7 +71,10 @@ class HoldRequest:
 
 
 class Event:
-    """An event, from `Engine.event` or `Engine.create_event`."""
+    """An event, from `Engine.event` or `Engine.create_event`.
+
+    It has `id`, `name`, `starts_at` and `currency`. `details` is the API's whole `schema.Event`.
+    """
 
     def __init__(self, client: Client, details: schema.Event) -> None:
         self.id = details["id"]

@@ -51,7 +51,17 @@ def refusal(status: int, code: schema.ErrorCode, detail: str) -> Refused:
 
 
 class Order:
-    """An order as it was when it was read. Its methods are safe to repeat, and return the order as it is then."""
+    """An order as it was when it was read. Its methods are safe to repeat, and return the order as it is then.
+
+    - `id`, and the id of its `event`.
+    - `state`: `held`, `paying`, `capturing`, `confirmed`, `released`, `expired`, `refund-due` or `refunded`.
+    - `seats`, and `areas` as pairs of a name and a count.
+    - `total`, in minor units of `currency`.
+    - `expires_at`: the end of the hold.
+    - `attempt`: the latest `Attempt` to pay, if any, with the reason for a decline.
+    - `owed`: the refunds that your provider has yet to pay.
+    - `details`: the API's whole `schema.Booking`, with the tickets of a paid order.
+    """
 
     def __init__(self, client: Client, details: schema.Booking) -> None:
         self.id = details["bookingId"]

@@ -78,6 +78,21 @@ class Orders(TestCase):
         self.assertEqual((refusal.exception.code, refusal.exception.seats), ("seat-taken", [{"row": "A"}]))
         self.assertRaises(Ended, hold.send)
 
+    def test_seat_number_may_be_an_integer(self):
+        server = Server([EVENT, "held"])
+        server.engine.event("e").hold("ann", Key.of("1")).seat("Stalls", "A", 1).send()
+        self.assertEqual(json.loads(server.bodies[1])["seats"], [{"section": "Stalls", "row": "A", "number": "1"}])
+
+    def test_key_of_a_number_asks_for_a_string(self):
+        self.assertRaisesRegex(TypeError, "must be a string", Key.of, 88)
+
+    def test_pydoc_names_every_attribute(self):
+        engine = Server([EVENT, "held"]).engine
+        for it in (engine.event("e"), engine.order("ann", "b"), Refused({"code": "invalid"})):
+            for name in vars(it):
+                if not name.startswith("_"):
+                    self.assertIn(f"`{name}`", it.__doc__)
+
     def test_refund_of_no_seats_is_refused(self):
         order = Server(["sold"]).engine.order("ann", "b")
         self.assertRaisesRegex(Refused, "no-seats", order.refund_seats, BANK, Key.of("1"), iter([]))

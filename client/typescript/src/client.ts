@@ -29,6 +29,7 @@ export class Key {
 
   /** Makes a key from any text that names the request, such as your order number. */
   static of(text: string): Key {
+    if (typeof text !== "string") throw new TypeError('the text of a key must be a string, such as "order-88"');
     if (!text) throw new TypeError("the text of a key must not be empty");
     return new Key(createHash("sha256").update(text).digest("hex"));
   }

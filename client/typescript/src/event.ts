@@ -87,8 +87,8 @@ export class HoldRequest {
   ) {}
 
   /** Adds a seat by its label. */
-  seat(section: string, row: string, number: string): this {
-    this.cart.seats = [...(this.cart.seats ?? []), { section, row, number }];
+  seat(section: string, row: string, number: string | number): this {
+    this.cart.seats = [...(this.cart.seats ?? []), { section, row, number: String(number) }];
     return this;
   }
 

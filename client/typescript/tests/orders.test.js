@@ -54,6 +54,16 @@ test("hold_without_seats_throws", async () => {
   await assert.rejects(hold.send(), Ended);
 });
 
+test("seat_number_may_be_an_integer", async () => {
+  const { engine, requests } = serve([EVENT, "held"]);
+  await (await engine.event("e")).hold("ann", Key.of("1")).seat("Stalls", "A", 1).send();
+  assert.deepEqual(JSON.parse(requests[1].body).seats, [{ section: "Stalls", row: "A", number: "1" }]);
+});
+
+test("key_of_a_number_asks_for_a_string", () => {
+  assert.throws(() => Key.of(88), /must be a string/);
+});
+
 test("refund_of_no_seats_is_refused", async () => {
   const order = await serve(["sold"]).engine.order("ann", "b");
   await assert.rejects(order.refundSeats({ name: "bank" }, Key.of("1"), []), { code: "no-seats" });
