@@ -79,7 +79,13 @@ impl Builder {
             None => Files::from_env(|name| std::env::var_os(name))?,
         };
         let config = Config { endpoints: self.endpoints, ..Config::default() };
-        Ok(Client::connect_checked(config, files.map(Tls::open).transpose()?).await?.into())
+        let has_files = files.is_some();
+        match Client::connect_checked(config, files.map(Tls::open).transpose()?).await {
+            Err(ConnectError::Tls(cause)) if !has_files => Err(ConnectError::Tls(format!(
+                "{cause}; set ROWLOCK_TLS_CA, ROWLOCK_TLS_CERT and ROWLOCK_TLS_KEY, or call Builder::tls"
+            ))),
+            connected => connected.map(Engine::from),
+        }
     }
 }
 

@@ -39,7 +39,7 @@ pub enum Error {
 }
 
 /// Reason why a call was refused.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 #[non_exhaustive]
 pub struct Refusal {
     /// The reason for programs. It has a stable text and an HTTP status.
@@ -51,6 +51,13 @@ pub struct Refusal {
     /// An explanation for people; may be empty.
     pub detail: String,
     original: CallRefusal,
+}
+
+// An error that `main` returns is printed in this form.
+impl fmt::Debug for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
 }
 
 impl fmt::Display for Refusal {

@@ -41,7 +41,10 @@ pub struct Order {
     pub attempt: Option<Attempt>,
     /// Refunds that the shop's provider has not paid yet.
     pub owed: Vec<Refund>,
-    /// All that the cluster knows, such as the desk flag, the ledger, taxes and tickets.
+    /// The cluster's whole record, a [`buyers::Order`] with the desk flag, the ledger, taxes and tickets.
+    ///
+    /// It has no barcodes, since only API servers have the key that signs them. Print your own, and admit each place
+    /// once with [`Client::redeem_ticket`](crate::Client::redeem_ticket), or sell over HTTP to use Rowlock's.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub details: buyers::Order,
     /// The point in its shard's history at which it was seen.
