@@ -65,7 +65,7 @@ pub struct Attempt {
     pub is_open: bool,
     /// The provider's name, once a payment is attached. `None` for the providers of `rowlock-api`.
     pub provider: Option<String>,
-    /// That provider's id of the payment.
+    /// The provider's id of the payment.
     pub payment: Option<String>,
     /// The provider's reason for a failure, or one such as `provider_down`, `canceled` or `abandoned`.
     pub decline_reason: Option<String>,

@@ -1169,7 +1169,7 @@ export interface components {
             type: "state";
         };
         /**
-         * @description Who sells an event online. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
+         * @description The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
          *     only the organiser's own shop and the desk can hold places, and the event has no page, embed, search hit or emails to
          *     buyers. `api` needs cluster version 3.
          * @enum {string}

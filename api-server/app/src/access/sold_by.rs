@@ -27,7 +27,7 @@ use crate::identity::caller::Caller;
 /// Longest wait of a page for the setting of an event that the index does not know.
 const READ_TIME_MAX: Duration = Duration::from_millis(250);
 
-/// Who sells an event online. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
+/// The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
 /// only the organiser's own shop and the desk can hold places, and the event has no page, embed, search hit or emails to
 /// buyers. `api` needs cluster version 3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]

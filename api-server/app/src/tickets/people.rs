@@ -31,7 +31,7 @@ pub struct PersonView {
     /// The buyer's id in the organisation's own shop.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub customer: Option<String>,
-    /// That shop's number of the buyer's order.
+    /// The shop's number of the buyer's order.
     #[serde(skip)]
     pub order_reference: Option<String>,
     /// The phone number of the user's account. It is searched, but not shown.
