@@ -57,9 +57,15 @@ if (document.getElementById("countdown")) tick();
 const page = document.querySelector("[data-next]");
 if (page) {
   const after = Number(page.dataset.after) * 1000;
+  // A form's effect can reach the stream before its answer arrives. Replacing the page would cancel that answer.
+  const ANSWER_MS = 10_000;
+  let answerDue = 0;
+  addEventListener("submit", () => {
+    answerDue = Date.now() + ANSWER_MS;
+  });
   const look = async () => {
     const found = await fetch(page.dataset.next, { method: "HEAD" }).catch(() => null);
-    if (found?.ok) location.replace(page.dataset.next);
+    if (found?.ok && Date.now() >= answerDue) location.replace(page.dataset.next);
     else setTimeout(look, after);
   };
   const line = page.querySelector("[data-line]");
