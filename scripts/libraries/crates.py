@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import subprocess
-import tarfile
 from pathlib import Path
 
 from compat.errors import Failure
@@ -38,9 +37,9 @@ def unpack(folder: Path) -> dict[str, Path]:
     crates = {it["name"]: folder / f"{it['name']}-{it['version']}" for it in members if it["publish"] is None}
     # The builds below verify them, without the RocksDB of the node's default features.
     run(ROOT, "cargo", "package", "--no-verify", "--allow-dirty", *(f"--package={name}" for name in crates))
+    folder.mkdir()
     for path in crates.values():
-        with tarfile.open(TARGET / f"package/{path.name}.crate") as archive:
-            archive.extractall(folder, filter="data")
+        run(folder, "tar", "-xzf", TARGET / f"package/{path.name}.crate")
         if not (path / "LICENSE").is_file() or not any(path.glob("*.md")):
             raise Failure(f"the package {path.name} lacks its licence or README")
     return crates
