@@ -7,6 +7,7 @@ The package uses the standard library only, and reaches the programs as a user d
     checks/                            open a record with the build under test
     compare.py, answers.py             what counts as a difference in a value and in an HTTP answer
     openapi.py, surface.py             what counts as a difference in routes, flags, JSON output and metrics
+    help_text.py                       reads commands and flags from --help
     frozen.py                          what counts as a difference in goldens, commands and the client API
     exceptions.py, exceptions.toml     corrected wrong results
     report.py                          counts and prints findings

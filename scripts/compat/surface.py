@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 
+from compat import help_text
 from compat.api import exchange
 from compat.compare import shape
 from compat.playground import Playground
@@ -28,14 +29,11 @@ def command_facts(programs: Programs, *command: str) -> Iterator[str]:
     """Yields a command and its subcommands, with their flags, environment variables, values and defaults."""
     name, text = " ".join(command), programs.run(*command, "--help")
     yield name
-    options = re.split(r"^ {2,6}(?:-\w, )?(--[\w-]+)", text.partition("\nOptions:")[2], flags=re.M)
-    for flag, description in zip(options[1::2], options[2::2], strict=True):
+    for flag, description in help_text.flags(text):
         yield f"{name} {flag}"
         yield from (f"{name} {flag} {fact}" for fact in flag_facts(description))
-    listed = re.search(r"^Commands:\n(.*?)\n\n", text, re.M | re.S)
-    for subcommand in re.findall(r"^  ([\w-]+)", listed[1] if listed else "", re.M):
-        if subcommand != "help":
-            yield from command_facts(programs, *command, subcommand)
+    for subcommand in help_text.subcommands(text):
+        yield from command_facts(programs, *command, subcommand)
 
 
 def flag_facts(description: str) -> Iterator[str]:
