@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser as _};
-use rowlock_cluster::cmd::{self, Cli};
+use clap::FromArgMatches as _;
+use rowlock_cluster::cmd::{self, Cli, help};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -11,7 +11,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     // Set by scripts/package.
     if let Some(dir) = std::env::var_os("ROWLOCK_MAN_PAGES") {
-        return ExitCode::from(u8::from(clap_mangen::generate_to(Cli::command(), dir).is_err()));
+        return ExitCode::from(u8::from(clap_mangen::generate_to(help::command(), dir).is_err()));
     }
-    cmd::main(Cli::parse())
+    let cli = Cli::from_arg_matches(&help::command().get_matches());
+    cmd::main(cli.unwrap_or_else(|error| error.exit()))
 }

@@ -1,5 +1,6 @@
-//! How the layers report progress. The command line decides where it is shown.
+//! How the layers report progress and ask for confirmation. The command line decides where that is shown.
 
+use anyhow::{Context as _, ensure};
 use indicatif::ProgressBar;
 
 /// What a progress bar counts.
@@ -16,9 +17,26 @@ pub enum Unit {
 pub struct Reporter {
     pub on_note: fn(&str),
     pub new_bar: fn(Unit) -> ProgressBar,
+    /// Asks a question that is answered with yes or no. Returns `None` if there is no terminal.
+    pub ask: fn(&str) -> std::io::Result<Option<bool>>,
 }
 
 impl Reporter {
+    /// Shows nothing, and has no terminal.
+    pub const SILENT: Self =
+        Self { on_note: |_| (), new_bar: |_| ProgressBar::hidden(), ask: |_| Ok(None) };
+
+    /// Warns of a step's consequence, and fails if a person at a terminal declines it. A script goes on, since it may
+    /// be older than the question. With `yes`, does nothing.
+    pub fn confirm(self, warning: &str, question: &str, yes: bool) -> anyhow::Result<()> {
+        if !yes {
+            self.note(&format!("warning: {warning}"));
+            let answer = (self.ask)(question).context("read the answer")?;
+            ensure!(answer != Some(false), "cancelled; --yes skips the question");
+        }
+        Ok(())
+    }
+
     /// Reports a step or a warning to a person who is waiting.
     pub fn note(self, note: &str) {
         (self.on_note)(note);

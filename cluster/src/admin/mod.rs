@@ -5,7 +5,6 @@
 pub mod certs;
 pub(crate) mod clock;
 pub(crate) mod diagnosis;
-pub(crate) mod groups;
 pub mod integrity;
 pub(crate) mod log;
 pub(crate) mod log_level;
@@ -14,6 +13,7 @@ pub mod members;
 pub(crate) mod nodes;
 pub mod rebalance;
 pub(crate) mod repair;
+pub(crate) mod shards;
 mod shares;
 pub(crate) mod status;
 pub mod token;

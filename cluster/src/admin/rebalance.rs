@@ -241,7 +241,7 @@ impl Run<'_> {
             }
             // The answer of a node that does not know this change.
             Err(error) if FailureCode::UnknownChange.matches(&*error) => bail!(
-                "a node runs an earlier version, which can't rebalance: upgrade it first, or use rowctl group move"
+                "a node runs an earlier version, which can't rebalance: upgrade it first, or use rowctl shard move"
             ),
             Err(error) => Err(error),
         }

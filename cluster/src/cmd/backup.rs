@@ -33,17 +33,10 @@ enum Action {
     /// addresses and password hashes: encrypt it, or protect it like the disks of nodes.
     ///
     /// For a bucket, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, outside AWS, AWS_ENDPOINT_URL.
-    ///
-    /// Examples: rowctl backup create --endpoints 10.0.0.1:6800 /backup/2026-12-21
-    ///           rowctl backup create --endpoints 10.0.0.1:6800 --recipient backup.key.pub s3://backups/shop
-    #[command(verbatim_doc_comment)]
     Create(CreateArgs),
     /// Copy the cluster's log continuously, so that any time after a backup can be restored.
     ///
     /// Use the location of the backups. Runs until Ctrl-C, and resumes where it stopped. Two may run at once.
-    ///
-    /// Example: rowctl backup archive --endpoints 10.0.0.1:6800 --recipient backup.key.pub s3://backups/shop
-    #[command(verbatim_doc_comment)]
     Archive(archive::Args),
     /// Show the backups in a location, and the times that can be restored. Needs no key.
     List(list::Args),
@@ -68,11 +61,6 @@ enum Action {
     ///
     /// Start its nodes as usual, but without --bootstrap, with a new cluster id (--cluster) and with at least as many
     /// shards as the backup has (--shards). With more, the data is divided among them. Any number of nodes will do.
-    ///
-    /// Examples: rowctl backup restore --endpoints 10.0.1.1:6800 /backup/2026-12-21
-    ///           rowctl backup restore --endpoints 10.0.1.1:6800 --at 2026-12-21T14:02:00Z s3://backups/shop
-    ///           rowctl backup restore --endpoints 10.0.1.1:6800 --take-over s3://backups/shop
-    #[command(verbatim_doc_comment)]
     Restore {
         /// A backup, or a location with many: a directory or s3://bucket/prefix.
         location: PathBuf,
@@ -91,10 +79,6 @@ enum Action {
     /// First run `rowctl backup restore --take-over` at the new cluster, until it says that it is ready. Keep the old
     /// API servers running: they send the last emails and webhooks. Then this stops sales, seals every node, and copies
     /// the last entries to the log archive. If it fails, the cluster sells again. See docs/operate/sizing.md#more-shards.
-    ///
-    /// Examples: rowctl backup seal --endpoints 10.0.0.1:6800 s3://backups/shop
-    ///           rowctl backup seal --endpoints 10.0.0.1:6800 --undo s3://backups/shop
-    #[command(verbatim_doc_comment)]
     Seal(seal::Args),
 }
 

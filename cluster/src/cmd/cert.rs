@@ -17,22 +17,10 @@ const DAYS_MAX: i64 = 3650;
 const RENEWED: &str = "Replace the files that the process uses with the new ones, keeping the old file names. A node that joined with \
     a token has node.crt and node.key in its data directory.";
 
-const EXAMPLE: &str = "Example, for a cluster of three nodes and an API server:
-  rowctl cert create-ca
-  rowctl cert issue node 1 --host 10.0.0.1
-  rowctl cert issue node 2 --host 10.0.0.2
-  rowctl cert issue node 3 --host 10.0.0.3
-  rowctl cert issue api shop
-  rowctl cert issue operator alice
-
-Each process gets ca.crt and its own two files: --tls-ca ca.crt --tls-cert node-1.crt --tls-key node-1.key. Keep ca.key
-off the servers.";
-
 #[derive(Clone, Debug, clap::Args)]
-#[command(after_help = EXAMPLE)]
 pub struct Args {
     /// Folder of the CA and its certificates [default: certs, or a playground's with --data].
-    #[arg(long, global = true)]
+    #[arg(long = "certs", visible_alias = "dir", global = true)]
     dir: Option<PathBuf>,
     #[command(subcommand)]
     action: Action,
@@ -41,8 +29,6 @@ pub struct Args {
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Action {
     /// Make the CA of a cluster.
-    #[command(after_help = "Example, for an existing cluster:
-  rowctl cert create-ca --cluster 6f1d8a52c0e94b7fa3d5e2b1908c7d64")]
     CreateCa {
         /// The cluster's id, as nodes have it in --cluster [default: a new one].
         #[arg(long)]
@@ -52,13 +38,9 @@ enum Action {
         days: u32,
     },
     /// Issue a certificate.
-    #[command(
-        after_help = "Roles: node, api (API servers), operator (may do everything that rowctl does), read-only
-(may look at the cluster's state, and not at what it sells).
-
-Example:
-  rowctl cert issue node 4 --host 10.0.0.4 --host node4.example"
-    )]
+    ///
+    /// Roles: node, api (API servers), operator (may do everything that rowctl does), read-only (may look at the
+    /// cluster's state, and not at what it sells).
     Issue {
         /// node, api, operator or read-only.
         role: Role,
@@ -72,14 +54,9 @@ Example:
         days: u32,
     },
     /// Replace a certificate with a new one. The old one stays valid until it expires, or its name is revoked.
-    #[command(
-        after_help = "Replace the files that the process uses with the new ones, keeping the old file names: a node that joined with a token has
-node.crt and node.key in its data directory. Processes read their files again by themselves.
-
-Examples:
-  rowctl cert renew node 1
-  rowctl cert renew --all"
-    )]
+    ///
+    /// Replace the files that the process uses with the new ones, keeping the old file names: a node that joined with a
+    /// token has node.crt and node.key in its data directory. Processes read their files again by themselves.
     Renew {
         /// node, api, operator or read-only.
         #[arg(required_unless_present = "all", requires = "name")]
@@ -97,14 +74,10 @@ Examples:
         days: u32,
     },
     /// Revoke all certificates that were ever issued for a name, for example after a theft.
-    #[command(
-        after_help = "Then copy ca.crt, which has the list of revoked certificates, to every node and API server. They
-read it by themselves, and end the connections of whoever is on the list. A certificate that is issued for the name
-afterwards is valid.
-
-Example:
-  rowctl cert revoke operator alice"
-    )]
+    ///
+    /// Then copy ca.crt, which has the list of revoked certificates, to every node and API server. They read it by
+    /// themselves, and end the connections of whoever is on the list. A certificate that is issued for the name
+    /// afterwards is valid.
     Revoke {
         /// node, api, operator or read-only.
         role: Role,
@@ -112,8 +85,6 @@ Example:
         name: String,
     },
     /// Show the certificates of the folder. Exit code 1: one has expired.
-    #[command(after_help = "Example:
-  rowctl cert list --dir rowlock-certs")]
     List,
 }
 

@@ -19,8 +19,6 @@ enum Action {
     /// It shows the fewest moves that do this, and makes them while sales go on. Shards with a replica on a node that
     /// is down stay where they are. If you interrupt this command, run it again for the rest. Exit code 1 if a move
     /// can't be finished.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 cluster rebalance --dry-run
     Rebalance {
         /// Only show the moves.
         #[arg(long)]

@@ -36,19 +36,13 @@ enum Verb {
     /// Write the funnel of all sales as Parquet files by day: who queued, held, paid, gave up and came.
     ///
     /// The files do not identify people. Continues where it stopped when it is started again.
-    ///
-    /// Example: rowctl feed export data/analytics --once
     Export(export::Args),
     /// Publish changes to NATS JetStream or Kafka, as CloudEvents.
     ///
     /// Starts with the next change, and continues where it stopped when it is started again. Of several
     /// processes with the same name, one works at a time. While the broker is down, the cluster keeps the events.
-    ///
-    /// Example: rowctl feed publish --nats 127.0.0.1:4222
     Publish(publish::Args),
     /// Publish events again: those that the broker refused, or past ones. They keep their ids.
-    ///
-    /// Example: rowctl feed republish --nats 127.0.0.1:4222 --shard 0 --from 1 --to 5000
     Republish(publish::AgainArgs),
 }
 

@@ -15,7 +15,7 @@ pub struct Args {
 enum Action {
     /// Show entries of a shard's log: those around the one that halts it, or the last.
     Show {
-        /// The shard's number, as `rowctl group list` shows it.
+        /// The shard's number, as `rowctl shard list` shows it.
         shard: u32,
         /// The first entry.
         #[arg(long)]
@@ -35,7 +35,7 @@ enum Action {
     /// No caller was told that these commands had taken effect. Start the nodes of the shard again afterwards. A
     /// caller that repeats the same request may halt the shard again: install a fixed version as soon as there is one.
     Skip {
-        /// The shard's number, as `rowctl group list` shows it.
+        /// The shard's number, as `rowctl shard list` shows it.
         shard: u32,
         /// The entry that `rowctl status` names.
         index: u64,

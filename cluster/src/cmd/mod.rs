@@ -6,17 +6,17 @@ pub mod backup;
 pub mod cert;
 pub mod clock;
 pub mod cluster;
-pub mod completion;
 pub mod crowd;
 pub mod diagnosis;
 pub mod event;
 pub mod feed;
-pub mod group;
+pub mod help;
 pub mod log;
 pub mod node;
 pub mod order;
 pub mod output;
 pub mod playground;
+pub mod shard;
 pub mod sizing;
 pub mod status;
 pub mod token;
@@ -33,6 +33,7 @@ use rowlock_tls::Files;
 use tracing_subscriber::EnvFilter;
 
 use self::diagnosis::{debug, doctor, log_level, top};
+use self::help::completion;
 use self::output::{Output, REPORTER};
 use crate::admin::{self, majority};
 use crate::context::{Context, ENDPOINTS};
@@ -73,20 +74,21 @@ pub enum Command {
     /// Make a bearer token for API servers.
     Token(token::Args),
     /// Make, renew and revoke certificates for TLS between nodes, API servers and operators.
+    ///
+    /// Each process gets ca.crt and its own two files: --tls-ca ca.crt --tls-cert node-1.crt --tls-key node-1.key. Keep
+    /// ca.key off the servers.
     Cert(cert::Args),
     /// Show nodes, shards and replicas.
     Status,
-    /// Diagnose a cluster, and suggest commands that fix its faults. Exit code 0: it is healthy.
+    /// Diagnose a cluster, and suggest commands that fix its faults.
     ///
-    /// Causes come before their effects. Advice, such as a missing backup, does not change the exit code.
+    /// Causes come before their effects. Exit code 0: the cluster is healthy. Advice does not change the exit code.
     Doctor,
     /// Show the load of nodes, shards and events, live.
     Top(top::Args),
     /// Collect data for a bug report.
     Debug(debug::Args),
     /// Show or change the log level of running nodes.
-    ///
-    /// Example: rowctl log-level debug --for 10m
     LogLevel(log_level::Args),
     /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
@@ -94,10 +96,9 @@ pub enum Command {
     Clock(clock::Args),
     /// Add, drain, remove, replace and repair nodes.
     Node(node::Args),
-    /// Show where replicas are, and move them and their leaders.
-    ///
-    /// A group is the set of replicas of one shard.
-    Group(group::Args),
+    /// Show and move the replicas and leaders of shards.
+    #[command(visible_alias = "group")]
+    Shard(shard::Args),
     /// Rebalance replicas and leaders over zones and nodes.
     Cluster(cluster::Args),
     /// Show the progress of an upgrade, and finalise it.
@@ -124,7 +125,7 @@ pub enum Command {
     /// Fill a playground with users, and measure its node's memory, restart, sign-ins and disk.
     ///
     /// It needs a new playground of one node, and restarts that node. Five million users take minutes, and a few GB of
-    /// disk. Example: rowctl playground --nodes 1 --apis 0 --detach --data DIR; rowctl sizing --data DIR
+    /// disk.
     Sizing(load::sizing::Args),
     /// Send a crowd through a waiting room, and measure and check it.
     Crowd(load::crowd::run::Args),
@@ -214,7 +215,7 @@ async fn run(command: Command, context: &Context, output: Output) -> anyhow::Res
         Command::Backup(args) => backup::run(args, context, output).await,
         Command::Clock(args) => clock::run(&args, context, output).await,
         Command::Node(args) => node::run(&args, context, output).await,
-        Command::Group(args) => group::run(&args, context, output).await,
+        Command::Shard(args) => shard::run(&args, context, output).await,
         Command::Cluster(args) => cluster::run(&args, context, output).await,
         Command::Upgrade(args) => upgrade::run(&args, context, output).await,
         Command::Verify => verify::run(context, output).await,

@@ -25,9 +25,6 @@ enum Action {
     ///
     /// Its share of all replicas moves there once it runs, as far as its --zone allows. Adding the same address again
     /// changes nothing.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 node add 10.0.0.4:6800
-    #[command(verbatim_doc_comment)]
     Add {
         /// Address at which clients and other nodes will reach it: HOST:PORT.
         addr: String,
@@ -36,9 +33,6 @@ enum Action {
     ///
     /// The file has the node's certificate and key, so run this where the cluster's CA is, and let nobody else read
     /// it.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 node join-token 4
-    #[command(verbatim_doc_comment)]
     JoinToken {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
@@ -54,9 +48,6 @@ enum Action {
     ///
     /// The node continues to sell meanwhile. If you interrupt this command, the moves go on; run it again to wait for
     /// the rest.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.2:6800 node drain 1
-    #[command(verbatim_doc_comment)]
     Drain {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
@@ -71,24 +62,21 @@ enum Action {
     ///
     /// A node that never ran needs no drain. The nodes refuse its certificate from now on, and it is revoked if the
     /// cluster's CA is on this machine.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.2:6800 node remove 1
-    #[command(verbatim_doc_comment)]
     Remove {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
         /// Folder of the CA [default: certs, or a playground's with --data].
         #[arg(long, value_name = "DIR")]
         certs: Option<PathBuf>,
+        /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Replace a node whose disk is lost, and print how to start the new one.
     ///
     /// The new node has an id of its own, also on the same machine, and gets a copy of everything that the lost one
     /// had. If the old disk comes back, don't start a node on it: the others refuse it. Its certificate is revoked if the
     /// cluster's CA is on this machine.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 node replace 3
-    #[command(verbatim_doc_comment)]
     Replace {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
@@ -103,14 +91,8 @@ enum Action {
     /// The node keeps its id, flags and certificate. It deletes its store once no shard needs it, and gets a new copy.
     /// If the node has stopped or refuses to start, run this first, and then start it as usual. Sales go on meanwhile.
     /// If you interrupt this command, the repair goes on; run it again to follow it.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 node repair 3
-    #[command(verbatim_doc_comment)]
     Repair(repair::Args),
     /// Record that a node has a new address.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 node set-address 3 10.0.0.9:6800
-    #[command(verbatim_doc_comment)]
     SetAddress {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
@@ -153,7 +135,9 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             };
             say(node, done)?;
         }
-        Action::Remove { node, certs } => {
+        Action::Remove { node, certs, yes } => {
+            let warning = format!("once removed, node {node} can't return with its id or its data");
+            context.reporter.confirm(&warning, &format!("Remove node {node}?"), yes)?;
             nodes::remove(context, node).await?;
             say(
                 node,
@@ -216,8 +200,7 @@ fn how_to_start(expected: &Expected) -> String {
         "Node {node} is expected at {addr}. Create its join token on the machine that has the cluster's CA:\n\n \
           {token}\n\nCopy the file \
          to the new machine, and start the node with it:\n\n  {start}{zone}\n\nReplicas move to it \
-         automatically. To wait for them: rowctl group \
-         list --wait"
+         automatically. To wait for them: rowctl shard list --wait"
     )
 }
 

@@ -22,8 +22,6 @@ enum Verb {
     /// The whole file is checked first, and nothing is imported while it has a problem. Can be repeated: orders are
     /// recognised by their numbers, so an interrupted import goes on, and a later export adds only its new orders. No
     /// email or receipt is made.
-    ///
-    /// Example: rowctl order import sold.csv --event evt-… --dry-run
     Import(ImportArgs),
 }
 

@@ -4,16 +4,21 @@
 //! because it may have more to do than to print.
 
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
+use std::os::fd::AsRawFd as _;
 
 use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
+use mio::unix::SourceFd;
+use mio::{Events, Interest, Poll, Token};
 use serde::Serialize;
 
 use crate::error::causes;
+use crate::process::is_in_foreground;
 use crate::reporter::{Reporter, Unit};
 
 /// Shows progress on standard error. Bars appear only on a terminal.
-pub const REPORTER: Reporter = Reporter { on_note: |note| Output::Table.note(note), new_bar: bar };
+pub const REPORTER: Reporter =
+    Reporter { on_note: |note| Output::Table.note(note), new_bar: bar, ask };
 
 /// Format of results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -66,6 +71,27 @@ impl Output {
     pub fn error(self, error: &anyhow::Error) {
         self.note(&format!("rowctl: {}", causes(error)));
     }
+}
+
+/// A job in the background is not asked, since reading the terminal would stop it.
+fn ask(question: &str) -> std::io::Result<Option<bool>> {
+    let (stdin, mut stderr) = (std::io::stdin(), std::io::stderr());
+    let is_terminal =
+        stdin.is_terminal() && std::io::stdout().is_terminal() && stderr.is_terminal();
+    if !is_terminal || !is_in_foreground() {
+        return Ok(None);
+    }
+    write!(stderr, "{question} [y/N] ")?;
+    // A command may be catching Ctrl-C. A read would then be restarted, while a poll is interrupted.
+    let mut poll = Poll::new()?;
+    poll.registry().register(&mut SourceFd(&stdin.as_raw_fd()), Token(0), Interest::READABLE)?;
+    match poll.poll(&mut Events::with_capacity(1), None) {
+        Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(Some(false)),
+        polled => polled?,
+    }
+    let mut answer = String::new();
+    stdin.read_line(&mut answer)?;
+    Ok(Some(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")))
 }
 
 fn bar(unit: Unit) -> ProgressBar {

@@ -1,28 +1,15 @@
 //! `rowctl workload`: load, measure, read back.
 
-use std::io::IsTerminal as _;
-
 use crate::cmd::output::Output;
 use crate::context::Context;
 use crate::load::workload::Summary;
 use crate::load::workload::measure::{self, Args};
-use crate::process::is_in_foreground;
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    measure::run(args, context, || confirm(output), |summary| output.show(summary, text)).await
-}
-
-/// Warns before a cluster that is not a playground is loaded, and asks if there is a person to answer.
-fn confirm(output: Output) -> anyhow::Result<()> {
-    output.note(
-        "This may be a production cluster. The load slows its sales down, and leaves events and bookings in its data.",
-    );
-    let stdin = std::io::stdin();
-    if stdin.is_terminal() && std::io::stdout().is_terminal() && is_in_foreground() {
-        let agrees = matches!(output.ask("Run the workload? [y/N]")?.as_str(), "y" | "yes");
-        anyhow::ensure!(agrees, "nothing was done; --yes skips the question");
-    }
-    Ok(())
+    let warning = "this may be a production cluster. The load slows its sales down, and leaves events and bookings in \
+                   its data";
+    let confirm = || context.reporter.confirm(warning, "Run the workload?", false);
+    measure::run(args, context, confirm, |summary| output.show(summary, text)).await
 }
 
 fn text(summary: &Summary) -> String {

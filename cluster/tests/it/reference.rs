@@ -3,8 +3,8 @@
 #[path = "../../../api-server/tests/it/reference/page.rs"]
 mod page;
 
-use clap::{Arg, Command, CommandFactory as _};
-use rowlock_cluster::cmd::Cli;
+use clap::{Arg, Command};
+use rowlock_cluster::cmd::help;
 
 fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|it| !it.is_hide_set() && it.get_name() != "help")
@@ -28,6 +28,9 @@ fn sections(parent: &Command, heading: &str) -> String {
                 false => format!("{}\n\n", page::prose(paragraph)),
             };
         }
+        for alias in command.get_visible_aliases() {
+            text += &format!("Alias: `{alias}`.\n\n");
+        }
         text += &format!("```text\n{}\n", command.clone().render_usage());
         if let Some(after) = command.get_after_long_help().or(command.get_after_help()) {
             text += &format!("\n{after}\n");
@@ -44,7 +47,7 @@ fn sections(parent: &Command, heading: &str) -> String {
 
 #[test]
 fn rowctl_page_matches_command_line() {
-    let mut rowctl = Cli::command();
+    let mut rowctl = help::command();
     rowctl.build();
     let index = subcommands(&rowctl).map(|command| {
         let name = command.get_name();

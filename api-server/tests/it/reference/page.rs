@@ -87,6 +87,9 @@ fn argument(argument: &Arg) -> [String; 3] {
     if !values.is_empty() {
         meaning += &format!(" Values: {}.", values.join(", "));
     }
+    for alias in argument.get_visible_aliases().unwrap_or_default() {
+        meaning += &format!(" Alias: `--{alias}`.");
+    }
     if let Some(variable) = argument.get_env() {
         meaning += &format!(" Environment: `{}`.", variable.display());
     }

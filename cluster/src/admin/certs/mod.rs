@@ -115,7 +115,7 @@ impl Authority {
             let is_same = there.cluster == cluster;
             ensure!(
                 is_same,
-                "{} already has the CA of cluster {}: choose another --dir",
+                "{} already has the CA of cluster {}: choose another --certs",
                 dir.display(),
                 there.cluster
             );

@@ -71,7 +71,7 @@ impl Checks<'_> {
         for (node, shards) in waiting {
             let first = shards.first().copied().unwrap_or_default();
             let moving = format!("the move of {} to {}", named("shard", &shards), self.node(node));
-            let show = self.rowctl(&format!("group show {first}"));
+            let show = self.rowctl(&format!("shard show {first}"));
             let stuck =
                 |why: &str| Finding::new("move-stuck", MOVES, &format!("{moving} is stuck"), why);
             let finding = if self.explained_nodes.contains(&node) {
@@ -107,7 +107,7 @@ impl Checks<'_> {
                 let why = format!("A new replica votes once it has caught up.{lacks}");
                 Finding::new("move-running", MOVES, &format!("{moving} is under way"), &why)
                     .severity(Severity::Advice)
-                    .step("Wait for it", &self.rowctl("group list --wait"))
+                    .step("Wait for it", &self.rowctl("shard list --wait"))
             };
             self.findings.push(finding.nodes([node]).shards(shards));
         }

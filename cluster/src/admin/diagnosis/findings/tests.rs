@@ -282,7 +282,7 @@ fn clocks_are_checked_for_jumps_majorities_and_offsets() {
 #[test]
 fn move_is_stuck_if_its_target_is_down_or_it_takes_too_long() {
     let plan = |facts: &mut Facts| facts.view.record.placements[1].nodes = vec![1, 2, 4];
-    check(plan, &["?move-running 4"], "rowctl group list --wait");
+    check(plan, &["?move-running 4"], "rowctl shard list --wait");
     let down = |facts: &mut Facts| {
         plan(facts);
         silence(facts, 4, Silence::Refused);

@@ -70,7 +70,7 @@ impl<'a> Checks<'a> {
         {
             let id = Some(self.facts.view.cluster.as_str()).filter(|id| !id.is_empty());
             let create =
-                format!("rowctl cert create-ca --dir new-certs --cluster {}", id.unwrap_or("ID"));
+                format!("rowctl cert create-ca --certs new-certs --cluster {}", id.unwrap_or("ID"));
             found.push(
                 finding
                     .step("Create a new CA, and replace the old one as the manual says", &create),

@@ -1,9 +1,7 @@
 //! `rowctl completion`: shell completion of commands and flags, made from the same texts as `--help`.
 
-use clap::CommandFactory as _;
 use clap_complete::Shell;
 
-use super::Cli;
 use crate::cmd::output::Output;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -15,7 +13,7 @@ pub struct Args {
 
 pub fn run(args: &Args, output: Output) -> anyhow::Result<bool> {
     let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut Cli::command(), "rowctl", &mut script);
+    clap_complete::generate(args.shell, &mut super::command(), "rowctl", &mut script);
     output.line(String::from_utf8(script)?.trim_end())?;
     Ok(true)
 }

@@ -1,6 +1,6 @@
-//! `rowctl group`: where the replicas of each shard are, and where they should be.
+//! `rowctl shard`: where the replicas of each shard are, and where they should be.
 
-use crate::admin::groups::{self, Groups, Replica, Shard};
+use crate::admin::shards::{self, Listed, Replica, Shard};
 use crate::cmd::output::Output;
 use crate::context::Context;
 use crate::table::{or_dash, row, table};
@@ -21,18 +21,15 @@ enum Action {
     },
     /// Show each replica of one shard, and how far it lags.
     Show {
-        /// The shard's number, as `rowctl group list` shows it.
+        /// The shard's number, as `rowctl shard list` shows it.
         shard: u32,
     },
     /// Move a replica to another node.
     ///
     /// The new replica becomes a voter once it has caught up. Sales go on meanwhile. A move that puts more replicas of
     /// the shard into one zone is made with a warning.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 group move 5 --from 1 --to 4
-    #[command(verbatim_doc_comment)]
     Move {
-        /// The shard's number, as `rowctl group list` shows it.
+        /// The shard's number, as `rowctl shard list` shows it.
         shard: u32,
         /// The node that has the replica now.
         #[arg(long)]
@@ -45,11 +42,8 @@ enum Action {
         no_wait: bool,
     },
     /// Transfer the leadership of a shard to another of its replicas.
-    ///
-    /// Example: rowctl --endpoints 10.0.0.1:6800 group transfer-leader 5 --to 2
-    #[command(verbatim_doc_comment)]
     TransferLeader {
-        /// The shard's number, as `rowctl group list` shows it.
+        /// The shard's number, as `rowctl shard list` shows it.
         shard: u32,
         /// The node that takes over.
         #[arg(long)]
@@ -59,24 +53,24 @@ enum Action {
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     match args.action {
-        Action::List { wait: false } => list(output, groups::list(context).await?),
-        Action::List { wait: true } => list(output, groups::settled(context).await?),
+        Action::List { wait: false } => list(output, shards::list(context).await?),
+        Action::List { wait: true } => list(output, shards::settled(context).await?),
         Action::Show { shard } => {
-            let group = groups::show(context, shard).await?;
-            output.show(&group.replicas, |replicas| details(replicas))?;
-            Ok(group.is_sound)
+            let shown = shards::show(context, shard).await?;
+            output.show(&shown.replicas, |replicas| details(replicas))?;
+            Ok(shown.is_sound)
         }
         Action::Move { shard, from, to, no_wait } => {
-            list(output, groups::move_replica(context, shard, from, to, no_wait).await?)
+            list(output, shards::move_replica(context, shard, from, to, no_wait).await?)
                 .map(|_| true)
         }
         Action::TransferLeader { shard, to } => {
-            list(output, groups::transfer_leader(context, shard, to).await?).map(|_| true)
+            list(output, shards::transfer_leader(context, shard, to).await?).map(|_| true)
         }
     }
 }
 
-fn list(output: Output, Groups { shards, advice }: Groups) -> anyhow::Result<bool> {
+fn list(output: Output, Listed { shards, advice }: Listed) -> anyhow::Result<bool> {
     output.show(&shards, |shards| {
         let names = |nodes: &[u64]| nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(" ");
         let row = |it: &Shard| {

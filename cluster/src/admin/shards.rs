@@ -36,30 +36,30 @@ pub(crate) struct Replica {
     pub(crate) missing: u64,
 }
 
-pub(crate) struct Groups {
+pub(crate) struct Listed {
     pub(crate) shards: Vec<Shard>,
     /// What to do, if a shard has lost its majority.
     pub(crate) advice: Option<String>,
 }
 
-impl Groups {
+impl Listed {
     fn of(view: &View) -> Self {
         Self { shards: shards(view), advice: majority::advice(&view.lost) }
     }
 }
 
-pub(crate) struct Group {
+pub(crate) struct Shown {
     pub(crate) replicas: Vec<Replica>,
     pub(crate) is_sound: bool,
 }
 
-pub(crate) async fn list(context: &Context) -> anyhow::Result<Groups> {
-    Ok(Groups::of(&View::read(&context.endpoints()?).await?))
+pub(crate) async fn list(context: &Context) -> anyhow::Result<Listed> {
+    Ok(Listed::of(&View::read(&context.endpoints()?).await?))
 }
 
-pub(crate) async fn show(context: &Context, shard: u32) -> anyhow::Result<Group> {
+pub(crate) async fn show(context: &Context, shard: u32) -> anyhow::Result<Shown> {
     let view = View::read(&context.endpoints()?).await?;
-    Ok(Group { replicas: replicas(&view, shard)?, is_sound: view.is_sound(shard) })
+    Ok(Shown { replicas: replicas(&view, shard)?, is_sound: view.is_sound(shard) })
 }
 
 pub(crate) async fn move_replica(
@@ -68,7 +68,7 @@ pub(crate) async fn move_replica(
     from: u64,
     to: u64,
     no_wait: bool,
-) -> anyhow::Result<Groups> {
+) -> anyhow::Result<Listed> {
     let endpoints = context.endpoints()?;
     let moved = Change::Move(v1::MoveReplica { shard, from, to });
     let before = View::read(&endpoints).await?;
@@ -77,31 +77,31 @@ pub(crate) async fn move_replica(
         return list(context).await;
     }
     let is_there = |view: &View, other| other != shard || view.is_sound(shard);
-    Ok(Groups::of(&wait(&endpoints, "moving replicas", is_there, context.reporter).await?))
+    Ok(Listed::of(&wait(&endpoints, "moving replicas", is_there, context.reporter).await?))
 }
 
 pub(crate) async fn transfer_leader(
     context: &Context,
     shard: u32,
     to: u64,
-) -> anyhow::Result<Groups> {
+) -> anyhow::Result<Listed> {
     transfer(&View::read(&context.endpoints()?).await?, shard, to).await?;
     list(context).await
 }
 
 /// Waits for all moves, also for those that are planned only once the zone of a new node or cluster is known.
-pub(crate) async fn settled(context: &Context) -> anyhow::Result<Groups> {
+pub(crate) async fn settled(context: &Context) -> anyhow::Result<Listed> {
     let endpoints = context.endpoints()?;
     let what = "moving replicas";
     let is_done = |view: &View, shard| view.is_sound(shard) && view.awaited().next().is_none();
     let view = wait(&endpoints, what, is_done, context.reporter).await?;
     if view.record.epoch > 0 || view.record.nodes.iter().all(|node| node.zone.is_empty()) {
-        return Ok(Groups::of(&view));
+        return Ok(Listed::of(&view));
     }
     let began = Instant::now();
     let is_recorded = |view: &View| view.record.epoch > 0 || began.elapsed() > FIRST_RECORD_WAIT;
     let is_done = |view: &View, shard| is_recorded(view) && is_done(view, shard);
-    Ok(Groups::of(&wait(&endpoints, what, is_done, context.reporter).await?))
+    Ok(Listed::of(&wait(&endpoints, what, is_done, context.reporter).await?))
 }
 
 fn state(standing: Standing) -> String {
@@ -132,7 +132,7 @@ fn shards(view: &View) -> Vec<Shard> {
 fn replicas(view: &View, shard: u32) -> anyhow::Result<Vec<Replica>> {
     let known = view.shards.get(&shard);
     let (leader, members) = known.with_context(|| {
-        format!("shard {shard} has no leader or does not exist: see `rowctl group list`")
+        format!("shard {shard} has no leader or does not exist: see `rowctl shard list`")
     })?;
     let replica = |member: &v1::ShardMember| Replica {
         replica: member.replica,
