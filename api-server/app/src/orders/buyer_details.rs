@@ -263,6 +263,15 @@ async fn store(
     let &Change { before: ref order, is_staff, correction, .. } = change;
     let (id, buyer) = (order.id, change.buyer.clone());
     if let Some(correction) = correction {
+        // A move does not copy the note of a deleted address, without which the cluster refuses a seller's correction.
+        let lacks_note =
+            !order.desk && order.extras.buyer.is_none() && !order.access.address_deleted;
+        if lacks_note
+            && correction == Correction::RecallTickets
+            && was_address_deleted(app, order, &buyer.email).await?
+        {
+            app.inventory.set_buyer(id, Some(buyer.clone()), order.user).await?;
+        }
         app.inventory
             .correct_buyer(id, buyer, correction, caller.principal(true), request.key())
             .await?;

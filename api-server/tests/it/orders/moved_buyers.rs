@@ -79,6 +79,24 @@ async fn deleted_buyer_leaves_the_whole_chain_and_a_new_one_reaches_it() {
 }
 
 #[tokio::test]
+async fn recall_reaches_an_order_that_was_moved_after_its_buyer_was_deleted() {
+    for (carries, named) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
+        let server = Server::new();
+        let first = bought(&server).await;
+        http!(server, "organiser" DELETE "/bookings/{first}/buyer" => 204);
+        let all = [&first, &moved(&server, &first, carries).await];
+        let mut codes = Vec::new();
+        for _ in 0..2 {
+            let body = json!({"email": RIGHT, "recallTickets": true});
+            http!(server, "organiser" PUT ("/bookings/{}/buyer", all[named]) key "k" with body => 200);
+            http!(server, "organiser" GET ("/bookings/{}", all[1]) => .buyer.email == RIGHT);
+            codes.push(code(&server, all[1]).await);
+        }
+        assert_eq!(codes[0], codes[1]);
+    }
+}
+
+#[tokio::test]
 async fn old_link_does_not_delete_the_buyer_of_tickets_with_new_codes() {
     let server = Server::new();
     let [first, _, last] = chain(&server, true).await;
