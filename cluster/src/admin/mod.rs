@@ -27,6 +27,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
+use rowlock_client::{Client, Config};
 use rowlock_proto::failure::Failure;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
@@ -77,6 +78,12 @@ async fn channel(addr: &str, timeout: Duration) -> anyhow::Result<Channel> {
         .timeout(timeout);
     let channel = rowlock_tls::connect(&endpoint, TLS.get()).await;
     channel.with_context(|| format!("reach {addr}{}", hint()))
+}
+
+/// Connects a routing client whose calls give up after `timeout`.
+pub(crate) async fn client(endpoints: Vec<String>, timeout: Duration) -> anyhow::Result<Client> {
+    let config = Config { endpoints, call_timeout: timeout, connect_timeout: timeout };
+    Ok(Client::connect_with(config, TLS.get().cloned()).await?)
 }
 
 pub async fn node(addr: &str) -> anyhow::Result<ClusterClient<Channel>> {

@@ -3,7 +3,8 @@
 //!
 //! ```text
 //!   LOCATION/20261221T030000.000Z/   a backup; so is any other folder with a manifest, and LOCATION itself
-//!   LOCATION/log-archive/CLUSTER/    the log of one cluster: see `log_archive`
+//!   LOCATION/log-archive/HISTORY/    the log of one history: see `log_archive`
+//!   LOCATION/.lineage/               which history follows which: see `lineage`
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use rowlock_location::Location;
 use serde::Serialize;
 
 use super::keys::Recipients;
+use super::lineage::Lineage;
 use super::log_archive::{self, Archive, Chain, Gap};
 use super::{MANIFEST, Manifest, SUMS, time};
 
@@ -43,6 +45,8 @@ pub struct Backup {
     pub name: String,
     pub files: Location,
     pub manifest: Manifest,
+    /// Name of its history.
+    pub history: String,
 }
 
 impl Backup {
@@ -63,6 +67,7 @@ impl Backup {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Window {
     pub cluster: String,
+    pub history: String,
     pub from: Timestamp,
     pub until: Timestamp,
 }
@@ -80,7 +85,12 @@ impl Reach<'_> {
     pub fn window(&self) -> Option<Window> {
         let until = time::from_ms(self.chains.iter().map(|chain| chain.until_ms).min()?);
         let (cluster, from) = (self.backup.manifest.cluster.clone(), self.backup.earliest());
-        (from <= until).then_some(Window { cluster, from, until })
+        (from <= until).then_some(Window {
+            cluster,
+            history: self.backup.history.clone(),
+            from,
+            until,
+        })
     }
 
     pub fn gaps(&self) -> impl Iterator<Item = &Gap> {
@@ -97,7 +107,8 @@ pub struct Catalog {
     pub unreadable: Vec<String>,
     /// Folders of backups that are being written, or broke off.
     pub unfinished: Vec<String>,
-    /// By cluster id.
+    pub lineage: Lineage,
+    /// By history.
     pub archives: BTreeMap<String, Archive>,
 }
 
@@ -107,12 +118,25 @@ impl Catalog {
         let mut catalog = Self::of_backups(location).await?;
         for cluster in location.folder(log_archive::FOLDER)?.folders().await? {
             let archive = Archive::read(location, &cluster).await?;
-            catalog.archives.insert(cluster, archive);
+            catalog.add_archive(archive);
         }
         Ok(catalog)
     }
 
-    /// Reads the manifests only.
+    /// Reads the manifests, and how far each archive is.
+    pub async fn without_segments(location: &Location) -> anyhow::Result<Self> {
+        let mut catalog = Self::of_backups(location).await?;
+        for name in location.folder(log_archive::FOLDER)?.folders().await? {
+            let archive = match catalog.sharing(&name).is_empty() {
+                true => Archive::covered_only(location, &name).await?,
+                false => Archive::read(location, &name).await?,
+            };
+            catalog.add_archive(archive);
+        }
+        Ok(catalog)
+    }
+
+    /// Reads the manifests and the lineage only.
     pub async fn of_backups(location: &Location) -> anyhow::Result<Self> {
         let (mut backups, mut unreadable, mut unfinished) = (Vec::new(), Vec::new(), Vec::new());
         let mut folders = vec![(".".to_owned(), location.clone())];
@@ -131,14 +155,17 @@ impl Catalog {
         let mut reads = stream::iter(reads).buffered(READS_IN_FLIGHT);
         while let Some((name, files, manifest)) = reads.next().await {
             match manifest {
-                Ok(Some(manifest)) => backups.push(Backup { name, files, manifest }),
+                Ok(Some(manifest)) => {
+                    backups.push(Backup { name, files, manifest, history: String::new() })
+                }
                 Ok(None) => unfinished.extend(time_of(&name).map(|_| name)),
                 Err(error) => unreadable.push(format!("{files}: {error:#}")),
             }
         }
         backups.sort_by_key(|backup| backup.manifest.began);
+        let lineage = Box::pin(Lineage::read(location, &mut backups)).await?;
         let (location, archives) = (location.clone(), BTreeMap::new());
-        Ok(Self { location, backups, unreadable, unfinished, archives })
+        Ok(Self { location, backups, unreadable, unfinished, lineage, archives })
     }
 
     /// Refuses to write in plain text where the newest backup is encrypted.
@@ -153,15 +180,14 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns the backups of a cluster that its log continues, oldest first.
-    pub fn bases<'a>(&'a self, cluster: &str) -> impl DoubleEndedIterator<Item = &'a Backup> {
-        let is_base =
-            move |it: &&Backup| it.manifest.cluster == cluster && it.manifest.is_committed();
+    /// Returns the backups of a history that its log continues, oldest first.
+    pub fn bases<'a>(&'a self, history: &str) -> impl DoubleEndedIterator<Item = &'a Backup> {
+        let is_base = move |it: &&Backup| it.history == history && it.manifest.is_committed();
         self.backups.iter().filter(is_base)
     }
 
     pub fn reach<'a>(&'a self, backup: &'a Backup) -> Reach<'a> {
-        let archive = self.archives.get(&backup.manifest.cluster);
+        let archive = self.archives.get(&backup.history);
         let chains = archive.filter(|_| backup.manifest.is_committed()).map(|archive| {
             backup.manifest.shards.iter().map(|it| archive.chain(it.shard, it.index)).collect()
         });
@@ -172,7 +198,7 @@ impl Catalog {
     pub fn windows(&self) -> Vec<Window> {
         let mut joined: Vec<Window> = Vec::new();
         for window in self.backups.iter().filter_map(|backup| self.reach(backup).window()) {
-            let before = joined.iter_mut().rfind(|it| it.cluster == window.cluster);
+            let before = joined.iter_mut().rfind(|it| it.history == window.history);
             match before.filter(|before| window.from <= before.until) {
                 Some(before) => {
                     before.from = before.from.min(window.from);
@@ -188,7 +214,7 @@ impl Catalog {
     pub fn gaps(&self) -> Vec<(Gap, bool)> {
         let mut gaps = BTreeSet::new();
         for backup in &self.backups {
-            let newest = self.bases(&backup.manifest.cluster).next_back();
+            let newest = self.bases(&backup.history).next_back();
             for gap in self.reach(backup).gaps() {
                 let index = newest.and_then(|newest| newest.index_of(gap.shard));
                 gaps.insert((gap.clone(), index.is_some_and(|index| index >= gap.last)));
@@ -204,7 +230,13 @@ impl Catalog {
         let gaps = gaps.map(|(gap, _)| {
             format!("{gap}. Create a new backup, so that later times can be restored")
         });
-        self.unreadable.iter().cloned().chain(damaged).chain(gaps).collect()
+        self.unreadable
+            .iter()
+            .chain(&self.lineage.problems)
+            .cloned()
+            .chain(damaged)
+            .chain(gaps)
+            .collect()
     }
 }
 

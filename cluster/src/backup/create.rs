@@ -18,8 +18,10 @@ use rowlock_proto::{backup, v1};
 use tonic::Streaming;
 
 use super::destination::{Destination, Stored, Upload};
+use super::lineage::{self, Identity, Member, Purpose};
 use super::{Manifest, Shard};
 use crate::admin;
+use crate::reporter::Reporter;
 
 /// Time after which a node that sends nothing is given up.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -32,6 +34,9 @@ pub struct Plan {
     /// `None`: as fast as nodes send and the disk writes.
     pub mib_per_second: Option<u32>,
     pub progress: ProgressBar,
+    pub reporter: Reporter,
+    /// Skips the question before an empty, sealed or replaced cluster is saved.
+    pub yes: bool,
 }
 
 /// Makes a backup.
@@ -48,6 +53,8 @@ pub async fn create(
         Source::open(client, shard, replicas)
     });
     let sources = try_join_all(opening).await?;
+    // After the shards' moments, so that a backup with an event is never called empty.
+    let lineage = Some(Box::pin(identity(map, &destination, plan)).await?);
     let mut pace = RateLimiter { began: Instant::now(), bytes: 0, plan: plan.clone() };
     let mut saved = Vec::new();
     for (number, source) in (1..).zip(sources) {
@@ -55,7 +62,7 @@ pub async fn create(
         plan.progress.set_message(format!("shard {number} of {of}"));
         saved.push(source.save(&destination, &mut pace).await?);
     }
-    let manifest = Manifest::new(hex::encode(&map.cluster), began, saved);
+    let manifest = Manifest { lineage, ..Manifest::new(hex::encode(&map.cluster), began, saved) };
     let manifest = destination.finish(manifest).await?;
     // Only tells nodes the age of the last backup: a node that is down learns of the next one.
     let began_unix_ms = u64::try_from(began.as_millisecond()).unwrap_or(0);
@@ -68,6 +75,19 @@ pub async fn create(
         tracing::warn!(error = format!("{error:#}"), "could not record the backup at a node");
     }
     Ok(manifest)
+}
+
+async fn identity(
+    map: &v1::ClusterMap,
+    destination: &Destination,
+    plan: &Plan,
+) -> anyhow::Result<Identity> {
+    let Some(location) = destination.location() else { return lineage::observe(map).await };
+    let member = Member::join(location, map, Purpose::Backup).await?;
+    if let Some(warning) = member.warning() {
+        plan.progress.suspend(|| plan.reporter.confirm(warning, "Back it up anyway?", plan.yes))?;
+    }
+    Ok(member.identity())
 }
 
 /// Nodes with a replica of each shard: followers first, since the leader has enough to do.

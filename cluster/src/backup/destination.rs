@@ -42,6 +42,8 @@ pub struct Destination {
     /// The backup's directory or URL.
     name: PathBuf,
     files: Location,
+    /// The location that it is added to, unless it is a single backup.
+    all: Option<Location>,
     partial: Option<Partial>,
     recipients: Recipients,
 }
@@ -58,19 +60,24 @@ impl Destination {
     pub async fn open(args: &Args) -> anyhow::Result<Self> {
         let recipients = Recipients::read(&args.recipients)?;
         let mut name = args.location.clone();
-        if args.add || rowlock_location::url(&name).is_some() || holds_many(&name) {
-            let all = Location::create(&name)?;
-            Catalog::of_backups(&all).await?.check_encryption(&recipients)?;
+        let is_added = args.add || rowlock_location::url(&name).is_some() || holds_many(&name);
+        let all = is_added.then(|| Location::create(&name)).transpose()?;
+        if let Some(all) = &all {
+            Catalog::of_backups(all).await?.check_encryption(&recipients)?;
             name.push(catalog::name_at(Timestamp::now()));
         }
         let partial =
             rowlock_location::url(&name).is_none().then(|| Partial::make(&name)).transpose()?;
         let files = Location::open(partial.as_ref().map_or(&name, |partial| &partial.0))?;
-        Ok(Self { name, files, partial, recipients })
+        Ok(Self { name, files, all, partial, recipients })
     }
 
     pub fn name(&self) -> &Path {
         &self.name
+    }
+
+    pub fn location(&self) -> Option<&Location> {
+        self.all.as_ref()
     }
 
     /// Begins the file of a shard, or begins it again.

@@ -7,6 +7,7 @@ use rowlock_location::Location;
 use serde::Serialize;
 
 use crate::backup::catalog::{Catalog, Window};
+use crate::backup::lineage;
 use crate::backup::log_archive::Gap;
 
 #[derive(Serialize)]
@@ -17,6 +18,9 @@ pub(crate) struct Listed {
     #[serde(skip)]
     pub(crate) without_backup: Vec<String>,
     pub(crate) backups: Vec<ListedBackup>,
+    pub(crate) histories: Vec<lineage::Summary>,
+    /// Set if a restore could not be sure which history is the real one.
+    pub(crate) lineage_warning: Option<String>,
     pub(crate) restorable: Vec<Window>,
     pub(crate) gaps: Vec<ListedGap>,
     pub(crate) unfinished: Vec<String>,
@@ -28,6 +32,7 @@ pub(crate) struct ListedBackup {
     pub(crate) name: String,
     pub(crate) location: String,
     pub(crate) cluster: String,
+    pub(crate) history: String,
     pub(crate) began: Timestamp,
     pub(crate) shards: usize,
     pub(crate) bytes: u64,
@@ -51,6 +56,7 @@ pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
         name: backup.name.clone(),
         location: backup.files.to_string(),
         cluster: backup.manifest.cluster.clone(),
+        history: backup.history.clone(),
         began: backup.manifest.began,
         shards: backup.manifest.shards.len(),
         bytes: backup.manifest.bytes(),
@@ -64,6 +70,8 @@ pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
         location: catalog.location.to_string(),
         without_backup: baseless.map(ToString::to_string).collect(),
         backups: backups.collect(),
+        histories: catalog.histories(),
+        lineage_warning: catalog.default_doubt(),
         restorable: catalog.windows(),
         gaps: catalog.gaps().into_iter().map(|(gap, healed)| ListedGap { gap, healed }).collect(),
         unfinished: catalog.unfinished.clone(),

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Owns: the files ([`create`], [`destination`], [`keys`], [`check`]), locations with many backups ([`catalog`],
-//! [`prune`]), the log that continues them ([`log_archive`]), the state at a chosen time ([`source`]), the order in
+//! [`lineage`], [`prune`]), the log that continues them ([`log_archive`]), the state at a chosen time ([`source`]), the order in
 //! which a new cluster gets it ([`restore`], `divide`), and the [`switch`] to a successor without a loss ([`seal`],
 //! [`take_over`]). Invariants:
 //! - What was acknowledged before a backup began is in it, unless its manifest says that it is from a [`survivor`].
@@ -21,6 +21,7 @@ pub mod destination;
 pub mod differences;
 mod divide;
 pub mod keys;
+pub mod lineage;
 pub(crate) mod list;
 pub mod log_archive;
 mod origin;
@@ -49,7 +50,9 @@ use sha2::{Digest as _, Sha256};
 /// Version of the manifest and of the files that it names, for a backup that every release can read.
 const FORMAT_FIRST: u32 = 1;
 /// Version for a backup that is encrypted, or above cluster version 1. Programs that would misread it refuse this.
-const FORMAT: u32 = 2;
+const FORMAT_SECOND: u32 = 2;
+/// Version for a later history with a cluster id. Earlier programs would replay the first history's log on it.
+const FORMAT: u32 = 3;
 const MANIFEST: &str = "manifest.json";
 const SUMS: &str = "SHA256SUMS";
 
@@ -72,6 +75,9 @@ pub struct Manifest {
     /// Set if the backup was made without a majority. It may then lack writes from before `began`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub survivor: Option<survivor::Report>,
+    /// The history that the backup belongs to. Earlier programs don't write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<lineage::Identity>,
     /// By number.
     pub shards: Vec<Shard>,
 }
@@ -109,6 +115,7 @@ impl Manifest {
             began,
             recipients: Vec::new(),
             survivor: None,
+            lineage: None,
             shards,
         }
     }
@@ -116,7 +123,12 @@ impl Manifest {
     /// Sets the recipients, and the lowest format that protects older programs from this backup.
     fn encrypted_for(self, recipients: Vec<String>) -> Self {
         let is_first = recipients.is_empty() && self.cluster_version() == ClusterVersion::V1;
-        Self { format: if is_first { FORMAT_FIRST } else { FORMAT }, recipients, ..self }
+        let format = match (self.history() == self.cluster, is_first) {
+            (true, true) => FORMAT_FIRST,
+            (true, false) => FORMAT_SECOND,
+            (false, _) => FORMAT,
+        };
+        Self { format, recipients, ..self }
     }
 
     /// Returns the contents of the manifest's file, and of the file of hashes.
@@ -172,6 +184,11 @@ impl Manifest {
     /// Returns the highest cluster version of any shard.
     pub fn cluster_version(&self) -> ClusterVersion {
         ClusterVersion::of(self.shards.iter().map(|shard| shard.cluster_version).max().unwrap_or(0))
+    }
+
+    /// Returns the name of its history, as its writer knew it.
+    pub fn history(&self) -> &str {
+        self.lineage.as_ref().and_then(|it| it.name.as_ref()).unwrap_or(&self.cluster)
     }
 
     pub fn is_encrypted(&self) -> bool {

@@ -1,8 +1,9 @@
 //! Retention: deletes old backups, and the archived entries that only they needed.
 //!
 //! Invariants:
-//! - The newest backup stays, and so does every entry after a backup that stays.
-//! - While a cluster's newest backup is a survivor's and stays, so does its newest ordinary one: the survivor may have
+//! - The newest backup of each history stays, unless a recorded successor has replaced it or it is abandoned. So does
+//!   every entry after a backup that stays.
+//! - While a history's newest backup is a survivor's and stays, so does its newest ordinary one: the survivor may have
 //!   been behind, and the log archive continues ordinary backups only.
 //! - Only files that a manifest or the name of a segment describes are deleted, backups that broke off, and the
 //!   archives of clusters that have ended.
@@ -15,6 +16,7 @@ use rowlock_location::Location;
 use serde::Serialize;
 
 use super::catalog::{self, Backup, Catalog};
+use super::lineage::{State, cluster_of};
 use super::log_archive::{Archive, Segment};
 use super::{MANIFEST, SUMS, time};
 
@@ -38,6 +40,7 @@ pub struct Policy {
 pub struct Plan<'a> {
     catalog: &'a Catalog,
     kept: Vec<&'a Backup>,
+    branches: Vec<String>,
     backups: Vec<&'a Backup>,
     unfinished: Vec<&'a String>,
     /// Each with true if nothing of the archive remains.
@@ -47,9 +50,25 @@ pub struct Plan<'a> {
 #[derive(Debug, Serialize)]
 pub struct Summary {
     pub kept: Vec<String>,
+    /// Histories whose newest backup is kept although the policy would delete it.
+    pub kept_branches: Vec<String>,
     pub deleted: Vec<String>,
     pub segments_deleted: usize,
     pub bytes_deleted: u64,
+}
+
+/// Returns the backups in the order in which they expire, so that an empty or sealed cluster's crowd out no others.
+fn ranked(catalog: &Catalog) -> Vec<&Backup> {
+    let mut ranked = Vec::new();
+    for history in &catalog.lineage.histories {
+        let rank = match catalog.state(history) {
+            State::Branch if history.identity.is_sealed => State::Replaced,
+            state => state.min(State::Branch),
+        };
+        ranked.extend(catalog.backups_of(&history.name).into_iter().map(|backup| (rank, backup)));
+    }
+    ranked.sort_by_key(|(rank, backup)| (*rank, backup.manifest.began));
+    ranked.into_iter().map(|(_, backup)| backup).collect()
 }
 
 impl<'a> Plan<'a> {
@@ -57,29 +76,54 @@ impl<'a> Plan<'a> {
         let age = |time| now.duration_since(time);
         let age_max = policy.keep_days.map(|days| SignedDuration::from_hours(24 * i64::from(days)));
         let is_recent = |time| age_max.is_some_and(|age_max| age(time) <= age_max);
-        let recent = catalog.backups.iter().filter(|it| is_recent(it.manifest.began)).count();
-        let count = recent.max(policy.keep_last.unwrap_or(1) as usize);
-        let (old, young) = catalog.backups.split_at(catalog.backups.len().saturating_sub(count));
-        let (mut kept, backups): (Vec<&Backup>, Vec<&Backup>) = old.iter().partition(|backup| {
-            let cluster = &backup.manifest.cluster;
-            let newest = young.iter().rfind(|it| it.manifest.cluster == *cluster);
-            let base = catalog.bases(cluster).next_back();
-            newest.is_some_and(|it| !it.manifest.is_committed())
-                && base.is_some_and(|it| it.name == backup.name)
-        });
-        kept.extend(young);
+        let ranked = ranked(catalog);
+        let last = ranked.iter().rev().take(policy.keep_last.unwrap_or(1) as usize).copied();
+        let young: Vec<_> =
+            last.chain(catalog.backups.iter().filter(|it| is_recent(it.manifest.began))).collect();
+        let (mut needed, mut branches) = (young.clone(), Vec::new());
+        for history in &catalog.lineage.histories {
+            let Some(newest) = catalog.newest_of(&history.name) else { continue };
+            let is_young = young.iter().any(|it| it.history == history.name);
+            if !is_young && catalog.may_expire(history) {
+                continue;
+            }
+            branches.extend((!is_young).then(|| history.name.clone()));
+            needed.push(newest);
+            needed.extend(
+                catalog
+                    .bases(&history.name)
+                    .next_back()
+                    .filter(|_| !newest.manifest.is_committed()),
+            );
+        }
+        // In a folder with several histories, a release's backups are all that tells their segments apart.
+        let is_shared = |cluster: &str| {
+            catalog.archives.contains_key(cluster)
+                && !catalog.sharing(cluster).is_empty()
+                && needed.iter().any(|it| it.manifest.cluster == cluster)
+        };
+        let (kept, backups): (Vec<&Backup>, Vec<&Backup>) =
+            catalog.backups.iter().partition(|backup| {
+                let Backup { name, manifest, .. } = backup;
+                needed.iter().any(|it| it.name == *name)
+                    || (manifest.lineage.is_none() && is_shared(&manifest.cluster))
+            });
 
         // A cluster without a backup may be making its first, which then is newer than all that are kept.
         let is_over = |until_ms| {
             let until = time::from_ms(until_ms);
-            let is_before_kept = kept.first().map(|oldest| until < oldest.manifest.began);
+            let is_before_kept =
+                young.iter().map(|it| it.manifest.began).min().map(|oldest| until < oldest);
             !is_recent(until) && is_before_kept.unwrap_or_else(|| age(until) > UNFINISHED_AGE)
         };
         // A backup whose manifest can't be read may need any entry.
         let archives = catalog.archives.values().filter(|_| catalog.unreadable.is_empty());
-        let segments = archives.map(|archive| {
-            let own: Vec<_> =
-                kept.iter().filter(|it| it.manifest.cluster == archive.cluster).collect();
+        let is_in_shared = |archive: &Archive| {
+            let cluster = cluster_of(&archive.cluster);
+            is_shared(cluster) && archive.files.to_string().ends_with(cluster)
+        };
+        let segments = archives.filter(|it| !is_in_shared(it)).map(|archive| {
+            let own: Vec<_> = kept.iter().filter(|it| it.history == archive.cluster).collect();
             let is_useless = |segment: &&Segment| match own.is_empty() {
                 true => is_over(segment.until_ms),
                 false => own.iter().all(|it| it.index_of(segment.shard) >= Some(segment.last)),
@@ -91,7 +135,7 @@ impl<'a> Plan<'a> {
             |name: &&String| catalog::time_of(name).is_some_and(|it| age(it) > UNFINISHED_AGE);
         let unfinished = catalog.unfinished.iter().filter(broke_off).collect();
         let segments = segments.collect();
-        Self { catalog, kept, backups, unfinished, segments }
+        Self { catalog, kept, branches, backups, unfinished, segments }
     }
 
     pub fn summary(&self) -> Summary {
@@ -100,6 +144,7 @@ impl<'a> Plan<'a> {
         let sizes = self.backups.iter().map(|backup| backup.manifest.bytes());
         Summary {
             kept: self.kept.iter().map(|it| it.name.clone()).collect(),
+            kept_branches: self.branches.clone(),
             deleted: deleted.cloned().collect(),
             segments_deleted: segments().count(),
             bytes_deleted: sizes.chain(segments().map(|segment| segment.bytes)).sum(),

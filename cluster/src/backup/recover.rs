@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::backup::restore::{self, Restored};
-use crate::backup::{Manifest, source, take_over};
+use crate::backup::{Manifest, lineage, source, take_over};
 use crate::context::Context;
 
 pub(crate) async fn restore(
@@ -18,13 +18,24 @@ pub(crate) async fn restore(
          API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes. \
          To replace a cluster that still sells, use --take-over instead.",
     );
+    let mut chosen = None;
     let fits = async |manifest: &Manifest| {
         let map = restore::map(&endpoints).await?;
         if !abandon_take_over {
-            take_over::check_none_started(location, &manifest.cluster, &map).await?;
+            take_over::check_none_started(location, manifest.history(), &map).await?;
         }
-        restore::check_fit(&map, manifest)
+        restore::check_fit(&map, manifest)?;
+        if let Some(warning) = Box::pin(lineage::still_runs(location, manifest, Some(&map))).await {
+            context.reporter.confirm(&warning, "Restore anyway?", !source.asks)?;
+        }
+        chosen = Some((manifest.clone(), map));
+        Ok(())
     };
     let plain = source::prepare_if(location, source, context.reporter, fits).await?;
-    restore::begin(&endpoints, plain.dir(), &source.scratch(), context.reporter).await
+    let restored =
+        restore::begin(&endpoints, plain.dir(), &source.scratch(), context.reporter).await?;
+    if let Some((manifest, map)) = &chosen {
+        lineage::record_restore(location, manifest, map, context.reporter).await;
+    }
+    Ok(restored)
 }

@@ -19,6 +19,9 @@ pub(crate) struct CreateArgs {
     /// Maximum rate at which the cluster is read, in MiB per second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "from_survivor")]
     pub(crate) mib_per_second: Option<u32>,
+    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) survivor: survivor::Args,
 }
@@ -35,7 +38,12 @@ pub(crate) struct Created {
 pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<Created> {
     let began = Instant::now();
     let progress = context.reporter.count_of_bytes();
-    let plan = Plan { mib_per_second: args.mib_per_second, progress: progress.clone() };
+    let plan = Plan {
+        mib_per_second: args.mib_per_second,
+        progress: progress.clone(),
+        reporter: context.reporter,
+        yes: args.yes,
+    };
     let destination = Destination::open(&args.destination).await?;
     let dir = destination.name().to_owned();
     let manifest = if args.survivor.from_survivor {

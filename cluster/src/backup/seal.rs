@@ -22,6 +22,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Code;
 
 use super::keys::{RecipientArgs, Recipients};
+use super::lineage;
 use super::log_archive::follow::Archiver;
 use super::switch::{End, Seal, Standby, Successor, Switch};
 use crate::admin;
@@ -84,7 +85,7 @@ impl Sealer {
         reporter: Reporter,
     ) -> anyhow::Result<Self> {
         let map = admin::map(&endpoints).await?;
-        let switch = Switch::of(&location, &hex::encode(&map.cluster))?;
+        let switch = Switch::of(&location, &Box::pin(lineage::history_of(&location, &map)).await?)?;
         Ok(Self { endpoints, map, location, switch, reporter })
     }
 
@@ -262,6 +263,7 @@ impl Sealer {
         let successors = self.switch.undo(&seals).await?;
         check_discarded(&successors, discard).await?;
         for cluster in successors.keys() {
+            lineage::discard(&self.location, cluster).await?;
             self.switch.delete::<Successor>(cluster).await?;
         }
         let (mut opened, mut failures) = (Vec::new(), Vec::new());

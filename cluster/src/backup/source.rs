@@ -6,7 +6,6 @@
 //! - For the same time, the result is the same bytes, so an interrupted restore can be repeated.
 //! - Every file is compared with its hash before it is decrypted, so damage is never taken for a wrong key.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{BufWriter, Write};
 use std::os::unix::fs::PermissionsExt as _;
@@ -43,18 +42,36 @@ pub struct Args {
     /// File with the age secret key, for an encrypted backup.
     #[arg(long, env = "ROWLOCK_BACKUP_IDENTITY", value_name = "FILE")]
     pub identity: Option<PathBuf>,
-    /// Id of the old cluster, or its first digits, if the location has backups of several.
+    /// Id of the old cluster, or its first digits, if the location has backups of several. A history's name or id from
+    /// `rowctl backup list` works too.
     #[arg(long, value_name = "ID")]
     pub from_cluster: Option<String>,
     /// Directory for the decrypted and replayed backup, and for unpacking one shard at a time [default: the directory
     /// for temporary files].
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
+    /// True if a terminal is asked before a doubtful choice of history.
+    #[arg(skip)]
+    pub asks: bool,
 }
 
 impl Args {
     pub fn scratch(&self) -> PathBuf {
         self.scratch.clone().unwrap_or_else(std::env::temp_dir)
+    }
+
+    /// Warns if the choice of `backup` passes over a history that may be the real one.
+    pub fn confirm(
+        &self,
+        catalog: &Catalog,
+        backup: &Backup,
+        reporter: Reporter,
+    ) -> anyhow::Result<()> {
+        let at = if let Some(At::Time(at)) = self.at { Some(at) } else { None };
+        let doubt = catalog.doubt(&backup.history, self.from_cluster.as_deref(), at);
+        let reporter =
+            if self.asks { reporter } else { Reporter { ask: Reporter::SILENT.ask, ..reporter } };
+        doubt.map_or(Ok(()), |doubt| reporter.confirm(&doubt, "Restore this history?", false))
     }
 }
 
@@ -104,6 +121,7 @@ pub async fn prepare_if(
     }
     let catalog = Catalog::read(&Location::open(place)?).await?;
     let choice = choose(&catalog, args)?;
+    args.confirm(&catalog, choice.reach.backup, reporter)?;
     fits(&choice.reach.backup.manifest).await?;
     build(&catalog, &choice, args, reporter).await
 }
@@ -117,25 +135,28 @@ pub struct Choice<'a> {
 
 pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a>> {
     let location = &catalog.location;
-    let prefix = args.from_cluster.as_deref().unwrap_or_default().to_ascii_lowercase();
-    let backups = catalog.backups.iter().filter(|it| it.manifest.cluster.starts_with(&prefix));
+    let from_cluster = args.from_cluster.as_deref();
+    let named = catalog.named(from_cluster);
+    let backups =
+        catalog.backups.iter().filter(|backup| named.iter().any(|it| it.name == backup.history));
     let backups: Vec<&Backup> = backups.collect();
-    let Some(&newest) = backups.last() else {
+    if backups.is_empty() {
+        let prefix = from_cluster.unwrap_or_default();
         ensure!(catalog.unreadable.is_empty(), catalog.unreadable.join("; "));
         ensure!(catalog.backups.is_empty(), "{location} holds no backup of cluster {prefix}");
         bail!("{location} holds no backup: create one with `rowctl backup create`");
+    }
+    let explained = |error| anyhow::anyhow!("{error}. {}", restorable(catalog));
+    let Some(At::Time(at)) = args.at else {
+        return latest(catalog, catalog.choose_history(from_cluster).map_err(explained)?, args.at);
     };
-    let Some(At::Time(at)) = args.at else { return latest(catalog, newest, &prefix, args.at) };
     let reaches = backups.iter().map(|backup| catalog.reach(backup));
     let covers =
         |reach: &Reach<'_>| reach.window().is_some_and(|it| it.from <= at && at <= it.until);
     let mut covering: Vec<_> = reaches.filter(covers).collect();
-    let clusters: BTreeSet<_> = covering.iter().map(|it| &it.backup.manifest.cluster).collect();
-    ensure!(
-        clusters.len() <= 1,
-        "several clusters were archived at {}: choose one of {clusters:?} with --from-cluster",
-        shown(at)
-    );
+    let histories: Vec<_> = covering.iter().map(|it| it.backup.history.as_str()).collect();
+    let history = catalog.choose_history_at(from_cluster, at, &histories).map_err(explained)?;
+    covering.retain(|it| Some(it.backup.history.as_str()) == history);
     if let Some(reach) = covering.pop() {
         return Ok(Choice { reach, at: Some(at) });
     }
@@ -153,25 +174,10 @@ pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a
 fn latest<'a>(
     catalog: &'a Catalog,
     newest: &'a Backup,
-    prefix: &str,
     at: Option<At>,
 ) -> anyhow::Result<Choice<'a>> {
-    let Manifest { cluster, began, .. } = &newest.manifest;
-    let later = catalog.archives.values().find(|archive| {
-        archive.cluster != *cluster
-            && archive.cluster.starts_with(prefix)
-            && archive.end_ms() > time::to_ms(*began)
-    });
-    if let Some(other) = later {
-        bail!(
-            "the newest backup is of cluster {cluster}, but cluster {} was archived after it: choose with \
-             --from-cluster or --at. {}",
-            other.cluster,
-            restorable(catalog)
-        );
-    }
     check_survivor(catalog, newest)?;
-    let (reach, archive) = (catalog.reach(newest), catalog.archives.get(cluster));
+    let (reach, archive) = (catalog.reach(newest), catalog.archives.get(&newest.history));
     let doubts = reach.gaps().map(ToString::to_string).chain(catalog.unreadable.iter().cloned());
     let doubts: Vec<_> = doubts.chain(archive.and_then(|it| it.problem.clone())).collect();
     ensure!(
@@ -187,7 +193,7 @@ fn latest<'a>(
 
 /// Refuses a survivor's backup if an ordinary one, with the log archive, has later entries: the survivor was behind.
 fn check_survivor(catalog: &Catalog, newest: &Backup) -> anyhow::Result<()> {
-    let base = catalog.bases(&newest.manifest.cluster).next_back();
+    let base = catalog.bases(&newest.history).next_back();
     let Some(base) = base.filter(|_| !newest.manifest.is_committed()) else { return Ok(()) };
     let reach = catalog.reach(base);
     let mut behind = Vec::new();
@@ -227,7 +233,7 @@ fn restorable(catalog: &Catalog) -> String {
             "from {} to {} (cluster {})",
             shown(window.from),
             shown(window.until),
-            window.cluster
+            window.history
         )
     });
     match windows.collect::<Vec<_>>().join(", and ") {
@@ -280,7 +286,7 @@ pub async fn build(
         let (work, to) = (private_dir(&args.scratch())?, result.path().join(file_of(shard.shard)));
         let mut state = shard.clone();
         let base = fetch(backup, shard, &keys, work.path(), &progress).await?;
-        match at.zip(catalog.archives.get(&manifest.cluster)) {
+        match at.zip(catalog.archives.get(&backup.history)) {
             Some((at, archive)) => {
                 let log = work.path().join("log");
                 fetch_log(archive, needed(shard.shard), &keys, &log, &progress).await?;

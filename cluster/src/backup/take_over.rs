@@ -21,7 +21,7 @@ use super::log_archive::Archive;
 use super::restore::{self, Restored};
 use super::source::{self, Choice};
 use super::switch::{self, End, Seal, Standby, Successor, Switch};
-use super::{origin, time};
+use super::{lineage, origin, time};
 use crate::context::Context;
 use crate::reporter::Reporter;
 
@@ -72,26 +72,40 @@ pub async fn run(
     let cluster = hex::encode(&map.cluster);
     let base = base(&catalog, &cluster, args)?;
     restore::check_fit(&map, &base.manifest)?;
-    let switch = Switch::of(&catalog.location, &base.manifest.cluster)?;
-    Box::pin(TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, reporter }.run())
-        .await
+    let switch = Switch::of(&catalog.location, &base.history)?;
+    args.confirm(&catalog, base, reporter)?;
+    let take_over =
+        TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, reporter };
+    let taken = Box::pin(take_over.run()).await?;
+    lineage::record_restore(place, &base.manifest, &take_over.map, reporter).await;
+    Ok(taken)
 }
 
-/// Returns the newest backup that the log continues. The new cluster's own count only if there is no other.
+/// Returns the current history's newest backup that the log continues. The new cluster's own count only if there is no other.
 fn base<'a>(catalog: &'a Catalog, new: &str, args: &source::Args) -> anyhow::Result<&'a Backup> {
-    let prefix = args.from_cluster.as_deref().unwrap_or_default().to_ascii_lowercase();
-    let fits =
-        |it: &&Backup| it.manifest.is_committed() && it.manifest.cluster.starts_with(&prefix);
-    let newest = catalog.backups.iter().filter(fits).max_by_key(|it| it.manifest.cluster != new);
+    let named = catalog.named(args.from_cluster.as_deref());
+    let own = catalog.lineage.histories.iter().rfind(|it| lineage::cluster_of(&it.name) == new);
+    // A take-over that is run again goes on with its predecessor.
+    let predecessor = own.and_then(|it| it.predecessor.as_ref());
+    let bases = named.into_iter().filter_map(|it| Some((it, catalog.bases(&it.name).next_back()?)));
+    let newest = bases.max_by_key(|(it, base)| {
+        (
+            base.manifest.cluster != new,
+            predecessor == Some(&it.name) && it.identity.is_sealed,
+            catalog.state(it),
+            base.manifest.began,
+        )
+    });
+    let newest = newest.map(|(_, base)| base);
     let location = &catalog.location;
     let newest = newest.with_context(|| {
         format!("{location} holds no backup to take over from: create one with `rowctl backup create {location} --add`")
     })?;
     ensure!(
-        catalog.archives.contains_key(&newest.manifest.cluster),
+        catalog.archives.contains_key(&newest.history),
         "{location} has no log archive of cluster {}: start `rowctl backup archive {location}` first. Name the \
          location itself, not the folder of one backup in it",
-        newest.manifest.cluster
+        newest.history
     );
     Ok(newest)
 }
@@ -261,7 +275,7 @@ impl TakeOver<'_> {
         let mut division =
             Division::start(&self.map, left, (plain.dir(), &manifest), &scratch).await?;
         let passed: Vec<u64> = old.shards.iter().map(|shard| shard.index).collect();
-        let archive = &self.catalog.archives[&old.cluster];
+        let archive = &self.catalog.archives[&self.base.history];
         let positions = self.round(&mut division, archive, &passed, &progress).await?;
         progress.finish_and_clear();
         let archived = time::from_ms(archive.end_ms());
@@ -275,7 +289,7 @@ impl TakeOver<'_> {
         positions: &[Position],
         ends: &[End],
     ) -> anyhow::Result<Archive> {
-        let (location, cluster) = (&self.catalog.location, &self.base.manifest.cluster);
+        let (location, cluster) = (&self.catalog.location, &self.base.history);
         let passed: Vec<u64> = positions.iter().map(|it| it.passed).collect();
         let recent = Archive::read_recent(location, cluster, &passed).await?;
         let is_whole = (0..).zip(&passed).all(|(shard, &index)| {

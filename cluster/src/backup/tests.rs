@@ -239,6 +239,7 @@ async fn retention_keeps_the_newest_backup_and_the_log_of_all_kept_ones() {
 
     assert_eq!(place.prune(36, Some(40), None).await, [vec![1, 10, 20, 30], vec![101, 1, 11, 21]]);
     assert_eq!([broken.exists(), running.exists(), foreign.exists()], [false, true, true]);
+    lineage::abandon(place.0.path(), "aa", false, |_| Ok(())).await.unwrap();
     assert_eq!(place.prune(36, Some(10), Some(2)).await, [vec![20, 30], vec![11, 21]]);
     assert!(!place.archive("aa").dir().unwrap().exists(), "an ended cluster expires");
     assert_eq!(place.windows().await, [(20, 35)]);
@@ -283,5 +284,7 @@ async fn retention_keeps_an_ordinary_backup_and_its_log_beside_a_survivors() {
     assert_eq!(place.prune(20, None, Some(1)).await, [vec![10, 13], vec![6, 8]]);
     place.backup("bb", 14, 9);
     assert_eq!(place.prune(20, None, Some(2)).await, [vec![10, 13, 14], vec![6, 8]]);
+    assert_eq!(place.prune(20, None, Some(1)).await, [vec![10, 13, 14], vec![6, 8]]);
+    lineage::abandon(place.0.path(), "aa", false, |_| Ok(())).await.unwrap();
     assert_eq!(place.prune(20, None, Some(1)).await, [vec![14], vec![]]);
 }

@@ -64,10 +64,15 @@ async fn verify_location(
     if args.at.is_none() || files_only {
         problems = [catalog.problems(), source::damaged_files(&catalog, reporter).await].concat();
     }
-    let manifest = match catalog.backups.last() {
+    let manifest = match catalog
+        .choose_history(args.from_cluster.as_deref())
+        .ok()
+        .or(catalog.backups.last())
+    {
         Some(newest) if !problems.is_empty() => &newest.manifest,
         Some(_) | None => {
             let choice = source::choose(&catalog, args)?;
+            args.confirm(&catalog, choice.reach.backup, reporter)?;
             if !files_only {
                 let plain = source::build(&catalog, &choice, args, reporter).await?;
                 return verify_plain(plain.dir(), Some(&args.scratch()), reporter);

@@ -1,5 +1,6 @@
 //! `rowctl backup`: saves a cluster in a directory or a bucket, and restores it into a new cluster.
 
+mod abandon;
 mod archive;
 mod list;
 mod prune;
@@ -40,8 +41,12 @@ enum Action {
     Archive(archive::Args),
     /// Show the backups in a location, and the times that can be restored. Needs no key.
     List(list::Args),
-    /// Delete old backups, and the archived log that only they need. The newest backup always stays.
+    /// Delete old backups, and the archived log that only they need. The newest backup of each branch stays.
     Prune(prune::Args),
+    /// Give up one history in a location, such as a rehearsal's or an empty cluster's.
+    ///
+    /// Restores then pass over it, its predecessor's alarm ends, and `prune` lets its last backup expire.
+    Abandon(abandon::Args),
     /// Make a key for encrypting backups: the secret key in FILE, and the public key in FILE.pub.
     Keygen {
         /// File to write the secret key to.
@@ -73,6 +78,9 @@ enum Action {
         /// Restore although a take-over into this cluster has started. Only if the old cluster is permanently lost.
         #[arg(long, conflicts_with = "take_over")]
         abandon_take_over: bool,
+        /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Permanently stop a cluster's writes, so that a new one can take over, such as one with more shards.
     ///
@@ -95,13 +103,15 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         Action::Archive(args) => Box::pin(archive::run(&args, context, output)).await,
         Action::List(args) => list::run(&args, output).await,
         Action::Prune(args) => prune::run(&args, output).await,
+        Action::Abandon(args) => abandon::run(&args, context, output).await,
         Action::Keygen { file } => keygen(&file, output),
         Action::Verify { location, source, files_only } => {
             let verified = verify::verify(&location, &source, files_only, context.reporter).await?;
             output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
-        Action::Restore { location, source, take_over: false, abandon_take_over } => {
+        Action::Restore { location, source, take_over: false, abandon_take_over, yes } => {
+            let source = source::Args { asks: !yes, ..source };
             let restored = recover::restore(&location, &source, abandon_take_over, context);
             output.show(
                 &until_signal(restored, "run the same command again").await?,
@@ -109,7 +119,8 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             )?;
             Ok(true)
         }
-        Action::Restore { location, source, take_over: true, .. } => {
+        Action::Restore { location, source, take_over: true, yes, .. } => {
+            let source = source::Args { asks: !yes, ..source };
             let taken = take_over::run(context, &location, &source);
             let taken = until_signal(taken, "run the same command again").await?;
             output.show(&taken, text_of_taken_over)?;

@@ -26,6 +26,7 @@ use super::{Archive, Covered, Gap, Segment};
 use crate::admin;
 use crate::backup::catalog::Catalog;
 use crate::backup::keys::Recipients;
+use crate::backup::lineage::{self, Member, Purpose};
 use crate::backup::time;
 
 /// Time after which a node that does not answer is given up.
@@ -96,6 +97,7 @@ pub struct Archiver {
     recipients: Recipients,
     endpoints: Vec<String>,
     cluster: bytes::Bytes,
+    member: Member,
     map: RefCell<v1::ClusterMap>,
     shards: RefCell<Vec<Progress>>,
     /// Indexes of the cluster's newest backup, by shard.
@@ -114,12 +116,13 @@ impl Archiver {
         endpoints: Vec<String>,
     ) -> anyhow::Result<Self> {
         let map = admin::map(&endpoints).await?;
-        let cluster = hex::encode(&map.cluster);
+        let member = Box::pin(Member::join(&location, &map, Purpose::Archive)).await?;
+        let cluster = member.name().to_owned();
         if let Some(dir) = location.dir() {
             rowlock_location::make_private(&dir.join(super::FOLDER))?;
         }
         let mut catalog = Catalog::of_backups(&location).await?;
-        catalog.archives.insert(cluster.clone(), Archive::read(&location, &cluster).await?);
+        catalog.add_archive(Archive::read(&location, &cluster).await?);
         catalog.check_encryption(&recipients)?;
         let archive = &catalog.archives[&cluster];
         let (oldest, newest) =
@@ -148,6 +151,7 @@ impl Archiver {
             location,
             recipients,
             endpoints,
+            member,
             cluster: map.cluster.clone(),
             map: RefCell::new(map),
             has_advanced: Cell::new(false),
@@ -269,7 +273,7 @@ impl Archiver {
         // A new archive begins wherever the log does.
         if had_segments || self.has_gap() {
             let gap =
-                Gap { cluster: hex::encode(&self.cluster), shard, first: from, last: first - 1 };
+                Gap { cluster: self.member.name().to_owned(), shard, first: from, last: first - 1 };
             tracing::error!(
                 "{gap}, and the nodes have purged them. Times from then until the next backup can't be restored"
             );
@@ -320,6 +324,11 @@ impl Archiver {
             Ok(Err(ended)) => return ended,
             Err(_) => return silent(),
         };
+        // After the stream is open, so that the node can't have been replaced in between.
+        let map = self.map.borrow().clone();
+        if let Err(error) = self.member.check(addr, &map).await {
+            return Ended::Fatal(error);
+        }
         let mut goal_ms = None;
         loop {
             let part = match timeout(pause + ANSWER_WAIT_MAX, parts.message()).await {
@@ -407,12 +416,14 @@ impl Archiver {
             }
             // Nodes that were added must pin their logs too. The shards notice another cluster themselves.
             self.refresh_map().await.ok();
+            let map = self.map.borrow().clone();
+            self.member.watch(&map).await;
         }
     }
 
     async fn look_for_backup(&self) -> anyhow::Result<()> {
         let catalog = Catalog::of_backups(&self.location).await?;
-        self.backup.replace(newest_indexes(&catalog, &hex::encode(&self.cluster)));
+        self.backup.replace(newest_indexes(&catalog, self.member.name()));
         Ok(())
     }
 
@@ -461,6 +472,7 @@ fn refused(status: Status) -> Ended {
 /// Tells all nodes to keep no entries for the archive at `location` any more.
 pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<()> {
     let map = admin::map(endpoints).await?;
+    lineage::report(&map, location, None).await;
     let asked = map.nodes.iter().map(|node| async move {
         let request = v1::ForgetArchiveRequest { location: location.to_owned() };
         match admin::log_archive(&node.addr).await?.forget(request).await {

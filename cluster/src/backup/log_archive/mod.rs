@@ -154,6 +154,7 @@ impl<'a> Chain<'a> {
 /// The archive of one cluster.
 #[derive(Debug)]
 pub struct Archive {
+    /// Name of its history, which begins with the cluster id.
     pub cluster: String,
     pub files: Location,
     /// By shard, each in the order of first indexes.
@@ -165,7 +166,8 @@ pub struct Archive {
 }
 
 impl Archive {
-    pub async fn read(location: &Location, cluster: &str) -> anyhow::Result<Self> {
+    /// Reads how far the archive is, and lists no segments.
+    pub async fn covered_only(location: &Location, cluster: &str) -> anyhow::Result<Self> {
         let files = location.folder(FOLDER)?.folder(cluster)?;
         let covered =
             files.get(COVERED).await?.map_or(Some(Vec::new()), |text| parse_covered(&text));
@@ -174,15 +176,21 @@ impl Archive {
                 "{files}/{COVERED} is damaged, so each shard is covered only up to its last segment"
             )
         });
-        let (mut listed, mut segments) = (files.files(), BTreeMap::<u32, Vec<Segment>>::new());
+        let (cluster, covered) = (cluster.to_owned(), covered.unwrap_or_default());
+        Ok(Self { cluster, files, segments: BTreeMap::new(), covered, problem })
+    }
+
+    pub async fn read(location: &Location, cluster: &str) -> anyhow::Result<Self> {
+        let archive = Self::covered_only(location, cluster).await?;
+        let (mut listed, mut segments) =
+            (archive.files.files(), BTreeMap::<u32, Vec<Segment>>::new());
         while let Some((path, bytes)) = listed.try_next().await? {
             if let Some(segment) = Segment::parse(&path, bytes) {
                 segments.entry(segment.shard).or_default().push(segment);
             }
         }
         segments.values_mut().for_each(|segments| segments.sort_unstable());
-        let (cluster, covered) = (cluster.to_owned(), covered.unwrap_or_default());
-        Ok(Self { cluster, files, segments, covered, problem })
+        Ok(Self { segments, ..archive })
     }
 
     /// Lists only the segments near and after the index `passed` of each shard, in a time that does not depend on the
@@ -289,7 +297,7 @@ impl Archive {
         let named =
             (segment.shard, segment.first, segment.last - segment.first + 1, segment.until_ms);
         ensure!(
-            hex::encode(&part.cluster) == self.cluster
+            hex::encode(&part.cluster) == super::lineage::cluster_of(&self.cluster)
                 && (part.shard, part.first, part.entries.len() as u64, part.until_ms) == named,
             "{name} does not match its file name: it was renamed, or belongs to another cluster or shard"
         );

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::backup::list::{Listed, list};
-use crate::backup::mib;
 use crate::backup::time::shown;
+use crate::backup::{lineage, mib};
 use crate::cmd::output::Output;
 use crate::table::{row, table};
 
@@ -25,7 +25,7 @@ fn text(listed: &Listed) -> String {
         row![
             it.name,
             shown(it.began),
-            it.cluster,
+            it.history,
             it.shards,
             mib(it.bytes),
             if it.encrypted { "yes" } else { "no" },
@@ -38,11 +38,13 @@ fn text(listed: &Listed) -> String {
         false => table(&head, backups),
     }];
     let windows = listed.restorable.iter();
-    let windows = windows.map(|it| vec![shown(it.from), shown(it.until), it.cluster.clone()]);
+    let windows = windows.map(|it| vec![shown(it.from), shown(it.until), it.history.clone()]);
     parts.push(match listed.restorable.is_empty() {
         true => "No backup has a log archive, so --at can't be used.".to_owned(),
         false => table(&["RESTORABLE FROM", "UNTIL", "CLUSTER"], windows),
     });
+    parts.extend((!listed.histories.is_empty()).then(|| lineage::text(&listed.histories)));
+    parts.extend(listed.lineage_warning.iter().map(|warning| format!("Warning: {warning}.")));
     let baseless = listed.without_backup.iter();
     let baseless = baseless.map(|it| format!("Cluster {it} has a log archive, but no backup."));
     let healed = listed.gaps.iter().filter(|it| it.healed);

@@ -2,6 +2,7 @@
 
 mod backup;
 mod growing;
+mod lineage;
 pub(crate) mod lost_majority;
 mod point_in_time;
 mod restore;

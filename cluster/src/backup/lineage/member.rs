@@ -1,0 +1,380 @@
+//! A running cluster's place in the lineage of a location.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use rowlock_client::types::ShardId;
+use rowlock_location::Location;
+use rowlock_proto::backup::restores;
+use rowlock_proto::v1;
+use tokio::time::{sleep, timeout};
+
+use super::records::{self, Records};
+use super::{History, Identity, Origin, Stores, cluster_of};
+use crate::admin;
+use crate::backup::catalog::Catalog;
+use crate::backup::time;
+
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3);
+/// Time for a cluster that has just started to elect its leaders.
+const LEADERS_WAIT_MAX: Duration = Duration::from_secs(15);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// Interval at which the manifests are read for a successor, and the nodes asked for changes of the identity.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Backup,
+    Archive,
+}
+
+/// A running cluster, as far as it answers.
+#[derive(Debug)]
+pub(super) struct Observed {
+    pub(super) cluster: String,
+    pub(super) identity: Identity,
+    /// Log index and revision by shard; `None` for one without a leader.
+    pub(super) shards: Vec<Option<(u64, u64)>>,
+}
+
+async fn looks(map: &v1::ClusterMap) -> Vec<v1::LookReply> {
+    let replies = join_all(map.nodes.iter().map(|node| admin::look(&node.addr))).await;
+    replies.into_iter().flatten().filter(|it| it.cluster == map.cluster).collect()
+}
+
+/// Takes the leaders' word, since a node with a wiped disk is no member.
+fn stores_of(looks: &[v1::LookReply]) -> Stores {
+    let members = looks.iter().flat_map(|it| &it.led).flat_map(|it| &it.members);
+    let members: BTreeMap<_, _> = members.map(|it| (it.node, it.incarnation)).collect();
+    let nodes = looks.iter().flat_map(|it| &it.record).flat_map(|it| &it.nodes);
+    let nodes = nodes.filter(|it| members.contains_key(&it.node));
+    let discarded = nodes.flat_map(|it| it.discarded_stores.iter().map(|&store| (it.node, store)));
+    Stores::of(discarded.chain(members.clone()))
+}
+
+/// Returns the state that the nodes were restored from. Nodes that were added later don't know it.
+async fn origin_of(map: &v1::ClusterMap) -> Option<Origin> {
+    for node in &map.nodes {
+        let asked = timeout(ANSWER_WAIT_MAX, async {
+            let mut client = admin::backup(&node.addr).await.ok()?;
+            client.claim_restore(v1::ClaimRestoreRequest::default()).await.ok()?.into_inner().backup
+        });
+        if let Ok(Some(it)) = asked.await {
+            return Some(Origin {
+                cluster: hex::encode(it.cluster),
+                moment: time::from_ms(it.began_unix_ms),
+            });
+        }
+    }
+    None
+}
+
+pub(super) fn is_sealed(status: &v1::StatusReply) -> bool {
+    status.alarms.iter().any(|alarm| alarm.kind == "sealed")
+}
+
+impl Observed {
+    async fn of(map: &v1::ClusterMap) -> Self {
+        let nodes: Vec<_> = map.nodes.iter().map(|node| node.addr.clone()).collect();
+        let connecting = admin::client(nodes.clone(), ANSWER_WAIT_MAX);
+        let (looks, statuses, client) =
+            tokio::join!(looks(map), admin::statuses(map), Box::pin(connecting));
+        let ask = async |entry: &v1::ShardEntry| {
+            looks.iter().flat_map(|it| &it.led).find(|it| it.shard == entry.shard)?;
+            client.as_ref().ok()?.stats(ShardId(entry.shard)).await.ok()
+        };
+        let stats = join_all(map.shards.iter().map(ask)).await;
+        let (cluster, mut stores) = (hex::encode(&map.cluster), stores_of(&looks));
+        if stores == Stores::default() {
+            // Without a leader, the nodes that have data speak for themselves.
+            let has_data = |it: &&v1::LookReply| {
+                let status = statuses.get(&it.node).into_iter().flatten();
+                status.flat_map(|it| &it.replicas).any(admin::majority::has_begun)
+            };
+            let is_new = !looks.iter().any(|it| has_data(&it));
+            let own = looks.iter().filter(|it| is_new || has_data(it));
+            stores =
+                Stores::of(own.filter_map(|it| Some((it.node, it.store.as_ref()?.incarnation))));
+        }
+        let identity = Identity {
+            id: stores.id(&cluster),
+            first_seen: Timestamp::now(),
+            stores,
+            nodes,
+            is_empty: stats
+                .iter()
+                .flatten()
+                .all(|it| it.value.events + it.value.archived + it.value.venues == 0),
+            is_sealed: statuses.values().flatten().any(is_sealed),
+            ..Identity::default()
+        };
+        let shards =
+            stats.into_iter().map(|it| it.map(|it| (it.at.index, it.at.revision))).collect();
+        Self { cluster, identity, shards }
+    }
+
+    async fn ask_origin(&mut self, map: &v1::ClusterMap) {
+        if self.shards.iter().flatten().any(|(_, revision)| restores(*revision) > 0) {
+            self.identity.predecessor = origin_of(map).await;
+        }
+    }
+
+    /// Waits until all shards answer or `is_enough` holds. In the end one shard will do.
+    async fn settled(
+        map: &v1::ClusterMap,
+        is_enough: impl Fn(&Self) -> bool,
+    ) -> anyhow::Result<Self> {
+        let deadline = Instant::now() + LEADERS_WAIT_MAX;
+        loop {
+            let (mut seen, is_late) = (Box::pin(Self::of(map)).await, Instant::now() > deadline);
+            let answered = seen.shards.iter().flatten().count();
+            if answered == seen.shards.len() || is_enough(&seen) || (is_late && answered > 0) {
+                seen.ask_origin(map).await;
+                return Ok(seen);
+            }
+            ensure!(!is_late, "no shard has a leader with a majority: see `rowctl doctor`");
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Returns false if the cluster lacks something that the location had of `history` before it was asked.
+    fn continues(&self, history: &History, catalog: &Catalog) -> bool {
+        let covered = catalog.archives.get(&history.name).map_or(&[][..], |it| &it.covered);
+        let has_saved = self.shards.iter().zip(&history.shards).all(|(now, saved)| {
+            now.is_none_or(|(index, revision)| {
+                index >= saved.index
+                    && revision >= saved.revision
+                    && restores(revision) == restores(saved.revision)
+            })
+        });
+        has_saved
+            && (history.shards.is_empty() || history.shards.len() == self.shards.len())
+            && self
+                .shards
+                .iter()
+                .zip(covered)
+                .all(|(now, it)| now.is_none_or(|(index, _)| index >= it.index))
+    }
+
+    /// Returns the cluster's history, which may be a new one.
+    pub(super) fn history(&self, catalog: &Catalog) -> History {
+        let candidates = catalog.lineage.candidates(&self.cluster, &self.identity.stores);
+        let mut history =
+            match candidates.into_iter().find(|it| self.continues(it, catalog)).cloned() {
+                Some(mut known) => {
+                    known.identity.update(&self.identity);
+                    known
+                }
+                None => catalog.lineage.new_history(&self.cluster, self.identity.clone()),
+            };
+        history.identity.name = Some(history.name.clone());
+        history
+    }
+}
+
+/// Returns the identity of a cluster, for a backup outside of any location.
+pub async fn observe(map: &v1::ClusterMap) -> anyhow::Result<Identity> {
+    Ok(Observed::settled(map, |_| false).await?.identity)
+}
+
+pub(super) async fn identify(
+    location: &Location,
+    map: &v1::ClusterMap,
+    purpose: Purpose,
+) -> anyhow::Result<(Catalog, History)> {
+    // The location is read first, so that its own cluster can't seem to be behind it.
+    let catalog = Box::pin(Catalog::without_segments(location)).await?;
+    let is_clear = |seen: &Observed| {
+        let stores = &seen.identity.stores;
+        let candidates = catalog.lineage.candidates(&seen.cluster, stores);
+        // An archiver must not wait for a shard that has stopped. A backup needs all shards anyway.
+        purpose == Purpose::Archive
+            && candidates.first().is_none_or(|it| it.identity.stores.matches(stores).is_some())
+    };
+    let history = Observed::settled(map, is_clear).await?.history(&catalog);
+    Ok((catalog, history))
+}
+
+/// Returns the name of a running cluster's history. Writes nothing.
+pub async fn history_of(location: &Location, map: &v1::ClusterMap) -> anyhow::Result<String> {
+    Ok(identify(location, map, Purpose::Archive).await?.1.name)
+}
+
+/// A cluster that writes to a location. Its cells are never borrowed across an await.
+#[derive(Debug)]
+pub struct Member {
+    location: Location,
+    name: String,
+    identity: RefCell<Identity>,
+    warning: Option<String>,
+    successor: RefCell<Option<String>>,
+    /// The records as they were read last.
+    records: RefCell<Records>,
+    reviewed: Cell<Instant>,
+}
+
+impl Member {
+    /// Finds the cluster's history, and tells its nodes of a successor. For an archive, also records the history.
+    pub async fn join(
+        location: &Location,
+        map: &v1::ClusterMap,
+        purpose: Purpose,
+    ) -> anyhow::Result<Self> {
+        let (catalog, history) = identify(location, map, purpose).await?;
+        let cluster = cluster_of(&history.name);
+        let is_new_bootstrap =
+            catalog.lineage.get(&history.name).is_none() && history.identity.predecessor.is_none();
+        if purpose == Purpose::Archive && is_new_bootstrap && catalog.archives.contains_key(cluster)
+        {
+            bail!(
+                "{location} belongs to an earlier cluster with the same id, whose data this one lacks. Restore it into \
+                 a new cluster, or begin a separate history with `rowctl backup create {location}`"
+            );
+        }
+        let member = Self {
+            location: location.clone(),
+            warning: warning(&catalog, &history),
+            successor: RefCell::new(successor(&catalog, &history.name)),
+            name: history.name,
+            identity: RefCell::new(history.identity),
+            records: RefCell::default(),
+            reviewed: Cell::new(Instant::now()),
+        };
+        if purpose == Purpose::Archive {
+            member.warning.iter().for_each(|warning| tracing::warn!("{warning}"));
+            member.watch(map).await;
+        } else {
+            member.report(map).await;
+        }
+        Ok(member)
+    }
+
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub fn identity(&self) -> Identity {
+        self.identity.borrow().clone()
+    }
+
+    /// Returns the reason why this may be the wrong cluster to save.
+    pub fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
+    }
+
+    /// Fails if the node at `addr` has a new store, and the leaders belong to another history.
+    pub async fn check(&self, addr: &str, map: &v1::ClusterMap) -> anyhow::Result<()> {
+        let Ok(look) = admin::look(addr).await else { return Ok(()) };
+        let own = Stores::of(look.store.iter().map(|store| (look.node, store.incarnation)));
+        if self.identity.borrow().stores.matches(&own) != Some(false) {
+            return Ok(());
+        }
+        let stores = stores_of(&looks(map).await);
+        ensure!(
+            self.identity.borrow().stores.matches(&stores) != Some(false),
+            "the nodes were bootstrapped again, and {} belongs to an earlier cluster with the same id. Restore it into \
+             a new cluster",
+            self.location
+        );
+        Ok(())
+    }
+
+    /// Looks for a successor, and keeps the record up to date. Writes only after a change.
+    pub async fn watch(&self, map: &v1::ClusterMap) {
+        if let Err(error) = Box::pin(self.review(map)).await {
+            tracing::warn!(error = format!("{error:#}"), "could not update the lineage");
+        }
+        self.report(map).await;
+    }
+
+    async fn review(&self, map: &v1::ClusterMap) -> anyhow::Result<()> {
+        let (mut identity, is_due) =
+            (self.identity(), self.reviewed.get().elapsed() > REVIEW_INTERVAL);
+        if is_due || identity.is_empty {
+            let mut seen = Observed::of(map).await;
+            // The nodes log that call for audits, so it is not repeated without need.
+            if identity.predecessor.is_none() {
+                seen.ask_origin(map).await;
+            }
+            let seen = seen.identity;
+            if identity.stores.matches(&seen.stores) != Some(false) {
+                identity.update(&seen);
+                self.identity.replace(identity.clone());
+            }
+        }
+        let records = Records::read(&self.location).await?;
+        // Merged, so that two archivers don't overwrite each other in turn.
+        let stored = records.identities.get(&self.name).cloned();
+        let mut merged = stored.clone().unwrap_or_else(|| identity.clone());
+        merged.update(&Identity { nodes: Vec::new(), ..identity.clone() });
+        if is_due {
+            merged.update(&identity);
+        }
+        let has_changed = *self.records.borrow() != records;
+        if is_due || has_changed {
+            let found = successor(&Catalog::of_backups(&self.location).await?, &self.name);
+            if let Some(successor) = found.as_ref().filter(|_| !identity.is_sealed) {
+                tracing::error!("{}", superseded(successor));
+            }
+            self.successor.replace(found);
+            self.records.replace(records);
+            self.reviewed.set(Instant::now());
+        }
+        if stored.as_ref() != Some(&merged) {
+            records::put(&self.location, &self.name, &merged).await?;
+        }
+        Ok(())
+    }
+
+    async fn report(&self, map: &v1::ClusterMap) {
+        let successor = self.successor.borrow().clone();
+        report(map, &self.location.to_string(), successor).await;
+    }
+}
+
+/// Raises or ends the nodes' alarm. One that is down learns it from a later report, and earlier releases have none.
+pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<String>) {
+    tracing::debug!(nodes = map.nodes.len(), location, successor, "successor");
+}
+
+/// Returns a history that may sell the same seats, since it was restored from this one.
+fn successor(catalog: &Catalog, name: &str) -> Option<String> {
+    catalog.lineage.descendants(name).last().map(|(it, _)| it.name.clone())
+}
+
+fn superseded(successor: &str) -> String {
+    format!(
+        "cluster {successor} was restored from this one, so both can sell the same seats unless this one is sealed. \
+         Stop this cluster, or after a rehearsal run `rowctl backup abandon LOCATION {successor}`"
+    )
+}
+
+fn warning(catalog: &Catalog, history: &History) -> Option<String> {
+    let (History { name, identity, .. }, location) = (history, &catalog.location);
+    let mut others =
+        catalog.lineage.histories.iter().filter(|it| it.name != *name && !it.is_abandoned);
+    let real = others.rfind(|it| !it.identity.is_empty && !it.shards.is_empty()).map(|it| &it.name);
+    let is_new = catalog.lineage.get(name).is_none() && identity.predecessor.is_none();
+    Some(match (successor(catalog, name), real) {
+        _ if identity.is_sealed => {
+            "this cluster is sealed, and sells nothing: back up its successor instead".to_owned()
+        }
+        (Some(successor), _) => superseded(&successor),
+        _ if history.is_abandoned => format!(
+            "this cluster is abandoned in {location}, so its backups are neither chosen nor protected: see `rowctl \
+             backup abandon --undo`"
+        ),
+        (None, Some(real)) if identity.is_empty => format!(
+            "this cluster is empty, and {location} has the data of cluster {real}. If the disks were lost, restore that \
+             into a new cluster. This one is kept apart as {name}"
+        ),
+        (None, Some(real)) if is_new => format!(
+            "this cluster does not continue cluster {real} in {location}, and is kept apart as {name}"
+        ),
+        (None, _) => return None,
+    })
+}

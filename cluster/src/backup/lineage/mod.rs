@@ -1,0 +1,43 @@
+//! The lineage of a location: its histories, and which was restored from which.
+//!
+//! A history is the life of a cluster from one bootstrap or restore on. The cluster id does not identify it, since nodes
+//! that have lost their disks bootstrap again with the same id. Its name is that of its log archive's folder: the
+//! cluster id, with a suffix if an earlier history has taken that.
+//!
+//! Owns: recognising a history (`identity`, `histories`), the records (`records`), the choice among histories (`choice`),
+//! and the parts of a running cluster (`member`) and of a restore (`succession`).
+//!
+//! | what can go wrong | guard |
+//! |---|---|
+//! | An empty cluster has the old id | Its stores differ, or it is behind the location. It gets its own history and archive |
+//! | All disks are rolled back to snapshots | The cluster is behind the location, so likewise |
+//! | All nodes are repaired or replaced | Discarded stores stay listed, and node ids are never reused: the history goes on |
+//! | A sealed or replaced cluster has the newest backup | Its successor is chosen, and counts first for retention |
+//! | The successor has no backup yet | The predecessor is chosen and kept |
+//! | The old cluster outlives the restore | The restore warns, the old nodes raise an alarm, and both branches are kept |
+//! | The restore can't write, or a rehearsal's copy is backed up | The nodes name the predecessor. Without a record it is kept |
+//! | A record is damaged | It is reported, and no history expires |
+//! | A release wrote the backups | Log positions and the records of take-overs tell the histories apart. Each is kept |
+//! | A release archived two histories in one folder | The segments are separated when they are listed, and none is pruned |
+//! | A release reads a second history | Its manifests have a format that the release refuses |
+
+mod choice;
+mod histories;
+mod identity;
+mod member;
+mod records;
+mod succession;
+#[cfg(test)]
+mod tests;
+
+pub use self::choice::{State, Summary, text};
+pub use self::histories::{History, Lineage};
+pub use self::identity::{Identity, Origin, Stores};
+pub use self::member::{Member, Purpose, history_of, observe, report};
+use self::records::{Abandoned, Restore};
+pub use self::succession::{abandon, discard, record_restore, still_runs};
+
+/// Returns the cluster id in the name of a history.
+pub fn cluster_of(name: &str) -> &str {
+    name.split_once('-').map_or(name, |(cluster, _)| cluster)
+}

@@ -1,0 +1,214 @@
+//! The end of a history: a restore looks whether it still runs and records its successor, or an operator gives it up.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, bail, ensure};
+use futures_util::future::join_all;
+use jiff::{SignedDuration, Timestamp};
+use rowlock_location::Location;
+use rowlock_proto::v1;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use super::{Abandoned, History, Restore, Stores, cluster_of, member, records};
+use crate::admin;
+use crate::backup::catalog::{self, Catalog};
+use crate::backup::log_archive::Archive;
+use crate::backup::{Manifest, time};
+use crate::reporter::Reporter;
+
+/// An archive whose end is older is not watched. It allows for a clock that is wrong.
+const RECENT: SignedDuration = SignedDuration::from_mins(5);
+/// More than two intervals of an archiver.
+const GROWTH_WAIT: Duration = Duration::from_millis(2_500);
+const POLL: Duration = Duration::from_millis(250);
+const CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
+/// The new cluster serves already, so its operator must not wait for a store that is down.
+const RECORD_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Opens `place`, or the location around it if it is one backup's folder.
+fn location_of(place: &Path) -> anyhow::Result<Location> {
+    let name = rowlock_location::name_of(place)?;
+    let parent = name.rsplit_once('/').filter(|(_, last)| catalog::time_of(last).is_some());
+    Location::open(parent.map_or(place, |(parent, _)| Path::new(parent)))
+}
+
+fn history_of<'a>(catalog: &'a Catalog, chosen: &Manifest) -> Option<&'a History> {
+    match catalog.backups.iter().find(|it| it.manifest == *chosen) {
+        Some(backup) => catalog.lineage.get(&backup.history),
+        // It was pruned meanwhile, or is from another place.
+        None => {
+            let stores =
+                chosen.lineage.as_ref().map_or_else(Stores::default, |it| it.stores.clone());
+            catalog.lineage.candidates(&chosen.cluster, &stores).first().copied()
+        }
+    }
+}
+
+/// Returns a warning if the cluster of the backup, or a relative of it, can still sell. Writes nothing.
+pub async fn still_runs(
+    place: &Path,
+    chosen: &Manifest,
+    new: Option<&v1::ClusterMap>,
+) -> Option<String> {
+    let read = async |location: anyhow::Result<Location>| {
+        Box::pin(Catalog::without_segments(&location.ok()?)).await.ok()
+    };
+    let catalog = match read(location_of(place)).await {
+        Some(catalog) => catalog,
+        None => read(Location::open(place)).await?,
+    };
+    let (lineage, own) = (&catalog.lineage, history_of(&catalog, chosen)?);
+    let root = |history| {
+        lineage.ancestry(history).last().map(|it| it.predecessor.as_ref().unwrap_or(&it.name))
+    };
+    let is_new =
+        |it: &History| new.is_some_and(|map| hex::encode(&map.cluster) == cluster_of(&it.name));
+    let related = lineage.histories.iter().filter(|it| root(it) == root(own) && !is_new(it));
+    let look = async |history: &History| {
+        // The addresses of a cluster that ended long ago may have any other use by now.
+        let is_asked = history.name == own.name || catalog.state(history) >= super::State::Branch;
+        if history.identity.is_sealed || !is_asked {
+            return None;
+        }
+        let evidence = match answers(history, new).await {
+            Some(evidence) => evidence,
+            None => grows(&catalog, history).await?,
+        };
+        Some(format!("cluster {} is still running: {evidence}", history.name))
+    };
+    let found: Vec<_> = join_all(related.map(look)).await.into_iter().flatten().collect();
+    (!found.is_empty()).then(|| {
+        format!(
+            "{}. Both clusters would sell the same seats, and the new one lacks the later sales. Stop the old one \
+             first, or use --take-over",
+            found.join("; ")
+        )
+    })
+}
+
+/// Asks the history's nodes. An idle cluster shows no other sign of life, and neither does one without an archiver.
+async fn answers(history: &History, new: Option<&v1::ClusterMap>) -> Option<String> {
+    let ask = async |addr: &String| {
+        timeout(CONNECT_WAIT_MAX, TcpStream::connect(addr)).await.ok()?.ok()?;
+        // The old nodes refuse the certificate of a new CA.
+        let Ok(status) = admin::status(addr).await else {
+            return Some(format!("its node's address {addr} accepts connections"));
+        };
+        let store = admin::look(addr).await.ok().and_then(|it| it.store);
+        let stores = Stores::of(store.map(|it| (status.node, it.incarnation)));
+        let is_own = hex::encode(&status.cluster) == cluster_of(&history.name)
+            && history.identity.stores.matches(&stores) != Some(false);
+        let leads = status.replicas.iter().any(|it| it.role == "leader");
+        (is_own && leads && !member::is_sealed(&status))
+            .then(|| format!("its node at {addr} leads a shard"))
+    };
+    let is_reused =
+        |addr: &String| new.is_some_and(|map| map.nodes.iter().any(|it| it.addr == *addr));
+    let asked = history.identity.nodes.iter().filter(|addr| !is_reused(addr)).map(ask);
+    join_all(asked).await.into_iter().flatten().next()
+}
+
+async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
+    let before = catalog.archives.get(&history.name)?.end_ms();
+    let is_recent = Timestamp::now().duration_since(time::from_ms(before)) < RECENT;
+    let deadline = Instant::now() + GROWTH_WAIT;
+    while is_recent && Instant::now() < deadline {
+        sleep(POLL).await;
+        if Archive::covered_only(&catalog.location, &history.name).await.ok()?.end_ms() > before {
+            return Some("its log archive grows".to_owned());
+        }
+    }
+    None
+}
+
+/// Records that the cluster of `map` was restored from `chosen`. Without write access, it only warns.
+pub async fn record_restore(
+    place: &Path,
+    chosen: &Manifest,
+    map: &v1::ClusterMap,
+    reporter: Reporter,
+) {
+    let recorded = async {
+        let (catalog, new) =
+            member::identify(&location_of(place)?, map, member::Purpose::Backup).await?;
+        // A single backup stays as it is.
+        let is_single =
+            catalog.archives.is_empty() && catalog.backups.iter().all(|it| it.name == ".");
+        let Some(old) =
+            history_of(&catalog, chosen).filter(|_| !is_single && new.restore.is_none())
+        else {
+            return Ok(());
+        };
+        let (id, predecessor, at) = (new.identity.id, old.name.clone(), Timestamp::now());
+        let is_fork = !old.identity.is_sealed && answers(old, Some(map)).await.is_some();
+        records::put(&catalog.location, &new.name, &Restore { id, predecessor, at, is_fork }).await
+    };
+    if let Err(error) =
+        timeout(RECORD_WAIT_MAX, Box::pin(recorded)).await.context("timed out").flatten()
+    {
+        reporter.note(&format!(
+            "warning: could not record the restore in the location ({error:#}). The restore is complete, and the new \
+             cluster's first backup will name its predecessor"
+        ));
+    }
+}
+
+/// Gives a history up, or takes that back. Returns its name.
+pub async fn abandon(
+    place: &Path,
+    wanted: &str,
+    undo: bool,
+    confirm: impl FnOnce(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<String> {
+    let (location, wanted) = (Location::open(place)?, wanted.to_ascii_lowercase());
+    let catalog = Catalog::without_segments(&location).await?;
+    let all = &catalog.lineage.histories;
+    let found: Vec<_> =
+        all.iter().filter(|it| !wanted.is_empty() && it.starts_with(&wanted)).collect();
+    let history = match (catalog.lineage.get(&wanted), &found[..]) {
+        (Some(history), _) | (None, &[history]) => history,
+        (None, []) => {
+            bail!("{location} has no history {wanted:?}: `rowctl backup list` shows them")
+        }
+        (None, _) => bail!(
+            "several histories begin with {wanted}: give the whole name from `rowctl backup list`"
+        ),
+    };
+    let name = &history.name;
+    if undo {
+        records::delete::<Abandoned>(&location, name).await?;
+        return Ok(name.clone());
+    }
+    let has_backup = |it: &History| catalog.newest_of(&it.name).is_some();
+    let remains = |it: &History| {
+        it.name != *name
+            && !it.is_abandoned
+            && has_backup(it)
+            && (history.identity.is_empty || !it.identity.is_empty)
+    };
+    ensure!(
+        !has_backup(history) || all.iter().any(remains),
+        "{name} has the only backups with data in {location}, so it can't be abandoned: back up the cluster that replaces it first"
+    );
+    confirm(&format!(
+        "restores will pass over {name}, and `rowctl backup prune` may delete all its backups"
+    ))?;
+    give_up(&location, history).await?;
+    Ok(name.clone())
+}
+
+/// Gives up the successor `cluster`, whose take-over is undone.
+pub async fn discard(location: &Location, cluster: &str) -> anyhow::Result<()> {
+    let lineage = Catalog::of_backups(location).await?.lineage;
+    let Some(history) = lineage.histories.iter().rfind(|it| cluster_of(&it.name) == cluster) else {
+        return Ok(());
+    };
+    give_up(location, history).await
+}
+
+async fn give_up(location: &Location, history: &History) -> anyhow::Result<()> {
+    records::put(location, &history.name, &Abandoned { at: Timestamp::now().max(history.began()) })
+        .await
+}

@@ -1,0 +1,171 @@
+//! Several histories in one location: a sealed cluster, an empty one with the old id, and one that outlives its restore.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rowlock_testing::{Process, ports};
+use serde_json::Value;
+
+use crate::backups::backup::sum;
+use crate::support::playground::{Playground, connect};
+use crate::support::sale::make_events;
+use crate::support::shop::text;
+use crate::support::{Rowctl, start_node};
+
+/// A cluster of one node.
+struct Cluster {
+    rowctl: Rowctl,
+    addr: String,
+    _node: Process,
+}
+
+impl Cluster {
+    /// Starts a node on an empty disk. The cluster's id consists of `digit`.
+    fn start(dir: &Path, digit: &str, flags: &str) -> Self {
+        let (port, id) = (ports::reserve(1), digit.repeat(32));
+        let addr = format!("127.0.0.1:{port}");
+        let flags = format!(
+            "--cluster {id} --node 1 --listen {addr} --peers 1={addr} --replicas 1 --shards 1 {flags}"
+        );
+        let node = start_node(&flags, &dir.join(format!("node-{port}")));
+        Self { rowctl: Rowctl::at(dir, &addr), addr, _node: node }
+    }
+
+    /// Lineage must not depend on the newest cluster version.
+    fn bootstrap(dir: &Path, digit: &str) -> Self {
+        let cluster = Self::start(dir, digit, "--bootstrap --initial-cluster-version 2");
+        cluster.retry("status");
+        cluster
+    }
+
+    async fn add_events(&self, count: usize) {
+        make_events(&connect(self.addr.clone(), None).await, count, 10).await;
+    }
+
+    fn back_up(&self) -> PathBuf {
+        self.dir.join(text(&self.json("backup create --add all"), "/dir"))
+    }
+
+    fn restorable_events(&self, flags: &str) -> u64 {
+        sum(&self.json(&format!("backup verify all {flags}")), "events")
+    }
+
+    fn histories(&self, field: &str) -> Vec<Value> {
+        let listed = self.json("backup list all");
+        listed["histories"].as_array().unwrap().iter().map(|it| it[field].clone()).collect()
+    }
+}
+
+impl std::ops::Deref for Cluster {
+    type Target = Rowctl;
+
+    fn deref(&self) -> &Rowctl {
+        &self.rowctl
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sealed_cluster_with_the_newest_backup_does_not_displace_its_successor() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    old.add_events(1).await;
+    old.back_up();
+    old.json("backup seal all --no-standby");
+    new.json("backup restore --take-over all");
+    new.add_events(1).await;
+    let selling = new.back_up();
+    let daily = old.run("backup create all").exits(0);
+
+    let events = new.restorable_events("");
+    new.json("backup prune all --keep-last 1");
+    assert_eq!((events, selling.exists()), (2, true));
+    daily.notes("is sealed");
+    assert_eq!(new.histories("state"), ["current"]);
+    assert_eq!(new.histories("predecessor"), ["a".repeat(32)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_cluster_with_the_old_id_does_not_displace_the_lost_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let lost = Cluster::bootstrap(dir.path(), "a");
+    lost.add_events(1).await;
+    let real = lost.back_up();
+    lost.add_events(1).await;
+    lost.json("backup archive --once all");
+    let window = lost.json("backup list all")["restorable"][0].take();
+    drop(lost);
+
+    let empty = Cluster::bootstrap(dir.path(), "a");
+    empty.run("backup archive --once all").exits(1).notes("an earlier cluster with the same id");
+    let daily = empty.run("backup create --add all").exits(0);
+    empty.json("backup archive --once all");
+    empty.json("backup prune all --keep-last 1");
+    assert!(real.exists(), "the lost cluster's only backup was pruned");
+    daily.notes("is empty");
+    assert_eq!(empty.json("backup list all")["restorable"][0], window);
+    assert_eq!(empty.histories("state"), ["current", "empty"]);
+    assert_eq!(empty.restorable_events(""), 2);
+
+    // Its log overtakes the lost one's, and they still are not mixed.
+    empty.add_events(5).await;
+    empty.json("backup archive --once all");
+    let events =
+        |name: &Value| empty.restorable_events(&format!("--from-cluster {}", text(name, "")));
+    assert_eq!(empty.histories("name").iter().map(events).collect::<Vec<_>>(), [2, 5]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    old.add_events(1).await;
+    let selling = old.back_up();
+    let mut archiver = old.spawn("backup archive all");
+    archiver.ready(|it| it.stderr.contains("archiving to"));
+
+    new.run("backup restore all").exits(0).notes("is still running");
+    drop(archiver);
+    new.back_up();
+    new.json("backup prune all --keep-last 1");
+    assert!(selling.exists());
+
+    old.json("backup abandon all bbbb");
+    old.json("backup archive --once all");
+    assert!(!old.run("doctor --output json").stdout.contains("superseded"));
+    assert_eq!(old.histories("state"), ["current", "abandoned"]);
+}
+
+/// Returns all paths under `dir`, with the times of their last changes.
+fn contents(dir: &Path) -> Vec<(PathBuf, std::time::SystemTime)> {
+    let children = fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut found: Vec<_> = children.flat_map(|it| contents(&it.path())).collect();
+    found.push((dir.to_owned(), dir.metadata().unwrap().modified().unwrap()));
+    found.sort();
+    found
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rehearsals_write_nothing_and_a_restore_needs_no_write_access() {
+    let copy = Playground::named("copy");
+    let (old, all) = (Cluster::bootstrap(&copy.dir, "a"), copy.dir.join("all"));
+    old.add_events(1).await;
+    old.back_up();
+    old.json("backup archive --once all");
+    drop(old);
+
+    let (new, before) = (Cluster::start(&copy.dir, "b", ""), contents(&all));
+    for line in ["verify all", "list all", "prune all --keep-last 1 --dry-run"] {
+        new.json(&format!("backup {line}"));
+    }
+    copy.up("--restore all --nodes 1 --replicas 1").exits(0);
+    assert_eq!(contents(&all), before);
+
+    // Permissions would not stop root, but a directory in the place of the record does.
+    let blocked = all.join(format!(".lineage/restore-{}", "b".repeat(32)));
+    fs::create_dir_all(&blocked).unwrap();
+    let restored = new.run("backup restore all").exits(0).notes("could not record the restore");
+    assert!(!restored.stderr.contains("still running"), "{restored}");
+    fs::remove_dir(blocked).unwrap();
+    new.back_up();
+    assert_eq!(new.histories("state"), ["replaced", "current"]);
+}
