@@ -13,12 +13,17 @@ const FILE: &str = "log-archives.json";
 pub(crate) const ARCHIVES_MAX: usize = 16;
 
 /// The last report of one archive.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Report {
     /// Last archived index of each shard, by number.
     pub(crate) archived: Vec<u64>,
     pub(crate) covered_unix_ms: u64,
     pub(crate) is_broken: bool,
+    #[serde(default)]
+    pub(crate) restorable_unix_ms: Option<u64>,
+    /// The archiver's tasks by name, each with true if it is failing.
+    #[serde(default)]
+    pub(crate) tasks: BTreeMap<String, bool>,
 }
 
 /// Reports by location.
@@ -76,7 +81,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let archives = Archives::open(dir.path(), Arc::default(), 7);
         for (location, archived) in [("a", vec![5, 9]), ("b", vec![8, 2])] {
-            let report = Report { archived, covered_unix_ms: 1, is_broken: false };
+            let report = Report { archived, ..Report::default() };
             archives.change(|reports| reports.insert(location.to_owned(), report)).unwrap();
         }
         let pinned = || needed(&read(dir.path()), 7).archived.into_values().collect::<Vec<_>>();

@@ -47,6 +47,7 @@ macro_rules! metrics {
 }
 
 labels! {
+    BackupTaskLabel { location: String, task: String }
     BuildLabels { version: &'static str, commit: &'static str }
     CacheLabel { shard: u32, what: &'static str }
     CertificateLabel { certificate: &'static str }
@@ -151,6 +152,10 @@ metrics! {
     log_archive_covered_timestamp_seconds: Family<LocationLabel, Gauge>,
     /// 1 while a log archive has a gap after the newest backup, or no backup
     log_archive_broken: Family<LocationLabel, Gauge>,
+    /// Time up to which the files in a location restore all shards; 0: they restore nothing
+    backup_restorable_timestamp_seconds: Family<LocationLabel, Gauge>,
+    /// 1 if the last attempt at a task of `rowctl backup run` failed
+    backup_task_failing: Family<BackupTaskLabel, Gauge>,
     /// How far the replicated clock is ahead of this node's: it never goes back after a wrong time
     shard_clock_ahead_seconds: Family<ShardLabel, Gauge>,
     /// Files that the process has open

@@ -350,6 +350,28 @@ impl Group {
         reads::read_index(&self.raft).await
     }
 
+    /// Returns true if this replica has had everything that was committed, at some time since it was opened. Unless
+    /// that is known, it asks the leader.
+    pub(crate) async fn has_caught_up(&self, timeout: Duration) -> bool {
+        if self.staleness.age().is_none() {
+            let (sender, answer) = oneshot::channel();
+            let since = Instant::now();
+            let call = Call {
+                id: 0,
+                bytes: 0,
+                body: Query::Stats,
+                since,
+                deadline: since + timeout,
+                is_loaded: false,
+                answer_to: AnswerTo::One(sender),
+                trace: None,
+            };
+            self.query(call, Consistency::Within(Duration::ZERO));
+            tokio::time::timeout(timeout, answer).await.ok();
+        }
+        self.staleness.age().is_some()
+    }
+
     /// Queues a query, or answers it at once if this replica is current enough. Never waits.
     pub(crate) fn query(&self, call: Call<Query>, consistency: Consistency) {
         if self.admission.seal().refuses_query(&call.body) {

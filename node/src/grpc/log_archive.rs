@@ -33,6 +33,8 @@ use crate::group::{Group, Groups};
 const APPLIED_WAIT_MAX: Duration = Duration::from_secs(2);
 const PAUSE_MS_MIN: u32 = 50;
 const LOCATION_BYTES_MAX: usize = 1_024;
+const TASKS_MAX: usize = 16;
+const TASK_BYTES_MAX: usize = 32;
 
 /// Implements the `LogArchive` service.
 #[derive(Clone, Debug)]
@@ -85,15 +87,34 @@ impl LogArchive for Service {
         &self,
         request: Request<v1::ArchiveReport>,
     ) -> Result<Response<v1::ArchiveReportReply>, Status> {
-        let v1::ArchiveReport { location, archived, covered_unix_ms, is_broken } =
-            request.into_inner();
+        let v1::ArchiveReport {
+            location,
+            archived,
+            covered_unix_ms,
+            is_broken,
+            restorable_unix_ms,
+            tasks,
+        } = request.into_inner();
         if location.len() > LOCATION_BYTES_MAX || archived.len() > SHARDS_MAX as usize {
             return Err(Status::invalid_argument("the report is too long"));
         }
+        // The names become labels of metrics.
+        let is_name = |name: &str| {
+            name.len() <= TASK_BYTES_MAX && name.bytes().all(|it| it.is_ascii_lowercase())
+        };
+        if tasks.len() > TASKS_MAX || !tasks.iter().all(|task| is_name(&task.name)) {
+            return Err(Status::invalid_argument(format!(
+                "a report may have {TASKS_MAX} tasks, each named by up to {TASK_BYTES_MAX} lower-case letters"
+            )));
+        }
+        let tasks = tasks.into_iter().map(|task| (task.name, task.is_failing)).collect();
         let taken = self.change(move |reports| {
             let fits = reports.len() < ARCHIVES_MAX || reports.contains_key(&location);
             if fits {
-                reports.insert(location, Report { archived, covered_unix_ms, is_broken });
+                reports.insert(
+                    location,
+                    Report { archived, covered_unix_ms, is_broken, restorable_unix_ms, tasks },
+                );
             }
             fits
         });

@@ -15,8 +15,8 @@ use rowlock_raft_store::{feed, row_cache};
 use crate::backup::{last_backup, log_archive};
 use crate::base::clock::Clock;
 use crate::base::metrics::{
-    CacheLabel, CertificateLabel, ConsumerLabel, FollowerLabel, LocationLabel, Metrics, ShardLabel,
-    WhatLabel, gauge_value,
+    BackupTaskLabel, CacheLabel, CertificateLabel, ConsumerLabel, FollowerLabel, LocationLabel,
+    Metrics, ShardLabel, WhatLabel, gauge_value,
 };
 use crate::base::open_files;
 use crate::group::{Condition, ConsumerLag, Follower, Groups};
@@ -91,11 +91,20 @@ impl Metrics {
     fn set_log_archives(&self, data: &Path) {
         self.log_archive_covered_timestamp_seconds.clear();
         self.log_archive_broken.clear();
+        self.backup_restorable_timestamp_seconds.clear();
+        self.backup_task_failing.clear();
         for (location, report) in log_archive::read(data) {
             let label = LocationLabel { location };
             let covered = gauge_value(report.covered_unix_ms / 1_000);
             self.log_archive_covered_timestamp_seconds.get_or_create(&label).set(covered);
             self.log_archive_broken.get_or_create(&label).set(i64::from(report.is_broken));
+            if let Some(ms) = report.restorable_unix_ms {
+                set(&self.backup_restorable_timestamp_seconds.get_or_create(&label), ms / 1_000);
+            }
+            for (task, is_failing) in report.tasks {
+                let label = BackupTaskLabel { location: label.location.clone(), task };
+                set(&self.backup_task_failing.get_or_create(&label), is_failing.into());
+            }
         }
     }
 

@@ -5,15 +5,16 @@
 //! which may take minutes: a process that is alive must not be killed for it.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use futures_util::future::join_all;
 use rowlock_proto::NodeId;
 use rowlock_raft_store::store::Store;
 use tokio::net::TcpListener;
@@ -21,14 +22,17 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio_util::sync::CancellationToken;
 
 use crate::base::clock::Clock;
-use crate::base::meta::CurrentMap;
+use crate::base::meta::{CurrentMap, Map};
 use crate::base::metrics::Metrics;
-use crate::group::Groups;
+use crate::group::{Group, Groups};
 use crate::net::access::Access;
 
 /// A Raft thread that has done nothing for this long is stuck.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// The parameter of /readyz that also waits for the replicas. Earlier releases ignore it, so one probe fits all images.
+const CAUGHT_UP: &str = "caught-up";
+const CATCH_UP_WAIT_MAX: Duration = Duration::from_millis(800);
 
 /// State that the metrics port reports on.
 #[derive(Clone, Debug)]
@@ -43,6 +47,8 @@ pub(crate) struct NodeState {
     pub(crate) data: PathBuf,
     pub(crate) access: Arc<Access>,
     pub(crate) watchdog: Arc<Watchdog>,
+    /// True once all replicas have caught up. It stays true, so that load or a move does not make a pod unready.
+    pub(crate) has_caught_up: Arc<AtomicBool>,
     /// Rendering clears and refills some metrics, so this port and the `Diagnosis` service take turns.
     pub(crate) rendering: Arc<Mutex<()>>,
 }
@@ -53,6 +59,21 @@ impl NodeState {
         self.metrics.set_access(&self.access);
         self.metrics.set_store(self.store.engine());
         self.metrics.render(&self.groups, &self.clock, self.store.sync_totals(), &self.data)
+    }
+
+    /// Returns a line for each replica that can't yet stand in for another node's.
+    async fn replicas_behind(&self, map: &Map) -> Vec<String> {
+        let lines = map.shards.iter().map(|shard| async move {
+            let is_wanted = map.wanted(shard.id).contains(&self.here.0);
+            let votes =
+                |group: &Arc<Group>| !group.has_left() && group.voter_on(self.here).is_some();
+            let is_behind = match self.groups.get(shard.id).filter(votes) {
+                Some(group) => !group.has_caught_up(CATCH_UP_WAIT_MAX).await,
+                None => is_wanted,
+            };
+            is_behind.then(|| format!("the replica of shard {} has not caught up", shard.id))
+        });
+        join_all(lines).await.into_iter().flatten().collect()
     }
 }
 
@@ -118,7 +139,7 @@ fn loading() -> Response {
 
 /// Ready: every group here knows its leader, and the clock is checked. A node that joined later has no groups after the
 /// loss of its disk. If it passed for ready, a rolling restart would go on to stop a second replica of its shards.
-async fn ready(State(loaded): State<Loaded>) -> Response {
+async fn ready(State(loaded): State<Loaded>, RawQuery(query): RawQuery) -> Response {
     let Some(port) = loaded.get() else { return loading() };
     let mut missing: Vec<String> = port
         .groups
@@ -137,6 +158,11 @@ async fn ready(State(loaded): State<Loaded>) -> Response {
         missing.push(format!("the clocks of a majority jumped {ahead_s} seconds ahead"));
     } else if !reading.checked {
         missing.push("the clock is not confirmed by a majority".to_owned());
+    }
+    let is_strict = query.is_some_and(|query| query.split('&').any(|it| it == CAUGHT_UP));
+    if is_strict && missing.is_empty() && !port.has_caught_up.load(Ordering::Relaxed) {
+        missing = port.replicas_behind(&map).await;
+        port.has_caught_up.fetch_or(missing.is_empty(), Ordering::Relaxed);
     }
     if missing.is_empty() {
         (StatusCode::OK, "ready\n").into_response()
@@ -160,7 +186,7 @@ mod tests {
     async fn loading_node_is_alive_but_not_ready() {
         assert_eq!(healthy(State(Loaded::default())).await.0, StatusCode::OK);
         let not_yet = StatusCode::SERVICE_UNAVAILABLE;
-        assert_eq!(ready(State(Loaded::default())).await.status(), not_yet);
+        assert_eq!(ready(State(Loaded::default()), RawQuery(None)).await.status(), not_yet);
         assert_eq!(metrics(State(Loaded::default())).await.status(), not_yet);
     }
 

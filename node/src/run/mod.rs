@@ -415,6 +415,7 @@ impl Core {
             data: config.data.clone(),
             access: Arc::clone(&access),
             watchdog,
+            has_caught_up: Arc::default(),
             rendering: Arc::default(),
         };
         let diagnosis =

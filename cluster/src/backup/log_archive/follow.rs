@@ -434,6 +434,7 @@ impl Archiver {
             archived: self.shards.borrow().iter().map(|shard| shard.next - 1).collect(),
             covered_unix_ms: self.written_ms.get(),
             is_broken: self.problem().is_some(),
+            ..v1::ArchiveReport::default()
         };
         let nodes = self.map.borrow().nodes.clone();
         let report = &report;
