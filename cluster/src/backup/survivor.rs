@@ -418,7 +418,13 @@ mod tests {
             ..Default::default()
         };
         let replicas = ends.iter().map(replica).collect();
-        v1::SurveyReply { node, cluster: vec![7; 16].into(), shards: 4, replicas }
+        v1::SurveyReply {
+            node,
+            cluster: vec![7; 16].into(),
+            shards: 4,
+            replicas,
+            incarnation: node,
+        }
     }
 
     #[test]

@@ -162,7 +162,8 @@ impl StoreCopy {
     }
 
     fn survey(&self) -> anyhow::Result<v1::SurveyReply> {
-        let shards = self.open()?.identity().replicas;
+        let (shards, incarnation) =
+            self.open().map(|it| (it.identity().replicas, it.incarnation()))?;
         let replicas = shards.into_keys().filter_map(|shard| match self.group(shard) {
             Ok((_store, group)) => group.log.last().map(|last| surviving(shard, last)),
             Err(error) => {
@@ -175,6 +176,7 @@ impl StoreCopy {
             cluster: Bytes::copy_from_slice(&self.layout.cluster.0),
             shards: self.layout.shards,
             replicas: replicas.collect(),
+            incarnation: incarnation.0,
         })
     }
 

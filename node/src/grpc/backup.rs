@@ -37,6 +37,7 @@ use crate::base::clock::Clock;
 use crate::base::meta::CurrentMap;
 use crate::base::version::Versions;
 use crate::group::{Group, Groups};
+use crate::health::superseded::Successors;
 use crate::membership::host::{await_founders, founders};
 use crate::membership::upgrade;
 use crate::net::Transports;
@@ -47,6 +48,7 @@ const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
 const MEET_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A stream on which nothing comes for this long is dead.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(60);
+const REPORT_BYTES_MAX: usize = 2_048;
 
 /// Implements the `Backup` service.
 #[derive(Clone, Debug)]
@@ -67,6 +69,7 @@ pub(crate) struct Service {
     pub(crate) store: Arc<Store>,
     /// Locked while a checkpoint of the store exists.
     pub(crate) checkpointing: Arc<Mutex<()>>,
+    pub(crate) successors: Arc<Successors>,
 }
 
 type Parts = BoxStream<'static, Result<v1::SavedPart, Status>>;
@@ -107,6 +110,7 @@ impl Backup for Service {
             cluster: layout.cluster.0.to_vec().into(),
             shards: layout.shards,
             replicas: self.groups.iter().filter_map(surviving).collect(),
+            incarnation: self.incarnation.0,
         }))
     }
 
@@ -196,6 +200,20 @@ impl Backup for Service {
         let written = blocking(move || last_backup::write(&data, began_ms)).await?;
         written.map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(v1::BackupFinishedReply {}))
+    }
+
+    async fn report_successor(
+        &self,
+        request: Request<v1::SuccessorReport>,
+    ) -> Result<Response<v1::SuccessorReportReply>, Status> {
+        let report = request.into_inner();
+        if report.location.len() + report.successor.len() > REPORT_BYTES_MAX {
+            return Err(Status::invalid_argument("the report is too long"));
+        }
+        let (data, successors) = (Arc::clone(&self.data), Arc::clone(&self.successors));
+        let written = blocking(move || successors.report(&data, report)).await?;
+        written.map_err(|error| Status::internal(format!("store the successor: {error}")))?;
+        Ok(Response::new(v1::SuccessorReportReply {}))
     }
 }
 

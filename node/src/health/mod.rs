@@ -9,6 +9,7 @@
 //!  the store's reserve ──────────────^  ├────> Group::propose: by Growth
 //!  peers' reports, with each clock check└────> handover.rs, leader_rebalance.rs
 //!  an operator ──> group/seal.rs ──> the alarm `sealed`, and the proposers
+//!  a backup location ──> superseded.rs ──> the alarm `superseded`
 //! ```
 //!
 //! Invariants:
@@ -22,6 +23,7 @@ pub(crate) mod integrity;
 pub(crate) mod leader_rebalance;
 mod pace;
 pub(crate) mod remote;
+pub(crate) mod superseded;
 
 use crate::base::metrics::KindLabel;
 use crate::base::metrics::Metrics;
@@ -226,13 +228,14 @@ pub(crate) struct Health {
     any_low: AtomicBool,
     state: Mutex<State>,
     pub(crate) seal: Arc<Seal>,
+    pub(crate) successors: Arc<superseded::Successors>,
     metrics: Arc<Metrics>,
 }
 
 impl Health {
     pub(crate) fn new(slow_sync: Duration, metrics: Arc<Metrics>) -> Self {
-        let (state, seal) = (Mutex::default(), Arc::default());
-        Self { slow_sync, any_low: AtomicBool::new(false), state, seal, metrics }
+        let (state, seal, successors) = (Mutex::default(), Arc::default(), Arc::default());
+        Self { slow_sync, any_low: AtomicBool::new(false), state, seal, successors, metrics }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -281,6 +284,8 @@ impl Health {
         drop(state);
         let sealed = i64::from(self.seal.is_set());
         self.metrics.alarm.get_or_create(&KindLabel { kind: seal::ALARM }).set(sealed);
+        let superseded = i64::from(self.superseded().is_some());
+        self.metrics.alarm.get_or_create(&KindLabel { kind: superseded::ALARM }).set(superseded);
         self.metrics.stalled_seconds.inc_by(stalled.as_secs_f64());
         self.metrics.disk_reserve_bytes.set(gauge_value(usage.reserve_bytes));
         for line in lines.into_iter().flatten() {
@@ -317,7 +322,18 @@ impl Health {
             detail: alarm.detail.clone(),
             shard: None,
         };
-        self.state().alarms.iter().map(alarm).chain(self.seal.alarm()).collect()
+        self.state()
+            .alarms
+            .iter()
+            .map(alarm)
+            .chain(self.seal.alarm())
+            .chain(self.superseded())
+            .collect()
+    }
+
+    /// A sealed cluster sells nothing, so its successor is no danger.
+    fn superseded(&self) -> Option<v1::Alarm> {
+        self.successors.alarm().filter(|_| !self.seal.is_set())
     }
 
     pub(crate) fn has_alarm(&self) -> bool {

@@ -254,6 +254,7 @@ impl Core {
         let store = Arc::new(open_store_when_room(&config, &map, &stop).await?);
         let health = Arc::new(Health::new(config.disk.slow_sync(), Arc::clone(&metrics)));
         health.seal.load(&config.data).await.context("read the file `sealed`")?;
+        health.successors.load(&config.data);
         let _pulse =
             health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
         let sync_seconds = metrics.log_sync_seconds.clone();
@@ -433,6 +434,7 @@ impl Core {
             stopping: Arc::clone(&stopping),
             shutdown: shutdown.clone(),
         });
+        let successors = Arc::clone(&health.successors);
         let cluster = ClusterServer::new(grpc::Cluster {
             earlier_api_servers,
             map: current.clone(),
@@ -463,6 +465,7 @@ impl Core {
             staging: Arc::default(),
             store: Arc::clone(&store),
             checkpointing: Arc::default(),
+            successors,
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);

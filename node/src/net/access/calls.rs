@@ -50,6 +50,7 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::FollowLogRequest>("LogArchive/Follow", &[Operator]),
     // An archiver reports every few seconds.
     unaudited("LogArchive/Report", &[Operator]),
+    unaudited("Backup/ReportSuccessor", &[Operator]),
     audited::<v1::ForgetArchiveRequest>("LogArchive/Forget", &[Operator]),
     audited::<v1::SetSealRequest>("LogArchive/SetSeal", &[Operator]),
     audited::<v1::ReadLogRequest>("Repair/ReadLog", &[Operator]),
