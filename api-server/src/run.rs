@@ -36,7 +36,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
 use rowlock_client::tls::{Files, Tls};
-use rowlock_location::Location;
+use rowlock_location::{Location, Retry};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -125,7 +125,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             "clients behind the proxy are not limited by address; set --trusted-proxies"
         );
     }
-    let pictures = config.pictures.as_deref().map(Location::create).transpose();
+    let pictures =
+        config.pictures.as_deref().map(|it| Location::create_with(it, Retry::BRIEF)).transpose();
     let email_queue_dir = config.data.as_ref().filter(|_| mailer.is_configured());
     let options = Options {
         rate_limit: config.rate_limit.then_some(config.trusted_proxies),

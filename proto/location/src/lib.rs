@@ -4,34 +4,48 @@
 //! - A file appears whole and durable, or not at all.
 //! - Credentials come from the environment, under AWS's names. Without them nothing is tried: left to itself,
 //!   `object_store` would ask the instance metadata service.
+//! - A bucket that fails is asked again for as long as [`Retry`] says. One that refuses a request is not.
 
 mod connector;
+mod download;
+mod failure;
+mod requests;
+mod retry;
+#[cfg(test)]
+mod tests;
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{env, fmt};
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use object_store::aws::AmazonS3Builder;
 use object_store::buffered::BufWriter;
+use object_store::client::HttpConnector;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::path::Path as Key;
 use object_store::{ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig};
 
+pub use self::failure::{described, is_refusal};
+use self::requests::{Requests, Signer};
+use self::retry::Backoff;
+pub use self::retry::Retry;
+
 const SCHEME: &str = "s3://";
 /// Size of the parts of a large file. S3 takes 10,000 of them.
 const PART_BYTES: usize = 16 << 20;
 const PARTS_IN_FLIGHT: usize = 2;
-/// Longest silence of a server, which includes the upload of one part. A download as a whole has no limit.
-const SILENCE_MAX: Duration = Duration::from_secs(300);
-const RETRIES_MAX: usize = 6;
+/// Overrides the period of [`Retry::LONG`].
+const RETRY_VARIABLE: &str = "ROWLOCK_STORE_RETRY_SECONDS";
+/// Number of times that a small file is read if it is replaced meanwhile.
+const READS_MAX: usize = 5;
 
 /// A folder of a file system or of a bucket. Clones are cheap.
 #[derive(Clone)]
@@ -41,6 +55,8 @@ pub struct Location {
     /// The URL, or the absolute path.
     name: String,
     dir: Option<PathBuf>,
+    /// Set for a bucket.
+    backoff: Option<Arc<Backoff>>,
 }
 
 impl fmt::Debug for Location {
@@ -77,36 +93,51 @@ pub fn make_private(dir: &Path) -> anyhow::Result<()> {
 impl Location {
     /// Opens `s3://bucket/prefix`, or a directory that exists.
     pub fn open(place: &Path) -> anyhow::Result<Self> {
+        Self::open_with(place, Retry::LONG)
+    }
+
+    /// Like [`Self::open`], with other limits of waiting.
+    pub fn open_with(place: &Path, retry: Retry) -> anyhow::Result<Self> {
         if let Some(url) = url(place) {
-            return Self::bucket(url);
+            return Self::bucket_with(url, variable, retry, connector::Connector);
         }
         ensure!(place.is_dir(), "there is no directory {}", place.display());
         let store = LocalFileSystem::new_with_prefix(place).map_err(described)?;
         let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
         let dir = Some(place.to_owned());
-        Ok(Self { store, prefix: Key::default(), name: name_of(place)?, dir })
+        Ok(Self { store, prefix: Key::default(), name: name_of(place)?, dir, backoff: None })
     }
 
     /// Returns an empty place in memory, for tests.
     pub fn in_memory() -> Self {
         let store = Arc::new(InMemory::new());
-        Self { store, prefix: Key::default(), name: "memory".to_owned(), dir: None }
+        Self { store, prefix: Key::default(), name: "memory".to_owned(), dir: None, backoff: None }
     }
 
     /// Opens a place, and creates it if it is a directory.
     pub fn create(place: &Path) -> anyhow::Result<Self> {
+        Self::create_with(place, Retry::LONG)
+    }
+
+    /// Like [`Self::create`], with other limits of waiting.
+    pub fn create_with(place: &Path, retry: Retry) -> anyhow::Result<Self> {
         if url(place).is_none() {
             make_private(place)?;
         }
-        Self::open(place)
+        Self::open_with(place, retry)
     }
 
     /// Opens `s3://bucket/prefix`.
     pub fn bucket(url: &str) -> anyhow::Result<Self> {
-        Self::bucket_with(url, |name| env::var(name).ok().filter(|value| !value.is_empty()))
+        Self::bucket_with(url, variable, Retry::LONG, connector::Connector)
     }
 
-    fn bucket_with(url: &str, named: impl Fn(&str) -> Option<String>) -> anyhow::Result<Self> {
+    fn bucket_with(
+        url: &str,
+        named: impl Fn(&str) -> Option<String>,
+        mut retry: Retry,
+        connector: impl HttpConnector,
+    ) -> anyhow::Result<Self> {
         let path = url
             .strip_prefix(SCHEME)
             .context("the location must be s3://bucket or s3://bucket/prefix")?;
@@ -140,8 +171,18 @@ impl Location {
         let options = ClientOptions::new()
             .with_allow_http(is_plain)
             .with_no_system_certificates(is_plain)
-            .with_timeout_disabled()
-            .with_read_timeout(SILENCE_MAX);
+            .with_timeout_disabled();
+        if let Some(text) = named(RETRY_VARIABLE).filter(|_| retry == Retry::LONG) {
+            let wrong = || format!("{RETRY_VARIABLE} must be a number of seconds, not {text:?}");
+            retry.period = Duration::from_secs(text.parse().ok().with_context(wrong)?);
+        }
+        let backoff = Arc::new(Backoff::new(retry));
+        let signer = Arc::new(Signer { region: region.clone(), store: OnceLock::new() });
+        let requests = Requests {
+            inner: connector,
+            backoff: Arc::clone(&backoff),
+            signer: Arc::clone(&signer),
+        };
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(bucket)
             .with_region(region)
@@ -149,8 +190,8 @@ impl Location {
             .with_disable_bulk_delete(
                 named("AWS_DISABLE_BULK_DELETE").is_some_and(|it| it == "true"),
             )
-            .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
-            .with_http_connector(connector::Connector)
+            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+            .with_http_connector(requests)
             .with_client_options(options);
         if named("AWS_ACCESS_KEY_ID").is_none_or(|it| it.is_empty()) && has_role(&named) {
             for name in ROLE_VARIABLES.into_iter().flatten() {
@@ -168,7 +209,9 @@ impl Location {
         }
         install_provider();
         let store = Arc::new(builder.build().map_err(described)?);
-        Ok(Self { store, prefix, name: format!("{SCHEME}{path}"), dir: None })
+        signer.store.get_or_init(|| Arc::downgrade(&store));
+        let name = format!("{SCHEME}{path}");
+        Ok(Self { store, prefix, name, dir: None, backoff: Some(backoff) })
     }
 
     /// Returns a folder within this one.
@@ -178,6 +221,7 @@ impl Location {
             prefix: self.key(name)?,
             name: format!("{}/{name}", self.name),
             dir: self.dir.as_ref().map(|dir| dir.join(name)),
+            backoff: self.backoff.clone(),
         })
     }
 
@@ -208,16 +252,30 @@ impl Location {
         name: &str,
     ) -> anyhow::Result<Option<BoxStream<'static, anyhow::Result<Bytes>>>> {
         let what = format!("read {self}/{name}");
-        let failed = move |error| described(error).context(what.clone());
-        match self.store.get(&self.key(name)?).await {
-            Ok(found) => Ok(Some(found.into_stream().map_err(failed).boxed())),
-            Err(object_store::Error::NotFound { .. }) => Ok(None),
-            Err(error) => Err(failed(error)),
-        }
+        let found = match self.store.get(&self.key(name)?).await {
+            Ok(found) => found,
+            Err(object_store::Error::NotFound { .. }) => return Ok(None),
+            Err(error) => return Err(described(error).context(what)),
+        };
+        let pieces = match self.backoff.clone() {
+            Some(backoff) => download::resuming(Arc::clone(&self.store), backoff, found),
+            None => found.into_stream().map_err(described).boxed(),
+        };
+        Ok(Some(pieces.map_err(move |error| error.context(what.clone())).boxed()))
     }
 
     /// Returns the contents of a small file; `None` if it is not there.
     pub async fn get(&self, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
+        for _ in 1..READS_MAX {
+            match self.get_once(name).await {
+                Err(error) if error.is::<download::Replaced>() => {}
+                result => return result,
+            }
+        }
+        self.get_once(name).await
+    }
+
+    async fn get_once(&self, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
         let Some(mut pieces) = self.stream(name).await? else { return Ok(None) };
         let mut whole = Vec::new();
         while let Some(piece) = pieces.try_next().await? {
@@ -290,6 +348,10 @@ impl Location {
     }
 }
 
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
 /// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.
 #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
 pub fn install_provider() {
@@ -301,16 +363,6 @@ pub fn install_provider() {
 fn header_safe(name: &str, value: String) -> anyhow::Result<String> {
     ensure!(!value.chars().any(char::is_control), "{name} contains a control character");
     Ok(value)
-}
-
-/// Flattens an error of the store, whose text repeats its causes, except for the last.
-pub fn described(error: impl std::error::Error + 'static) -> anyhow::Error {
-    let root = std::iter::successors(error.source(), |cause| cause.source()).last();
-    let text = error.to_string();
-    match root.map(ToString::to_string).filter(|root| !text.contains(root)) {
-        Some(root) => anyhow!("{text}: {root}"),
-        None => anyhow!(text),
-    }
 }
 
 /// The variables by which a platform gives a program a role: EKS by web identity, EKS Pod Identity, and ECS.
@@ -325,55 +377,4 @@ const ROLE_VARIABLES: [&[&str]; 3] = [
 fn has_role(named: &impl Fn(&str) -> Option<String>) -> bool {
     ROLE_VARIABLES.iter().any(|names| names.iter().all(|name| named(name).is_some()))
         || named("AWS_EC2_METADATA_DISABLED").is_some_and(|it| it == "false")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Opens a bucket, which sends no request, with all settings but those that are overridden.
-    fn open(url: &str, changed: &[(&str, Option<&str>)]) -> anyhow::Result<Location> {
-        let usual = [
-            ("AWS_ACCESS_KEY_ID", Some("id")),
-            ("AWS_SECRET_ACCESS_KEY", Some("secret")),
-            ("AWS_ENDPOINT_URL", Some("http://127.0.0.1:1")),
-        ];
-        Location::bucket_with(url, |name| {
-            changed.iter().chain(&usual).find(|(it, _)| *it == name)?.1.map(str::to_owned)
-        })
-    }
-
-    #[test]
-    fn bucket_without_credentials_or_with_a_bad_name_is_refused() {
-        let refused = |url, changed| format!("{:#}", open(url, changed).unwrap_err());
-        let none = [("AWS_ACCESS_KEY_ID", None), ("AWS_SECRET_ACCESS_KEY", None)];
-        assert!(refused("s3://b", &none).contains("lacks AWS_ACCESS_KEY_ID"));
-        assert!(refused("s3://b", &none[1..]).contains("lacks AWS_SECRET_ACCESS_KEY"));
-        assert!(refused("s3://b", &[("AWS_ACCESS_KEY_ID", Some("id\r"))]).contains("control"));
-        assert!(refused("s3:///p", &[]).contains("lacks a valid bucket name"));
-        assert!(refused("s3://a b", &[]).contains("lacks a valid bucket name"));
-        assert!(refused("gs://b", &[]).contains("must be s3://bucket"));
-    }
-
-    #[test]
-    fn bucket_with_all_variables_of_a_role_needs_no_keys() {
-        let none = [("AWS_ACCESS_KEY_ID", None), ("AWS_SECRET_ACCESS_KEY", None)];
-        let role = [
-            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", Some("http://127.0.0.1:1")),
-            ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", Some("token")),
-        ];
-        open("s3://b", &[&none[..], &role].concat()).unwrap();
-        open("s3://b", &[&none[..], &role[..1]].concat()).unwrap_err();
-        for name in ROLE_VARIABLES.into_iter().flatten() {
-            name.to_lowercase().parse::<object_store::aws::AmazonS3ConfigKey>().unwrap();
-        }
-    }
-
-    #[test]
-    fn names_keep_their_characters() {
-        let bucket = open("s3://b/a b/", &[]).unwrap();
-        assert_eq!(bucket.to_string(), "s3://b/a b");
-        assert_eq!(bucket.key("day=1/ä.x").unwrap().to_string(), "a b/day=1/ä.x");
-        assert_eq!(open("s3://b", &[]).unwrap().key("x").unwrap().to_string(), "x");
-    }
 }

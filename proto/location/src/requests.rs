@@ -1,0 +1,127 @@
+//! Sends the requests that `object_store` makes: adds a checksum to uploads, and repeats what fails.
+//!
+//! - A bucket with Object Lock refuses an upload without a checksum. Stores differ in the `x-amz-checksum` headers that
+//!   they take, so it is `Content-MD5`, which S3 has always had.
+//! - Each attempt is signed anew, since signatures and temporary credentials expire during a long outage.
+//! - No request is conditional, so repeating one that had succeeded does no harm.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::future::BoxFuture;
+use http_body_util::BodyExt as _;
+use hyper::Method;
+use md5::{Digest as _, Md5};
+use object_store::ClientOptions;
+use object_store::aws::{AmazonS3, AwsAuthorizer};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use tokio::time::{Instant, timeout};
+
+use crate::failure::Failure;
+use crate::retry::Backoff;
+
+/// Every request to the bucket has this header, and no request for credentials.
+const PAYLOAD_HASH: &str = "x-amz-content-sha256";
+/// An upload of this size takes no longer than a read.
+const SMALL_BYTES_MAX: usize = 128 << 10;
+
+/// Wraps a connector, and each client that it makes.
+#[derive(Debug)]
+pub(crate) struct Requests<T> {
+    pub(crate) inner: T,
+    pub(crate) backoff: Arc<Backoff>,
+    pub(crate) signer: Arc<Signer>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Signer {
+    pub(crate) region: String,
+    /// Has the credentials. It is built after its clients, and owns them.
+    pub(crate) store: OnceLock<Weak<AmazonS3>>,
+}
+
+impl Signer {
+    async fn sign(&self, request: &mut HttpRequest) -> object_store::Result<()> {
+        let hash = request.headers().get(PAYLOAD_HASH).and_then(|it| hex::decode(it).ok());
+        let Some((hash, store)) = hash.zip(self.store.get().and_then(Weak::upgrade)) else {
+            return Ok(());
+        };
+        let credential = store.credentials().get_credential().await?;
+        AwsAuthorizer::new(&credential, "s3", &self.region).try_authorize(request, Some(&hash))
+    }
+}
+
+impl<T: HttpConnector> HttpConnector for Requests<T> {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        let (backoff, signer) = (Arc::clone(&self.backoff), Arc::clone(&self.signer));
+        Ok(HttpClient::new(Requests { inner: self.inner.connect(options)?, backoff, signer }))
+    }
+}
+
+impl HttpService for Requests<HttpClient> {
+    fn call<'a, 'call>(
+        &'a self,
+        request: HttpRequest,
+    ) -> BoxFuture<'call, Result<HttpResponse, HttpError>>
+    where
+        'a: 'call,
+        Self: 'call,
+    {
+        Box::pin(self.send(request))
+    }
+}
+
+impl Requests<HttpClient> {
+    async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        if request.method() == Method::PUT && request.headers().contains_key(PAYLOAD_HASH) {
+            add_checksum(&mut request).await?;
+        }
+        let is_large = request.body().content_length() > SMALL_BYTES_MAX;
+        let limit = match is_large || request.method() == Method::POST {
+            true => self.backoff.retry.upload_timeout,
+            false => self.backoff.retry.read_timeout,
+        };
+        let mut since = None;
+        loop {
+            let signed = self.signer.sign(&mut request).await;
+            signed.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?;
+            let failure = match timeout(limit, self.attempt(request.clone())).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(failure)) => failure,
+                Err(_) => Failure::silence(),
+            };
+            let server = request.uri().authority().and_then(|it| it.as_str().rsplit('@').next());
+            let since = *since.get_or_insert_with(Instant::now);
+            self.backoff.pause(server.unwrap_or_default(), since, failure).await?;
+        }
+    }
+
+    async fn attempt(&self, request: HttpRequest) -> Result<HttpResponse, Failure> {
+        let broken = |error: HttpError| Failure::of_connection(&error);
+        let is_download = request.method().is_safe() && request.uri().query().is_none();
+        let may_be_missing = is_download || request.method() == Method::DELETE;
+        let response = self.inner.execute(request).await.map_err(broken)?;
+        if is_download && response.status().is_success() {
+            return Ok(response);
+        }
+        // Other answers are small. Reading them here repeats a listing that breaks off.
+        let (head, body) = response.into_parts();
+        let body = body.bytes().await.map_err(broken)?;
+        match Failure::of_response(head.status, &String::from_utf8_lossy(&body), may_be_missing) {
+            Some(failure) => Err(failure),
+            None => Ok(HttpResponse::from_parts(head, body.into())),
+        }
+    }
+}
+
+async fn add_checksum(request: &mut HttpRequest) -> Result<(), HttpError> {
+    let (mut body, mut hash) = (request.body().clone(), Md5::new());
+    while let Some(frame) = body.frame().await {
+        hash.update(frame?.into_data().unwrap_or_default());
+    }
+    let value = BASE64_STANDARD.encode(hash.finalize());
+    request.headers_mut().insert("content-md5", value.parse().expect("Base64 is a header value"));
+    Ok(())
+}
