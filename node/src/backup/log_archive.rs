@@ -5,8 +5,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use openraft::EntryPayload as Payload;
+use rowlock_core::codec;
 use rowlock_proto::ShardId;
 use rowlock_raft_store::log::{Needed, Pins};
+use rowlock_raft_store::types::Entry;
+use rowlock_types::{Batch, CommandKind, ConsumerCommand};
 use serde::{Deserialize, Serialize};
 
 const FILE: &str = "log-archives.json";
@@ -39,7 +43,7 @@ pub(crate) fn read(data: &Path) -> Reports {
 pub(crate) struct Archives {
     data: PathBuf,
     pins: Arc<Pins>,
-    pinned_bytes_max: u64,
+    pub(crate) pinned_bytes_max: u64,
     reports: Mutex<Reports>,
 }
 
@@ -61,6 +65,30 @@ impl Archives {
         std::fs::rename(temporary, self.data.join(FILE))?;
         Ok(result)
     }
+}
+
+/// Returns true if an archive can do without this entry until another follows, provided that it left the revision as it
+/// was: any command may set off work that is due.
+pub(crate) fn is_housekeeping(entry: &Entry) -> bool {
+    match &entry.payload {
+        Payload::Blank => true,
+        // The replicas that have the earlier entries may be about to leave.
+        Payload::Membership(_) => false,
+        Payload::Normal(payload) => {
+            codec::decode_batch(payload.bytes()).is_ok_and(|it| has_only_housekeeping(&it))
+        }
+    }
+}
+
+/// Acknowledgements are no housekeeping: they tell a restored cluster which messages were sent.
+pub(crate) fn has_only_housekeeping(batch: &Batch) -> bool {
+    use ConsumerCommand::{Lease, Yield};
+    batch.commands.iter().all(|it| {
+        matches!(
+            it.kind,
+            CommandKind::Consumer(Lease { .. } | Yield { .. }) | CommandKind::Checksum { .. }
+        )
+    })
 }
 
 fn needed(reports: &Reports, bytes_max: u64) -> Needed {

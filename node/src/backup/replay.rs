@@ -5,7 +5,8 @@
 //! - The result is a state that the shard really had: entries are applied in order, and the replay stops before the
 //!   first whose stamp is too late. Stamps may go back when the leader changes, so later entries are not looked at.
 //! - The result depends on the backup, the log and the time alone, not on how far the archive goes or how it is cut
-//!   into segments. So entries without commands, which change no record, are left out.
+//!   into segments. So entries without commands, which change no record, are left out. So is housekeeping at the end,
+//!   which the archive may get only later.
 //! - An entry that can't be read or applied ends the replay with an error. None is skipped.
 
 use std::fs::File;
@@ -19,13 +20,13 @@ use rowlock_core::codec;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ShardId, backup, v1};
 use rowlock_raft_store::audit::ChangeBytes;
-use rowlock_raft_store::snapshot::BackupPoint;
-use rowlock_raft_store::state_machine::StateHandle;
+use rowlock_raft_store::snapshot::{BackupPoint, SnapshotReader};
 use rowlock_raft_store::store::{self, Tuning};
 use rowlock_raft_store::{manual_driver, raft_bytes};
 use serde::Serialize;
 
 use crate::backup::audit;
+use crate::backup::log_archive::has_only_housekeeping;
 use crate::base::change_bytes::change_bytes;
 
 /// The subcommand's name, given as the first argument.
@@ -86,8 +87,9 @@ async fn replay(args: &Args) -> anyhow::Result<Replayed> {
     let shard = ShardId(args.shard);
     let (store, group) = audit::load(&args.snapshot, &args.scratch, shard, tuning).await?;
     let mut replay = Replay::new(group)?;
+    replay.housekeeping_after = last_needed(&args.log, replay.index, args.until_ms)?;
     replay.log(&args.log, args.until_ms).await?;
-    let replayed = save(&replay.group.state, &args.to)?;
+    let replayed = save(&mut replay, &args.to)?;
     store.close()?;
     Ok(replayed)
 }
@@ -111,18 +113,43 @@ pub(crate) fn clock_bound_ms(log: &Path) -> anyhow::Result<Option<u64>> {
     Ok(next_part(&mut open(log)?)?.map(|first| first.clock_bound_ms))
 }
 
+/// Returns the index after which a replay from `passed` to `until_ms` meets only housekeeping.
+fn last_needed(log: &Path, passed: u64, until_ms: u64) -> anyhow::Result<u64> {
+    let (mut log, mut needed) = (open(log)?, passed);
+    while let Some(part) = next_part(&mut log)? {
+        for (index, bytes) in (part.first..).zip(&part.entries).filter(|it| it.0 > passed) {
+            // The replay itself reports an entry that can't be read.
+            if let Ok(entry) = raft_bytes::decode_entry(bytes)
+                && let Payload::Normal(payload) = &entry.payload
+                && let Ok(batch) = codec::decode_batch(payload.bytes())
+            {
+                if batch.stamp_ms > until_ms {
+                    return Ok(needed);
+                } else if !has_only_housekeeping(&batch) {
+                    needed = needed.max(index);
+                }
+            }
+        }
+    }
+    Ok(needed)
+}
+
 pub(crate) struct Replay {
     pub(crate) group: store::Group,
     /// The last entry that was passed.
     pub(crate) index: u64,
     unflushed_bytes: usize,
+    /// Later entries are still applied, but count only if they change the revision.
+    housekeeping_after: u64,
+    /// The state before the entries that don't count.
+    result: Option<(BackupPoint, SnapshotReader)>,
 }
 
 impl Replay {
     pub(crate) fn new(group: store::Group) -> anyhow::Result<Self> {
         let index =
             group.state.applied_index().context("the shard in the backup was never initialised")?;
-        Ok(Self { group, index, unflushed_bytes: 0 })
+        Ok(Self { group, index, unflushed_bytes: 0, housekeeping_after: u64::MAX, result: None })
     }
 
     /// Applies the entries of a file that are new, up to the first that is stamped after `until_ms`.
@@ -159,8 +186,13 @@ impl Replay {
                 if batch.stamp_ms > until_ms {
                     return Ok(false);
                 }
+                if index > self.housekeeping_after && self.result.is_none() {
+                    self.result = Some(self.group.state.save()?);
+                }
                 let applied = manual_driver::apply(&mut self.group.machine, vec![entry]).await;
                 applied.with_context(|| format!("apply entry {index}"))?;
+                self.result
+                    .take_if(|(point, _)| point.revision != self.group.state.progress().revision);
                 self.unflushed_bytes += bytes.len();
             }
             self.index = index;
@@ -181,8 +213,9 @@ impl Replay {
     }
 }
 
-fn save(state: &StateHandle, to: &Path) -> anyhow::Result<Replayed> {
-    let (point, mut reader) = state.save()?;
+fn save(replay: &mut Replay, to: &Path) -> anyhow::Result<Replayed> {
+    let state = &replay.group.state;
+    let (point, mut reader) = replay.result.take().map_or_else(|| state.save(), Ok)?;
     let writing = || format!("write {}", to.display());
     let mut file = BufWriter::new(File::create(to).with_context(writing)?);
     while let Some(chunk) = reader.next_chunk()? {

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
 use super::status::{blocking, replica};
-use crate::backup::log_archive::{ARCHIVES_MAX, Archives, Report, Reports};
+use crate::backup::log_archive::{ARCHIVES_MAX, Archives, Report, Reports, is_housekeeping};
 use crate::base::clock::Clock;
 use crate::base::config::SHARDS_MAX;
 use crate::group::seal::Seal;
@@ -192,6 +192,7 @@ impl Service {
             shard,
             first: from,
             clock_bound_ms: self.clock_bound_ms,
+            pinned_bytes_max: self.archives.pinned_bytes_max,
             ..v1::LogPart::default()
         };
         if from < end && entries.first().is_none_or(|first| first.log_id.index != from) {
@@ -205,6 +206,7 @@ impl Service {
         let before_last = || last_stamp_ms(&entries).saturating_sub(1);
         part.until_ms = current.unwrap_or_else(|| before_last().min(self.clock.wall_us() / 1_000));
         part.revision = is_last.then_some(progress.revision);
+        part.is_housekeeping = entries.iter().all(is_housekeeping);
         part.entries = entries.iter().map(raft_bytes::encode_entry).collect();
         Ok((part, !is_last || current.is_some()))
     }
