@@ -41,12 +41,19 @@ pub(super) struct Labels {
     pub(super) seats: Vec<Arc<Seat>>,
     /// The hash of each seat's label, and the seat's index, in ascending order.
     by_hash: Vec<(u32, u32)>,
+    /// The position in `by_hash` at which each [`bucket`] begins. A binary search would miss the CPU's cache often.
+    buckets: Vec<usize>,
 }
 
 /// FNV-1a. Labels are a few bytes long, and a collision only costs a comparison.
 fn hash(label: [&str; 3]) -> u32 {
     let add = |sum: u32, byte: u8| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193);
     label.iter().fold(0x811c_9dc5, |sum, text| add(text.bytes().fold(sum, add), 0xff))
+}
+
+/// Spreads hashes over `count` buckets, in their order.
+const fn bucket(hash: u32, count: usize) -> usize {
+    ((hash as u64 * count as u64) >> u32::BITS) as usize
 }
 
 impl Labels {
@@ -63,14 +70,17 @@ impl Labels {
             }));
         }
         by_hash.sort_unstable();
-        Self { map: Arc::new(map), seats, by_hash }
+        let count = seats.len() / 4 + 1;
+        let start = |number| by_hash.partition_point(|it| bucket(it.0, count) < number);
+        let buckets = (0..count).map(start).collect();
+        Self { map: Arc::new(map), seats, by_hash, buckets }
     }
 
     pub(super) fn index_of(&self, label: [&str; 3]) -> Option<u32> {
         let wanted = hash(label);
-        let first = self.by_hash.partition_point(|it| it.0 < wanted);
-        let alike = self.by_hash[first..].iter().take_while(|it| it.0 == wanted);
-        alike.map(|it| it.1).find(|&index| {
+        let first = self.buckets[bucket(wanted, self.buckets.len())];
+        let near = self.by_hash[first..].iter().take_while(|it| it.0 <= wanted);
+        near.filter(|it| it.0 == wanted).map(|it| it.1).find(|&index| {
             let seat = &self.seats[index as usize];
             label == [&seat.section, &seat.row, &seat.number]
         })
