@@ -24,6 +24,9 @@ async fn main() -> anyhow::Result<()> {
         return clap_mangen::generate_to(Config::command(), dir).context("write the man page");
     }
     let config = Config::read();
+    if config.check_config {
+        return Ok(());
+    }
     let level = log::start("audit=info", Identity::new());
     tokio::spawn(follow_log_signals(level).context("watch for SIGUSR1 and SIGUSR2")?);
     let stop = CancellationToken::new();

@@ -21,6 +21,9 @@ pub struct Config {
     /// overrides the file.
     #[arg(long, env = "ROWLOCK_API_CONFIG")]
     pub config: Option<PathBuf>,
+    /// Check the names and values of the settings, and exit. The files and servers that they name are not opened.
+    #[arg(long)]
+    pub check_config: bool,
     /// Address to listen on.
     #[arg(long, env = "ROWLOCK_API_LISTEN", default_value = "127.0.0.1:8080")]
     pub listen: SocketAddr,

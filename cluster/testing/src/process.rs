@@ -15,9 +15,19 @@ use crate::wait::{Deadline, eventually};
 
 const MISSING: &str = "if the program is missing, run `make build` or `make tools`";
 
+/// Keeps `rowctl` away from the contexts of whoever runs the tests, unless the test has a file of its own.
+fn without_contexts(command: &mut Command) {
+    for variable in ["ROWLOCK_CONFIG", "ROWLOCK_CONTEXT"] {
+        if command.get_envs().all(|(name, _)| name != variable) {
+            command.env(variable, "");
+        }
+    }
+}
+
 /// Runs a program to its end.
 #[track_caller]
 pub fn run(command: &mut Command) -> Output {
+    without_contexts(command);
     let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}; {MISSING}"));
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     Output {
@@ -110,6 +120,7 @@ impl Process {
     }
 
     fn spawn(command: &mut Command, pipe: Option<Stdio>, log: Option<&Path>) -> Self {
+        without_contexts(command);
         let dir = tempfile::tempdir().unwrap();
         let stdout = dir.path().join("stdout");
         let stderr = log.map_or_else(|| dir.path().join("stderr"), Path::to_owned);
