@@ -102,7 +102,9 @@ impl Client {
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
         let of = (shift.clerk, shift.currency.clone());
-        let after = self.tills(seller).await?.remove(&of).into_wire();
+        // A restore can lose sales of another shard that the shift's opening sums include.
+        let now = self.tills(seller).await?.remove(&of).unwrap_or_default();
+        let after = Some(now.combine(shift.before, u64::max)).into_wire();
         let closing = v1::CloseShift { shift: shift.id.into_wire(), after, counted };
         let command = command(seller, Ask::CloseShift(closing));
         self.write(seller.slot(), CLUSTER, key, command, done).await

@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::Duration;
 
-use rowlock_proto::{BookingId, EventId, ShardId, UserId};
+use rowlock_proto::backup::restores;
+use rowlock_proto::{BookingId, BookingState, EventId, ShardId, UserId};
 use tokio::time::Instant;
 
 use super::{LISTINGS_MAX, Listing, listings, touched};
@@ -88,6 +89,33 @@ fn by_event(ids: impl Iterator<Item = BookingId>) -> impl Iterator<Item = Vec<Bo
         ids.chunks(LISTINGS_MAX).map(<[BookingId]>::to_vec).collect::<Vec<_>>()
     };
     events.into_values().flat_map(chunks)
+}
+
+/// Returns listings that hide the rows of those `ids` whose sale a restore has lost. Rows can't be deleted.
+fn lost_sales(
+    ids: &[BookingId],
+    found: &Answered<Vec<Order>>,
+    users: &BTreeMap<BookingId, BTreeSet<UserId>>,
+) -> Vec<Listing> {
+    let revision = found.at.revision;
+    let is_paid = |id| found.value.iter().any(|it| it.id == id && it.state.was_paid());
+    let lost = ids.iter().filter(|&&id| restores(revision) > 0 && !is_paid(id));
+    let rows = lost.flat_map(|id| users.get(id).into_iter().flatten().map(|&user| (user, *id)));
+    let hidden = |(user, booking)| Listing {
+        user,
+        booking,
+        event: EventId(0),
+        revision,
+        created_ms: 0,
+        state: BookingState::Released,
+        buyer: false,
+        places: 0,
+        total: 0,
+        // The code of ISO 4217 for no currency.
+        currency: "XXX".to_owned(),
+        tickets: Vec::new(),
+    };
+    rows.map(hidden).collect()
 }
 
 impl UserLists {
@@ -239,7 +267,7 @@ impl UserLists {
     }
 
     /// Reads the bookings of listings that are older than `revision` again: their users gave a ticket away while no
-    /// process followed the feed.
+    /// process followed the feed, or a restore has lost the sale.
     async fn tell_the_rest(&self, source: ShardId, revision: u64) -> Result<(), Error> {
         for of in (0..self.client.shard_count()).map(ShardId) {
             let mut after = None;
@@ -251,7 +279,13 @@ impl UserLists {
                 for (user, booking) in found {
                     bookings.entry(booking).or_default().insert(user);
                 }
-                self.look(source, &bookings).await?;
+                for ids in by_event(bookings.keys().copied()) {
+                    let found = self.client.orders_by_id(&ids).await?;
+                    for some in lost_sales(&ids, &found, &bookings).chunks(LISTINGS_MAX) {
+                        self.client.apply_listings(of, source, some).await?;
+                    }
+                    self.tell(source, found, &bookings).await?;
+                }
                 rest(began).await;
                 if next.is_none() {
                     break;
