@@ -129,7 +129,12 @@ impl Location {
 
     /// Opens `s3://bucket/prefix`.
     pub fn bucket(url: &str) -> anyhow::Result<Self> {
-        Self::bucket_with(url, variable, Retry::LONG, connector::Connector)
+        Self::bucket_from(url, variable)
+    }
+
+    /// Like [`Self::bucket`], with the variables of `named` instead of the environment's.
+    pub fn bucket_from(url: &str, named: impl Fn(&str) -> Option<String>) -> anyhow::Result<Self> {
+        Self::bucket_with(url, named, Retry::LONG, connector::Connector)
     }
 
     fn bucket_with(
