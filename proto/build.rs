@@ -6,9 +6,18 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     if std::env::var_os("CARGO_FEATURE_GRPC").is_none() {
         return Ok(());
     }
-    let files =
-        ["inventory", "cluster", "diagnosis", "members", "raft", "backup", "archive", "repair"]
-            .map(|name| format!("proto/rowlock/v1/{name}.proto"));
+    let files = [
+        "inventory",
+        "cluster",
+        "diagnosis",
+        "members",
+        "raft",
+        "backup",
+        "archive",
+        "repair",
+        "presence",
+    ]
+    .map(|name| format!("proto/rowlock/v1/{name}.proto"));
     let descriptors = protox::compile(files, ["proto"])?;
     // Few calls have a trace. In the others, it takes only the room of a pointer.
     let mut builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");

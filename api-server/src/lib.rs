@@ -24,6 +24,7 @@ pub mod config;
 mod health;
 mod middleware;
 mod providers;
+mod registration;
 mod router;
 pub mod run;
 mod version;

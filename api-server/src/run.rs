@@ -25,7 +25,7 @@ use api_base::outbound::Outbound;
 use api_base::secret::Secret;
 use api_base::sms::SmsSender;
 use api_base::sms::twilio::{self, Twilio};
-use api_base::{signing_keys, time};
+use api_base::time;
 use api_documents::tickets::Signer;
 use api_documents::tickets::apple::AppleWallet;
 use api_documents::tickets::wallet::Wallet;
@@ -37,12 +37,13 @@ use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
 use rowlock_client::tls::{Files, Tls};
 use rowlock_location::{Location, Retry};
+use rowlock_registry::{Kind, Secrets};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{Config, PaymentProvider};
-use crate::providers;
 use crate::router::{monitoring_router, router};
+use crate::{providers, registration};
 
 /// Timeout of calls to the cluster: shorter than that of a route, so that the call fails first.
 const CALL_TIME_MAX: Duration = Duration::from_secs(6);
@@ -73,19 +74,10 @@ pub fn run(config: Config, stop: CancellationToken) -> LocalBoxFuture<'static, a
 async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<()> {
     web::check()?;
     let rate_limit_store = build_rate_limit_store(&config)?;
-    let token_keys = config
-        .token_key
-        .iter()
-        .map(|path| signing_keys::load(path))
-        .collect::<Result<Vec<_>, _>>()?;
-    let (first, older) = token_keys.split_first().context("read --token-key")?;
+    let (secrets, setup) = registration::read_keys(&config)?;
+    let (first, older) = secrets.of(Kind::Token).split_first().context("read --token-key")?;
     let tokens = Tokens::with_older(first, older);
-    let ticket_keys = config
-        .ticket_key
-        .iter()
-        .map(|path| signing_keys::load(path))
-        .collect::<Result<Vec<_>, _>>()?;
-    let (first, older) = ticket_keys.split_first().context("read --ticket-key")?;
+    let (first, older) = secrets.of(Kind::Ticket).split_first().context("read --ticket-key")?;
     let tickets = Signer::with_older(first.clone(), older);
     let mailer = build_mailer(&config)?;
     let sms_sender = build_sms_sender(&config)?;
@@ -114,7 +106,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let wallet = build_google_wallet(&config, &public_url)?;
     let apple_wallet = build_apple_wallet(&config)?;
     let traces = build_traces(&config)?;
-    let sender = build_webhook_sender(&config)?;
+    let sender = build_webhook_sender(&config, &secrets)?;
     let email_limits = config.email_limits();
     let visits = config.visits_dir.map(Visits::open).transpose().context("open --visits-dir")?;
     let visits = visits.map(Arc::new);
@@ -167,7 +159,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         call_timeout: CALL_TIME_MAX,
         connect_timeout: CONNECT_TIME_MAX,
     };
-    let client = Client::connect_checked(cluster, tls).await.context("connect to the cluster")?;
+    let client =
+        Client::connect_checked(cluster, tls.clone()).await.context("connect to the cluster")?;
     let identity = Identity { cluster: client.map().cluster, shards: client.shard_count() };
     let index = match &config.data {
         Some(dir) => Index::in_directory(&dir.join(SEARCH_DIR), identity)?,
@@ -177,6 +170,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     app.email_queue.resume().await.context("open the queue of emails in --data")?;
 
     let background = stop.child_token();
+    let listen = listener.local_addr().context("get the listening address")?;
+    let registered = registration::start(&app, setup, listen, tls, background.clone()).await;
     let reconciler = Reconciler::default();
     let searches = indexer::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
@@ -206,7 +201,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         tracing::warn!("requests are not limited by user and address: --rate-limit is false");
     }
     tracing::info!(
-        listen = %listener.local_addr().context("get the listening address")?,
+        %listen,
         payment = ?config.payment,
         "serves"
     );
@@ -236,6 +231,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         while lists.join_next().await.is_some() {}
         while notifiers.join_next().await.is_some() {}
         while calls.join_next().await.is_some() {}
+        registered.await.ok();
     };
     let emails = async {
         app.until_emails_are_queued().await;
@@ -293,12 +289,8 @@ fn build_traces(config: &Config) -> anyhow::Result<Option<Traces>> {
 }
 
 /// Returns the client that calls the webhooks of organisations.
-fn build_webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> {
-    let keys = config
-        .webhook_key
-        .iter()
-        .map(|path| signing_keys::load(path))
-        .collect::<Result<Vec<_>, _>>()?;
+fn build_webhook_sender(config: &Config, secrets: &Secrets) -> anyhow::Result<Option<Arc<Sender>>> {
+    let keys = secrets.of(Kind::Webhook);
     if keys.is_empty() {
         return Ok(None);
     }
@@ -310,7 +302,7 @@ fn build_webhook_sender(config: &Config) -> anyhow::Result<Option<Arc<Sender>>> 
         Outbound::public_only(true)
     };
     let outbound = outbound.context("read the machine's TLS roots")?;
-    Ok(Some(Arc::new(Sender::new(&keys, outbound, anywhere))))
+    Ok(Some(Arc::new(Sender::new(keys, outbound, anywhere))))
 }
 
 /// Returns the transport for emails.

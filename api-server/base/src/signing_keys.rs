@@ -1,32 +1,19 @@
-//! Signing keys from files: an Ed25519 seed, 32 bytes as hex.
+//! Ed25519 signing keys: their ids, their published form, and the mode of their files.
 
 use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ed25519_dalek::SigningKey;
+use ed25519_dalek::{SigningKey, VerifyingKey};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("read key file {path}")]
-    Read { path: String, source: std::io::Error },
-    #[error("{path} is not an Ed25519 seed of 64 hexadecimal digits")]
-    Format { path: String },
-}
-
-pub fn load(path: &Path) -> Result<SigningKey, Error> {
-    let shown = || path.display().to_string();
-    let text =
-        std::fs::read_to_string(path).map_err(|source| Error::Read { path: shown(), source })?;
-    let mut seed = [0; 32];
+/// Logs a warning if other users can read a key's file.
+pub fn warn_if_exposed(path: &Path) {
     if is_readable_by_others(path) {
-        let path = shown();
+        let path = path.display().to_string();
         tracing::warn!(path, "other users of this machine can read a key; set its mode to 0600");
     }
-    hex::decode_to_slice(text.trim(), &mut seed).map_err(|_| Error::Format { path: shown() })?;
-    Ok(SigningKey::from_bytes(&seed))
 }
 
 /// Returns true if users other than the file's owner have access to it.
@@ -43,7 +30,11 @@ const fn is_readable_by_others(_path: &Path) -> bool {
 
 /// Returns the id of a key: the first bytes of its public half's SHA-256.
 pub fn id(key: &SigningKey) -> [u8; 8] {
-    let digest: [u8; 32] = Sha256::digest(key.verifying_key().as_bytes()).into();
+    id_of_public(&key.verifying_key())
+}
+
+pub fn id_of_public(key: &VerifyingKey) -> [u8; 8] {
+    let digest: [u8; 32] = Sha256::digest(key.as_bytes()).into();
     let [a, b, c, d, e, f, g, h, ..] = digest;
     [a, b, c, d, e, f, g, h]
 }
@@ -76,6 +67,5 @@ mod tests {
             std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
             assert_eq!(is_readable_by_others(&path), open, "{mode:o}");
         }
-        assert!(load(&path).is_ok());
     }
 }

@@ -100,6 +100,15 @@ pub struct Config {
     /// replaced.
     #[arg(long, env = "ROWLOCK_API_TICKET_KEY", value_delimiter = ',', required = true)]
     pub ticket_key: Vec<PathBuf>,
+    /// Public key of the backups, or a file with it, as for `rowctl backup create --recipient`. The token, ticket and
+    /// webhook keys are stored in the cluster, encrypted for it, so that backups made on other machines contain them.
+    #[arg(
+        long,
+        env = "ROWLOCK_API_BACKUP_RECIPIENT",
+        value_delimiter = ',',
+        value_name = "KEY|FILE"
+    )]
+    pub backup_recipient: Vec<String>,
     /// Payment providers. If there are several, customers choose. There is no default, so that a shop never runs in
     /// test mode by accident.
     #[arg(long, env = "ROWLOCK_API_PAYMENT", value_enum, value_delimiter = ',', required = true)]

@@ -54,13 +54,14 @@ pub enum Error {
 #[derive(Clone, Debug)]
 pub struct TokenKey(SigningKey);
 
-/// Reads a key file: the seed of 32 bytes in hexadecimal.
+/// Reads the first key of a file: a seed of 32 bytes in hexadecimal.
 pub fn read_key(path: &Path) -> Result<TokenKey, Error> {
     let name = path.display().to_string();
     let text = std::fs::read_to_string(path)
         .map_err(|source| Error::Read { path: name.clone(), source })?;
     let mut seed = [0; 32];
-    hex::decode_to_slice(text.trim(), &mut seed).map_err(|_| Error::Key(name))?;
+    let first = text.split_whitespace().next().unwrap_or_default();
+    hex::decode_to_slice(first, &mut seed).map_err(|_| Error::Key(name))?;
     Ok(TokenKey(SigningKey::from_bytes(&seed)))
 }
 

@@ -1,6 +1,6 @@
 //! Encryption of backups and archives in the format of `age`. Writing needs public keys only.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufReader, Read, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,11 @@ use std::{fmt, mem};
 use age::secrecy::ExposeSecret as _;
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, IdentityFile, pq};
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, anyhow, ensure};
+use rowlock_registry::recipients::{self, Recipient, is_secret};
 
 /// Ending of the names of encrypted files.
 pub const SUFFIX: &str = ".age";
-/// Characters at either end of a public key by which people recognise it.
-const SHOWN_CHARS: usize = 16;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct RecipientArgs {
@@ -24,8 +23,6 @@ pub struct RecipientArgs {
     #[arg(long, env = "ROWLOCK_BACKUP_RECIPIENT", value_name = "KEY|FILE")]
     recipient: Vec<String>,
 }
-
-type Recipient = Arc<dyn age::Recipient + Send + Sync>;
 
 /// The public keys to encrypt for, each with its short form. Without any, files are written as they are.
 #[derive(Clone, Default)]
@@ -39,22 +36,7 @@ impl fmt::Debug for Recipients {
 
 impl Recipients {
     pub fn read(args: &RecipientArgs) -> anyhow::Result<Self> {
-        let mut recipients = Vec::new();
-        for given in &args.recipient {
-            let is_key = given.starts_with("age1") || is_secret(given);
-            let text = match is_key && !Path::new(given).is_file() {
-                true => given.clone(),
-                false => fs::read_to_string(given)
-                    .with_context(|| format!("read the public keys in {given:?}"))?,
-            };
-            let before = recipients.len();
-            let lines = text.lines().map(str::trim);
-            for key in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
-                recipients.push((shortened(key), parse(key)?));
-            }
-            ensure!(recipients.len() > before, "{given} has no public key");
-        }
-        let recipients = Self(recipients);
+        let recipients = Self(recipients::read("--recipient", &args.recipient)?);
         // Some kinds of keys can't be combined.
         recipients.encoder()?;
         Ok(recipients)
@@ -85,29 +67,6 @@ impl Recipients {
         let mut encoder = self.encoder()?;
         Ok([encoder.push(plain)?, encoder.finish()?].concat())
     }
-}
-
-fn is_secret(key: &str) -> bool {
-    key.starts_with("AGE-SECRET-KEY-")
-}
-
-fn parse(key: &str) -> anyhow::Result<Recipient> {
-    ensure!(!is_secret(key), "--recipient takes a public key (the .pub file), not the secret one");
-    #[expect(deprecated, reason = "operators have such keys already; `backup keygen` makes none")]
-    if let Ok(recipient) = key.parse::<age::x25519::Recipient>() {
-        return Ok(Arc::new(recipient));
-    }
-    match key.parse::<pq::Recipient>() {
-        Ok(recipient) => Ok(Arc::new(recipient)),
-        Err(_) => bail!(
-            "a recipient is not an age public key (age1…); `rowctl backup keygen` or `age-keygen` makes one"
-        ),
-    }
-}
-
-fn shortened(key: &str) -> String {
-    let ends = key.get(..SHOWN_CHARS).zip(key.get(key.len().saturating_sub(SHOWN_CHARS)..));
-    ends.map_or_else(|| key.to_owned(), |(start, end)| format!("{start}…{end}"))
 }
 
 /// Collects what `age` writes. It owns its writer until the end, so the buffer is shared.

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_app::tokens::Tokens;
-use api_base::signing_keys;
 use api_testing::stripe_double::{API_KEY, Psp, WEBHOOK_SECRET};
+use ed25519_dalek::SigningKey;
 use rand::RngExt as _;
 use tokio::sync::Mutex;
 
@@ -24,7 +24,7 @@ use crate::workload::web::Web;
 
 const SERVERS: u64 = 2;
 /// Seed of the key that signs tokens and tickets: nobody else trusts it.
-const SEED: &str = "5151515151515151515151515151515151515151515151515151515151515151";
+const SEED: [u8; 32] = [0x51; 32];
 const START_MAX: Duration = Duration::from_secs(60);
 /// Time until the next server is killed, and until it is started again.
 const ALIVE_MS: Range<u64> = 3_000..9_000;
@@ -59,7 +59,8 @@ impl ApiTier {
     pub async fn start(env: &WorkloadEnv, options: &ApiOptions) -> anyhow::Result<Arc<Self>> {
         let psp = Arc::new(Psp::start().await?);
         let key = |name: &str| options.dir.join(format!("{name}.key"));
-        for (name, text) in [("signing", SEED), ("provider", API_KEY), ("webhooks", WEBHOOK_SECRET)]
+        for (name, text) in
+            [("signing", &*hex::encode(SEED)), ("provider", API_KEY), ("webhooks", WEBHOOK_SECRET)]
         {
             std::fs::write(key(name), text)?;
         }
@@ -88,7 +89,7 @@ impl ApiTier {
             // Each server begins with another node.
             endpoints.rotate_left(1);
         }
-        let tokens = Tokens::new(&signing_keys::load(&key("signing"))?);
+        let tokens = Tokens::new(&SigningKey::from_bytes(&SEED));
         let web = Arc::new(Web::new(tokens, addresses)?);
         Ok(Arc::new(Self { web, psp, servers: Mutex::new(servers) }))
     }

@@ -25,6 +25,7 @@ const ARROWS: &[(&str, &str)] = &[
 ("plan", "proto"),
 ("client", "proto tls plan types"),
 ("testkit", "proto raft-store node client"),
+("registry", "proto tls client"),
 ("api-domain", "proto types client"),
 ("api-base", "proto client api-domain"),
 ("api-payments", "proto api-base"),
@@ -35,9 +36,9 @@ const ARROWS: &[(&str, &str)] = &[
 ("api-routes", "proto client api-domain api-base api-payments api-search api-documents api-app api-http"),
 ("api-shop", "proto client api-domain api-base api-payments api-search api-documents api-app api-http"),
 ("api-testing", "proto client api-base api-payments api-search api-documents api-app"),
-("api-server", "proto process location client api-base api-payments api-search api-documents api-app api-http
+("api-server", "proto process location client registry api-base api-payments api-search api-documents api-app api-http
          api-routes api-shop"),
-("cluster", "proto tls location client"),
+("cluster", "proto tls location client registry"),
 ("jepsen", "proto tls types core raft-store node client api-base api-payments api-documents api-app api-routes
          api-testing cluster"),
 ];
@@ -47,10 +48,17 @@ const NAMED_BY: &[(&str, &[&str])] = &[
     ("rocksdb", &["rowlock-raft-store"]),
     ("bincode", &["rowlock-proto", "rowlock-types", "rowlock-core"]),
     ("openraft", &["rowlock-raft-store", "rowlock-node"]),
-    // The admin CLI speaks the Cluster service, which the client does not wrap.
+    // The admin CLI and the registry speak services that the client does not wrap.
     (
         "tonic",
-        &["rowlock-proto", "rowlock-tls", "rowlock-node", "rowlock-client", "rowlock-cluster"],
+        &[
+            "rowlock-proto",
+            "rowlock-tls",
+            "rowlock-node",
+            "rowlock-client",
+            "rowlock-registry",
+            "rowlock-cluster",
+        ],
     ),
     ("tantivy", &["rowlock-api-server-search"]),
     // The last one only enables features.

@@ -22,6 +22,7 @@ use rowlock_proto::v1::cluster_server::ClusterServer;
 use rowlock_proto::v1::diagnosis_server::DiagnosisServer;
 use rowlock_proto::v1::log_archive_server::LogArchiveServer;
 use rowlock_proto::v1::members_server::MembersServer;
+use rowlock_proto::v1::presence_server::PresenceServer;
 use rowlock_proto::v1::raft_server::RaftServer;
 use rowlock_proto::v1::repair_server::RepairServer;
 use rowlock_proto::version::ClusterVersion;
@@ -510,6 +511,7 @@ impl Core {
                 .add_service(log_archive)
                 .add_service(repair)
                 .add_service(members)
+                .add_service(PresenceServer::new(grpc::Presence::default()))
                 .add_service(raft)
                 .serve_with_incoming_shutdown(connections, shutdown.clone().cancelled_owned()),
         );

@@ -15,10 +15,11 @@ use std::time::Duration;
 
 use api_base::problem::Problem;
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 use rowlock_location::Location;
 use rowlock_proto::ErrorCode;
 use sha2::{Digest as _, Sha256};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 
 pub use self::convert::Kind;
@@ -140,11 +141,33 @@ pub struct Pictures {
     store: Option<Location>,
     decoder: Arc<Semaphore>,
     cache: Mutex<Cache>,
+    latest: watch::Sender<Option<String>>,
 }
 
 impl Pictures {
     pub(crate) fn new(store: Option<Location>) -> Self {
-        Self { store, decoder: Arc::new(Semaphore::new(1)), cache: Mutex::default() }
+        Self {
+            store,
+            decoder: Arc::new(Semaphore::new(1)),
+            cache: Mutex::default(),
+            latest: watch::Sender::default(),
+        }
+    }
+
+    /// Watches the name of this server's latest upload, from which backups learn that the store has changed.
+    pub fn latest(&self) -> watch::Receiver<Option<String>> {
+        self.latest.subscribe()
+    }
+
+    /// Lets any stored picture stand for the latest one, until there is an upload.
+    pub async fn find_any(&self) {
+        let Some(mut files) = self.store.as_ref().map(Location::files) else { return };
+        while let Some(Ok((name, _))) = files.next().await {
+            if Picture::parse(&name).is_some() {
+                self.latest.send_modify(|latest| *latest = latest.take().or(Some(name)));
+                return;
+            }
+        }
     }
 
     /// Stores a picture in the sizes of its kind. `file` is only awaited if this server has a store.
@@ -175,6 +198,7 @@ impl Pictures {
         let small_name = picture.small_name();
         tokio::try_join!(store.put(&picture.name, full), store.put(&small_name, small))
             .map_err(|error| store_problem(&format!("{error:#}")))?;
+        self.latest.send_replace(Some(picture.name.clone()));
         Ok(picture)
     }
 

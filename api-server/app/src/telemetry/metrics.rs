@@ -97,6 +97,7 @@ pub struct Metrics {
     task_panics: Family<TaskLabels, Counter>,
     overloaded: Gauge,
     streams: Gauge,
+    keys_missing: Gauge,
     webhooks: Family<OutcomeLabels, Counter>,
     certificates: Family<CertificateLabels, Gauge>,
     search: SearchMetrics,
@@ -176,6 +177,9 @@ impl Default for Metrics {
         let streams = Gauge::default();
         let what = "Open streams of seats and of places in waiting rooms; a server takes 8,000";
         registry.register("rowlock_streams", what, streams.clone());
+        let keys_missing = Gauge::default();
+        let what = "Keys that the cluster's API servers sign with, and that this one lacks";
+        registry.register("rowlock_keys_missing", what, keys_missing.clone());
         let what = "Calls to webhooks by outcome";
         registry.register("webhook_deliveries", what, webhooks.clone());
         let certificates = Family::default();
@@ -212,6 +216,7 @@ impl Default for Metrics {
             task_panics,
             overloaded,
             streams,
+            keys_missing,
             webhooks,
             certificates,
             search,
@@ -288,6 +293,10 @@ impl Metrics {
 
     pub(crate) fn set_overloaded(&self, is_overloaded: bool) {
         self.overloaded.set(i64::from(is_overloaded));
+    }
+
+    pub fn set_keys_missing(&self, count: usize) {
+        self.keys_missing.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
 
     pub fn set_open_streams(&self, open: usize) {

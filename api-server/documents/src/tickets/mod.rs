@@ -8,7 +8,7 @@
 //!
 //! In a standing area, the seat is `NO_SEAT`. The signature is Ed25519 over everything before it, by the key that `kid`
 //! names. A ticket keeps the same code until it is transferred or the signing key changes; codes that were signed by an
-//! older key stay valid while that key is configured.
+//! older key stay valid while that key is configured, or is known from before a restore.
 
 pub mod apple;
 pub mod calendar;
@@ -20,7 +20,7 @@ pub mod printed;
 pub mod wallet;
 
 use std::num::NonZeroUsize;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError, RwLock};
 
 use api_base::signing_keys;
 use base64::Engine;
@@ -64,6 +64,8 @@ pub struct Signer {
     kid: Kid,
     /// Public keys with their key ids. The first one is the public half of `key`.
     public: Vec<(Kid, VerifyingKey)>,
+    /// Keys of before a restore, whose secrets this server lacks.
+    restored: RwLock<Vec<(Kid, VerifyingKey)>>,
 }
 
 impl std::fmt::Debug for Signer {
@@ -81,7 +83,18 @@ impl Signer {
     pub fn with_older(key: SigningKey, older: &[SigningKey]) -> Self {
         let all = std::iter::once(&key).chain(older);
         let public = all.map(|it| (signing_keys::id(it), it.verifying_key())).collect();
-        Self { kid: signing_keys::id(&key), key, public }
+        Self { kid: signing_keys::id(&key), key, public, restored: RwLock::default() }
+    }
+
+    /// Replaces the keys that are accepted besides the configured ones.
+    pub fn set_restored(&self, keys: impl Iterator<Item = VerifyingKey>) {
+        let keys = keys.map(|key| (signing_keys::id_of_public(&key), key)).collect();
+        *self.restored.write().unwrap_or_else(PoisonError::into_inner) = keys;
+    }
+
+    fn accepted(&self) -> Vec<(Kid, VerifyingKey)> {
+        let restored = self.restored.read().unwrap_or_else(PoisonError::into_inner);
+        [self.public.as_slice(), restored.as_slice()].concat()
     }
 
     /// Returns the signed code for `contents`, as the text of a QR code.
@@ -113,8 +126,8 @@ impl Signer {
 
     fn read_exact(&self, code: &str) -> Option<Payload> {
         let signed_by = key_id_of(code)?;
-        let (_, key) = self.public.iter().find(|(kid, _)| *kid == signed_by)?;
-        read(code, key)
+        let (_, key) = self.accepted().into_iter().find(|(kid, _)| *kid == signed_by)?;
+        read(code, &key)
     }
 
     /// Returns the ticket's QR code as a data URL: `data:image/png;base64,…`.
@@ -136,7 +149,7 @@ impl Signer {
     pub fn jwks(&self) -> Value {
         let key =
             |(kid, key): &(Kid, VerifyingKey)| signing_keys::jwk(&hex::encode(kid), key.as_bytes());
-        json!({"keys": self.public.iter().map(key).collect::<Vec<_>>()})
+        json!({"keys": self.accepted().iter().map(key).collect::<Vec<_>>()})
     }
 }
 

@@ -35,6 +35,8 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::CollectRequest>("Diagnosis/Collect", &[Operator]),
     unaudited("Diagnosis/GetLogLevel", &[Operator, ReadOnly]),
     audited::<v1::SetLogLevelRequest>("Diagnosis/SetLogLevel", &[Operator]),
+    unaudited("Presence/Announce", &[Api, Operator]),
+    unaudited("Presence/ListApiServers", &[Operator, ReadOnly]),
     unaudited("Members/Look", &[Node, Operator, ReadOnly]),
     audited::<v1::ChangeRequest>("Members/Change", &[Node, Operator]),
     // Only other nodes call it.
@@ -131,7 +133,11 @@ mod tests {
             assert!(call.describe.is_none(), "{}", call.name);
         }
         assert!(!calls_of(ReadOnly).iter().any(|name| name.starts_with("Inventory/E")));
-        assert!(calls_of(Api).iter().all(|name| name.starts_with("Inventory/")));
+        assert!(
+            calls_of(Api)
+                .iter()
+                .all(|name| name.starts_with("Inventory/") || *name == "Presence/Announce")
+        );
         assert!(find("/rowlock.v1.Cluster/Stop").is_some());
         assert!(find("/rowlock.v2.Cluster/Stop").is_none());
     }

@@ -1,0 +1,173 @@
+//! Keeps this server in the cluster's registry, and learns from it which keys are missing or restored.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api_app::app::App;
+use api_app::app::supervisor::supervise;
+use api_base::{signing_keys, time};
+use futures_util::FutureExt as _;
+use rowlock_client::tls::Tls;
+use rowlock_proto::v1;
+use rowlock_registry::presence::{self, Announcer};
+use rowlock_registry::{KeyFiles, Kind, PublicKey, Record, Secrets, Setup, Stored, recipients};
+use tokio::sync::Mutex;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use crate::config::Config;
+
+/// Short, so that a shard without a leader does not make this server look stopped.
+const CALL_TIME_MAX: Duration = Duration::from_secs(2);
+/// Pause after another server's write, and until the first read: the cluster may be waiting for its restore.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Number of failures in a row that is more than an election.
+const FAILURES_BEFORE_WARNING: u64 = 30;
+
+/// Reads the keys, and describes them for the cluster.
+pub(crate) fn read_keys(config: &Config) -> anyhow::Result<(Secrets, Setup)> {
+    let mut files = KeyFiles::from([
+        (Kind::Token, config.token_key.clone()),
+        (Kind::Ticket, config.ticket_key.clone()),
+        (Kind::Webhook, config.webhook_key.clone()),
+    ]);
+    let secrets = Secrets::read(&files)?;
+    for path in files.values_mut().flatten() {
+        signing_keys::warn_if_exposed(path);
+        *path = PathBuf::from(rowlock_location::name_of(path)?);
+    }
+    let pictures = config.pictures.as_deref().map(rowlock_location::name_of).transpose()?;
+    let recipients = recipients::read("--backup-recipient", &config.backup_recipient)?;
+    let setup = Setup::new(&secrets, files, pictures, &recipients, time::now_ms())?;
+    Ok((secrets, setup))
+}
+
+/// Registers once, so that the first scan knows the restored keys, and then in the background until `stop`.
+pub(crate) async fn start(
+    app: &App,
+    setup: Setup,
+    listen: SocketAddr,
+    tls: Option<Tls>,
+    stop: CancellationToken,
+) -> JoinHandle<()> {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let announcement = v1::ApiServer {
+        name: format!("{}/{listen}", host.trim()),
+        build: crate::version::BUILD.text.to_owned(),
+        setup: setup.id.clone(),
+        ..Default::default()
+    };
+    let mut registration = Registration {
+        app: app.clone(),
+        setup,
+        announcer: Announcer::new(tls),
+        announcement,
+        recorded_picture: None,
+        has_read: false,
+        failures: 0,
+    };
+    let listed = app.clone();
+    tokio::spawn(async move { listed.pictures.find_any().await });
+    registration.round().await;
+    let registration = Arc::new(Mutex::new(registration));
+    tokio::spawn(supervise(app.clone(), "registration", move |_| {
+        let (registration, stop) = (Arc::clone(&registration), stop.clone());
+        async move { registration.lock().await.run(&stop).await }.boxed()
+    }))
+}
+
+struct Registration {
+    app: App,
+    setup: Setup,
+    announcer: Announcer,
+    announcement: v1::ApiServer,
+    recorded_picture: Option<String>,
+    has_read: bool,
+    failures: u64,
+}
+
+impl Registration {
+    async fn run(&mut self, stop: &CancellationToken) {
+        let mut uploads = self.app.pictures.latest();
+        while let Some(pause) = stop.run_until_cancelled(self.round()).await {
+            stop.run_until_cancelled(tokio::time::timeout(pause, uploads.changed())).await;
+        }
+        self.announcement.stopped = true;
+        self.announce().await;
+    }
+
+    /// Returns the pause before the next round.
+    async fn round(&mut self) -> Duration {
+        let result = Box::pin(self.register()).await;
+        self.failures = if result.is_ok() { 0 } else { self.failures + 1 };
+        if let (Err(error), FAILURES_BEFORE_WARNING) = (&result, self.failures) {
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "could not record this server's keys in the cluster; retrying"
+            );
+        }
+        if result.unwrap_or(self.has_read) { presence::INTERVAL } else { RETRY_PAUSE }
+    }
+
+    /// Returns false if another server changed the record meanwhile.
+    async fn register(&mut self) -> anyhow::Result<bool> {
+        let client = self.app.inventory.with_call_timeout(CALL_TIME_MAX);
+        let stored = match Stored::read(&client).await {
+            Ok(stored) => stored,
+            Err(error) => {
+                self.announce().await;
+                return Err(error);
+            }
+        };
+        self.setup.latest_picture.clone_from(&self.app.pictures.latest().borrow());
+        let latest = self.setup.latest_picture.clone();
+        let mut record = stored.record.clone();
+        record.join(&self.setup, latest.as_deref().filter(|_| latest != self.recorded_picture));
+        self.learn(&record);
+        // A server announces itself before it writes, so this list is newer than every setup that was read.
+        if let Some(mut servers) = self.announce().await {
+            servers.retain(presence::is_running);
+            record.setups.retain(|setup| servers.iter().any(|it| it.setup == setup.id));
+        }
+        let is_written = stored.replace(&client, &record).await?;
+        if is_written {
+            self.recorded_picture = latest;
+        }
+        Ok(is_written)
+    }
+
+    async fn announce(&mut self) -> Option<Vec<v1::ApiServer>> {
+        let nodes = self.app.inventory.map().nodes.into_iter().map(|node| node.addr).collect();
+        self.announcer.announce(nodes, &self.announcement).await
+    }
+
+    fn learn(&mut self, record: &Record) {
+        self.has_read = true;
+        self.app.tickets.set_restored(record.restored.iter().filter_map(PublicKey::verifying_key));
+        let restored: Vec<_> = record.restored.iter().map(PublicKey::id).collect();
+        for key in restored.iter().filter(|it| !self.announcement.restored_keys.contains(it)) {
+            tracing::warn!(
+                key,
+                "this server lacks a ticket key of before the restore; its tickets are admitted until `rowctl keys retire`"
+            );
+        }
+        self.announcement.restored_keys = restored;
+
+        let known = std::mem::take(&mut self.announcement.missing_keys);
+        for (kind, key) in record.missing(&self.setup) {
+            let missing = v1::ApiServerKey { kind: kind.to_string(), id: key.id() };
+            if !known.contains(&missing) {
+                tracing::warn!(
+                    %kind,
+                    key = missing.id,
+                    effect = kind.loss(),
+                    "this server's keys don't fit the cluster; add the missing key, or give it up with `rowctl keys retire`"
+                );
+            }
+            self.announcement.missing_keys.push(missing);
+        }
+        self.app.metrics.set_keys_missing(self.announcement.missing_keys.len());
+    }
+}

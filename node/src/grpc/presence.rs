@@ -1,0 +1,88 @@
+//! The `Presence` service: the API servers that have announced themselves to this node.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use prost::Message as _;
+use rowlock_proto::v1;
+use rowlock_proto::v1::presence_server::Presence;
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+
+const AGE_MAX: Duration = Duration::from_secs(600);
+/// Beyond it, the server that has been silent for the longest time is evicted.
+const SERVERS_MAX: usize = 500;
+const ANNOUNCEMENT_BYTES_MAX: usize = 4_096;
+
+type Servers = BTreeMap<String, (Instant, v1::ApiServer)>;
+
+/// Implements the `Presence` service.
+#[derive(Debug, Default)]
+pub(crate) struct Service(Mutex<Servers>);
+
+impl Service {
+    fn lock(&self) -> MutexGuard<'_, Servers> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add(&self, server: v1::ApiServer, now: Instant) {
+        let mut servers = self.lock();
+        servers.insert(server.name.clone(), (now, server));
+        if servers.len() > SERVERS_MAX {
+            let oldest = servers.values().map(|(at, _)| *at).min();
+            servers.retain(|_, (at, _)| Some(*at) != oldest);
+        }
+    }
+
+    fn list(&self, now: Instant) -> v1::ApiServers {
+        let mut servers = self.lock();
+        servers.retain(|_, (at, _)| now - *at < AGE_MAX);
+        let aged = servers.values().map(|(at, server)| v1::ApiServer {
+            age_ms: u64::try_from((now - *at).as_millis()).unwrap_or(u64::MAX),
+            ..server.clone()
+        });
+        v1::ApiServers { servers: aged.collect() }
+    }
+}
+
+#[tonic::async_trait]
+impl Presence for Service {
+    async fn announce(
+        &self,
+        request: Request<v1::ApiServer>,
+    ) -> Result<Response<v1::ApiServers>, Status> {
+        let server = request.into_inner();
+        if server.name.is_empty() || server.encoded_len() > ANNOUNCEMENT_BYTES_MAX {
+            return Err(Status::invalid_argument(format!(
+                "an announcement must have a name, and at most {ANNOUNCEMENT_BYTES_MAX} bytes"
+            )));
+        }
+        self.add(server, Instant::now());
+        Ok(Response::new(self.list(Instant::now())))
+    }
+
+    async fn list_api_servers(
+        &self,
+        _request: Request<v1::ListApiServersRequest>,
+    ) -> Result<Response<v1::ApiServers>, Status> {
+        Ok(Response::new(self.list(Instant::now())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn list_is_bounded_in_length_and_age() {
+        let (service, mut now) = (Service::default(), Instant::now());
+        for number in 0..=SERVERS_MAX {
+            now += Duration::from_millis(1);
+            service.add(v1::ApiServer { name: number.to_string(), ..Default::default() }, now);
+        }
+        let servers = service.list(now).servers;
+        assert_eq!((servers.len(), &*servers[0].name, servers[0].age_ms), (SERVERS_MAX, "1", 499));
+        assert!(service.list(now + AGE_MAX).servers.is_empty());
+    }
+}
