@@ -15,6 +15,9 @@ use crate::group::seal::Seal;
 pub(crate) trait Admission: std::fmt::Debug + Send + Sync {
     fn seal(&self) -> &Arc<Seal>;
 
+    /// Returns true if a peer reports that its leaders are drained.
+    fn is_peer_drained(&self, node: NodeId) -> bool;
+
     /// Returns this node's shortage of space. It takes no lock unless there is one.
     fn level(&self) -> Level;
 

@@ -1,4 +1,4 @@
-//! Transfers a node's leaderships to other nodes: before it stops, or because of an alarm.
+//! Transfers a node's leaderships to other nodes: before it stops, or because of an alarm or a drain.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -66,6 +66,7 @@ struct Candidate {
     node: NodeId,
     replica: ReplicaId,
     last: Option<u64>,
+    is_drained: bool,
 }
 
 fn candidates(group: &Group) -> Vec<Candidate> {
@@ -83,12 +84,14 @@ fn candidates(group: &Group) -> Vec<Candidate> {
         .filter_map(|id| {
             let (replica, node) = (ReplicaId(id), group.node_of(ReplicaId(id))?);
             let last = matched.get(&id).and_then(Option::as_ref).map(|last| last.index);
-            (!group.is_damaged_on(node)).then_some(Candidate { node, replica, last })
+            let is_drained = group.admission().is_peer_drained(node);
+            (!group.is_damaged_on(node)).then_some(Candidate { node, replica, last, is_drained })
         })
         .collect()
 }
 
-/// Returns the candidate that leads the fewest shards, of those that are almost as up to date as the best.
+/// Returns the candidate that leads the fewest shards, of those that are almost as up to date as the best. A drained
+/// node is the last choice.
 fn successor(
     candidates: &[Candidate],
     leads: &BTreeMap<NodeId, usize>,
@@ -98,7 +101,7 @@ fn successor(
     candidates
         .iter()
         .filter(|candidate| candidate.last >= enough)
-        .min_by_key(|candidate| leads.get(&candidate.node).copied().unwrap_or(0))
+        .min_by_key(|it| (it.is_drained, leads.get(&it.node).copied().unwrap_or(0)))
         .map(|candidate| (candidate.node, candidate.replica))
 }
 
@@ -111,10 +114,24 @@ mod tests {
             node: NodeId(node),
             replica: ReplicaId(node),
             last,
+            is_drained: false,
         });
         let leads = BTreeMap::from([(NodeId(2), leads[0]), (NodeId(3), leads[1])]);
         let (node, _) = successor(&[second, third], &leads).unwrap();
         assert_eq!(node, NodeId(expected), "{last:?} {leads:?}");
+    }
+
+    #[test]
+    fn drained_node_succeeds_only_if_no_other_can() {
+        let candidates = [(2, true), (3, false)].map(|(node, is_drained)| Candidate {
+            node: NodeId(node),
+            replica: ReplicaId(node),
+            last: Some(9),
+            is_drained,
+        });
+        let leads = BTreeMap::from([(NodeId(3), 5)]);
+        assert_eq!(successor(&candidates, &leads).unwrap().0, NodeId(3));
+        assert_eq!(successor(&candidates[..1], &leads).unwrap().0, NodeId(2));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The `Cluster` service: for administrators, and for the clocks of other nodes.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,11 +18,12 @@ use tonic::{Request, Response, Status};
 use super::legacy::EarlierApiServers;
 use super::status::{blocking, replica};
 use crate::base::clock::Clock;
-use crate::base::meta::CurrentMap;
+use crate::base::meta::{CurrentMap, Marker};
 use crate::base::version::Versions;
 use crate::group::{Group, Groups};
 use crate::health::Health;
 use crate::health::audit::{audit, shares};
+use crate::health::compaction::Compaction;
 use crate::health::integrity::Integrity;
 use crate::membership::upgrade;
 use crate::net::{Peers, Transports};
@@ -42,6 +44,10 @@ pub(crate) struct Service {
     pub(crate) earlier_api_servers: EarlierApiServers,
     pub(crate) clock: Arc<Clock>,
     pub(crate) health: Arc<Health>,
+    pub(crate) compaction: Compaction,
+    pub(crate) take_over: Arc<Marker<v1::TakeOver>>,
+    /// The data directory.
+    pub(crate) data: Arc<Path>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) integrity: Arc<Integrity>,
     pub(crate) started: Instant,
@@ -68,6 +74,7 @@ impl Cluster for Service {
             replicas: self.groups.iter().map(|group| replica_status(&group)).collect(),
             clock_jump_us: reading.jump_us,
             refused_nodes: self.peers.refused(),
+            take_over: self.take_over.get(),
             commit: crate::base::BUILD.commit.to_owned(),
             cluster_version_max: self.versions.supported.number(),
             cluster_version_required: self.versions.required().number(),
@@ -139,6 +146,11 @@ impl Cluster for Service {
                 "node {to_node} can't lead the shard now: it does not answer, has to catch up first, or is damaged"
             )));
         }
+        if group.admission().is_peer_drained(NodeId(to_node)) {
+            return Err(Status::failed_precondition(format!(
+                "the leaders of node {to_node} are drained: first run `rowctl node drain {to_node} --leaders-only --undo`"
+            )));
+        }
         if self.health.is_worse(NodeId(to_node)) {
             return Err(Status::failed_precondition(format!(
                 "node {to_node} has an alarm, and would hand the shard back: run `rowctl doctor`"
@@ -152,6 +164,36 @@ impl Cluster for Service {
         let done = done.inspect_err(|_| group.set_transferred_term(None));
         done.map_err(|error| Status::deadline_exceeded(error.to_string()))?;
         Ok(Response::new(v1::TransferLeaderReply { leader_node: to_node }))
+    }
+
+    async fn drain_leaders(
+        &self,
+        request: Request<v1::DrainLeadersRequest>,
+    ) -> Result<Response<v1::DrainLeadersReply>, Status> {
+        let drain = (!request.into_inner().undo).then_some(());
+        let (health, data) = (Arc::clone(&self.health), Arc::clone(&self.data));
+        let set = blocking(move || health.leader_drain.set(&data, drain)).await?;
+        set.map_err(|error| Status::internal(format!("record the drain: {error}")))?;
+        Ok(Response::new(v1::DrainLeadersReply {}))
+    }
+
+    async fn compact(
+        &self,
+        _request: Request<v1::CompactRequest>,
+    ) -> Result<Response<v1::CompactReply>, Status> {
+        let ended = self.stop.run_until_cancelled(self.compaction.clone().run()).await;
+        let ended = ended.ok_or_else(|| Status::unavailable("the node is stopping"))?;
+        ended.map(Response::new).map_err(|error| Status::failed_precondition(format!("{error:#}")))
+    }
+
+    async fn set_take_over(
+        &self,
+        request: Request<v1::SetTakeOverRequest>,
+    ) -> Result<Response<v1::SetTakeOverReply>, Status> {
+        let (marker, data) = (Arc::clone(&self.take_over), Arc::clone(&self.data));
+        let set = blocking(move || marker.set(&data, request.into_inner().take_over)).await?;
+        set.map_err(|error| Status::internal(format!("record the take-over: {error}")))?;
+        Ok(Response::new(v1::SetTakeOverReply {}))
     }
 
     async fn clock(

@@ -24,6 +24,7 @@ use tonic::{Code, Request, Response, Status};
 use super::status::check_addressee;
 use crate::base::meta::{CurrentMap, Map};
 use crate::group::{Group, Groups};
+use crate::health::Health;
 use crate::health::integrity::{repair, store_health};
 use crate::membership::map_sync::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::membership::moves::{Replicas, committed_members};
@@ -45,6 +46,7 @@ pub(crate) struct Service {
     pub(crate) groups: Arc<Groups>,
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) health: Arc<Health>,
 }
 
 #[tonic::async_trait]
@@ -65,6 +67,7 @@ impl Members for Service {
             clock_bound_ms: map.layout.clock_bound_ms,
             store: Some(store_health(&self.groups, self.here.incarnation.0)),
             zone: map.zone(self.here.node).unwrap_or_default().to_owned(),
+            leaders_drained: self.health.is_drained(),
             reached: map.zones.keys().map(|node| node.0).collect(),
         }))
     }

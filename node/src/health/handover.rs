@@ -1,4 +1,4 @@
-//! Hands the shards of a node with an alarm over to healthier peers.
+//! Hands the shards of a node over to its peers, if it has an alarm or its leaders are drained.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,10 @@ impl Handover {
         let mut tried: BTreeMap<ShardId, Instant> = BTreeMap::new();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let Some(alarm) = self.health.alarms().pop() else { continue };
+            let alarm = self.health.alarms().pop();
+            if alarm.is_none() && !self.health.is_drained() {
+                continue;
+            }
             tried.retain(|_, at| at.elapsed() < RETRY_PAUSE);
             let mut leads = leaderships(&self.groups);
             for group in self.groups.iter().filter(|group| group.is_leader()) {
@@ -53,6 +56,10 @@ impl Handover {
                     |node, replica| ready.contains(&replica) && self.health.is_better(node);
                 let Some(to) = transfer(&group, &mut leads, is_fit).await else { continue };
                 tried.insert(shard, Instant::now());
+                let Some(alarm) = &alarm else {
+                    tracing::info!(%shard, %to, "handing over leadership: this node's leaders are drained");
+                    continue;
+                };
                 self.health.metrics.handovers.inc();
                 tracing::warn!(%shard, %to, alarm = alarm.kind, detail = alarm.detail, "handing over leadership");
             }

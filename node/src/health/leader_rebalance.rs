@@ -3,7 +3,8 @@
 //! The cluster record spreads the preferred leaders over all nodes. When a node stops, others take over its shards and
 //! would keep them: after a rolling restart, one node would lead everything. So a node asks the leaders of its shards
 //! for a transfer, one shard at a time. It does so after its start, after a shard is assigned to it, and after it lost
-//! a shard by an election or an alarm. It does not undo an operator's transfer, and does not ask while it has an alarm.
+//! a shard by an election or an alarm. It does not undo an operator's transfer, and does not ask while it has an alarm
+//! or its leaders are drained.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,7 +90,7 @@ impl Rebalancer {
             let mut ready = None;
             for group in groups.iter() {
                 let shard = group.shard();
-                if map.borrow().preferred_leader(shard) != Some(here) {
+                if map.borrow().preferred_leader(shard) != Some(here) || health.is_drained() {
                     claims.remove(&shard);
                     group.set_transferred_term(None);
                     continue;

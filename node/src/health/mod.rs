@@ -15,9 +15,11 @@
 //! Invariants:
 //! - Slowness is relative to the best peer: nodes that are equally slow raise no alarm, and keep their shards.
 //! - Leadership moves only to a node that is better in one way and worse in none, so it never moves in a circle.
+//! - A drain of leaders decides only between nodes that are equally healthy, so it never stops sales.
 //! - Time is an argument, so that simulations stay deterministic.
 
 pub(crate) mod audit;
+pub(crate) mod compaction;
 mod handover;
 pub(crate) mod integrity;
 pub(crate) mod leader_rebalance;
@@ -25,6 +27,7 @@ mod pace;
 pub(crate) mod remote;
 pub(crate) mod superseded;
 
+use crate::base::meta::Marker;
 use crate::base::metrics::KindLabel;
 use crate::base::metrics::Metrics;
 use crate::base::metrics::gauge_value;
@@ -229,13 +232,24 @@ pub(crate) struct Health {
     state: Mutex<State>,
     pub(crate) seal: Arc<Seal>,
     pub(crate) successors: Arc<superseded::Successors>,
+    /// Set while an operator wants this node to lead no shards.
+    pub(crate) leader_drain: Marker<()>,
     metrics: Arc<Metrics>,
 }
 
 impl Health {
     pub(crate) fn new(slow_sync: Duration, metrics: Arc<Metrics>) -> Self {
         let (state, seal, successors) = (Mutex::default(), Arc::default(), Arc::default());
-        Self { slow_sync, any_low: AtomicBool::new(false), state, seal, successors, metrics }
+        let leader_drain = Marker::new("leaders-drained");
+        Self {
+            slow_sync,
+            any_low: AtomicBool::new(false),
+            state,
+            seal,
+            successors,
+            leader_drain,
+            metrics,
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -308,6 +322,7 @@ impl Health {
             slow: state.is_slow(),
             sync_us: state.pace.worst_sync().map(micros),
             stalled_percent: state.pace.stalled_percent(),
+            leaders_drained: self.is_drained(),
         }
     }
 
@@ -340,6 +355,10 @@ impl Health {
         !self.state().alarms.is_empty()
     }
 
+    pub(crate) fn is_drained(&self) -> bool {
+        self.leader_drain.get().is_some()
+    }
+
     pub(crate) fn disk_usage(&self) -> Usage {
         self.state().usage
     }
@@ -350,7 +369,8 @@ impl Health {
         let Some((peer, heard)) = state.peers.get(&node) else { return false };
         let is_current = state.low_since().is_none_or(|since| *heard >= since + REPORT_DELAY);
         let (own, other) = (state.usage.level, level(peer));
-        is_current && !peer.slow && (other < own || (other == own && state.is_slow()))
+        let yields = state.is_slow() || (self.is_drained() && !peer.leaders_drained);
+        is_current && !peer.slow && (other < own || (other == own && yields))
     }
 
     /// Returns true if `node` would hand a shard straight back to this node.
@@ -365,6 +385,10 @@ impl Health {
 impl Admission for Health {
     fn seal(&self) -> &Arc<Seal> {
         &self.seal
+    }
+
+    fn is_peer_drained(&self, node: NodeId) -> bool {
+        self.state().peers.get(&node).is_some_and(|(peer, _)| peer.leaders_drained)
     }
 
     fn level(&self) -> Level {

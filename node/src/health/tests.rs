@@ -200,3 +200,17 @@ fn commands_are_refused_if_the_leader_or_the_majority_lacks_space() {
     check(Low, [Some(Low), Some(Exhausted)], 20, [refused, None]);
     check(Exhausted, [Some(Low), Some(Low)], 4_000, [refused, refused]);
 }
+
+#[test]
+fn drained_node_hands_over_only_to_a_healthy_peer_that_is_not_drained() {
+    let drained = v1::NodeHealth { leaders_drained: true, ..peer(1, 0) };
+    let slow = v1::NodeHealth { slow: true, ..peer(1, 0) };
+    let scene = Scene::new(&[peer(1, 0), drained, slow, peer_at(Level::Low)].map(Some));
+    let better = || [2, 3, 4, 5].map(|node| scene.health.is_better(NodeId(node)));
+    let dir = tempfile::tempdir().unwrap();
+    scene.health.leader_drain.set(dir.path(), Some(())).unwrap();
+    assert_eq!(better(), [true, false, false, false]);
+    assert!(scene.health.report().leaders_drained && scene.health.alarms().is_empty());
+    scene.health.leader_drain.set(dir.path(), None).unwrap();
+    assert_eq!(better(), [false; 4]);
+}

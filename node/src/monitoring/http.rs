@@ -165,7 +165,10 @@ async fn ready(State(loaded): State<Loaded>, RawQuery(query): RawQuery) -> Respo
         port.has_caught_up.fetch_or(missing.is_empty(), Ordering::Relaxed);
     }
     if missing.is_empty() {
-        (StatusCode::OK, "ready\n").into_response()
+        // A sealed node stays ready: the seal is finished or undone through it.
+        let is_sealed = port.groups.iter().any(|group| group.admission().seal().is_set());
+        let text = if is_sealed { "ready\nthe cluster is sealed\n" } else { "ready\n" };
+        (StatusCode::OK, text).into_response()
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, missing.join("\n") + "\n").into_response()
     }

@@ -49,6 +49,7 @@ use crate::base::version::Versions;
 use crate::group::leader_transfer::transfer_all;
 use crate::group::{Collector, Groups, Sweeper};
 use crate::grpc;
+use crate::health::compaction::Compaction;
 use crate::health::integrity::{self, Integrity, repair};
 use crate::health::leader_rebalance::Rebalancer;
 use crate::health::remote::Remote;
@@ -256,6 +257,7 @@ impl Core {
         let health = Arc::new(Health::new(config.disk.slow_sync(), Arc::clone(&metrics)));
         health.seal.load(&config.data).await.context("read the file `sealed`")?;
         health.successors.load(&config.data);
+        health.leader_drain.load(&config.data);
         let _pulse =
             health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
         let sync_seconds = metrics.log_sync_seconds.clone();
@@ -436,6 +438,14 @@ impl Core {
             shutdown: shutdown.clone(),
         });
         let successors = Arc::clone(&health.successors);
+        let compaction = Compaction {
+            store: Arc::clone(&store),
+            groups: Arc::clone(&groups),
+            dir: config.data.join("store"),
+            running: Arc::default(),
+        };
+        let take_over = Arc::new(meta::Marker::new("take-over"));
+        take_over.load(&config.data);
         let cluster = ClusterServer::new(grpc::Cluster {
             earlier_api_servers,
             map: current.clone(),
@@ -444,7 +454,10 @@ impl Core {
             transports: Arc::clone(&transports),
             groups: Arc::clone(&groups),
             clock: Arc::clone(&clock),
-            health,
+            health: Arc::clone(&health),
+            compaction: compaction.clone(),
+            take_over,
+            data: config.data.as_path().into(),
             peers: Arc::clone(&peers),
             integrity: Arc::clone(&integrity),
             started,
@@ -482,6 +495,7 @@ impl Core {
             groups: Arc::clone(&groups),
             replicas,
             peers,
+            health,
         });
         let authorize = AuthorizeLayer::new(current.clone());
         let service = grpc::Raft {
@@ -550,6 +564,7 @@ impl Core {
             tracing::info!("connections were still open at shutdown");
         }
         store.close().context("close the store")?;
+        compaction.abandon();
         tracing::info!("stopped");
         Ok(())
     }

@@ -9,6 +9,7 @@ mod exchange;
 mod failure;
 mod holds;
 mod integrity;
+mod maintenance;
 mod members;
 mod organisations;
 mod staging;

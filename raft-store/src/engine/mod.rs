@@ -44,6 +44,8 @@ pub enum Error {
     TableLength { path: PathBuf, found: u64, expected: u64 },
     #[error("a table or the manifest can't be opened")]
     TableSkipped,
+    #[error("the compaction failed: the file LOG in the store's directory has the cause")]
+    Compaction,
     #[error("start a thread to read a database snapshot")]
     Thread(#[source] std::io::Error),
     #[error("the thread that reads a database snapshot has stopped")]
@@ -64,7 +66,7 @@ impl Error {
             }
             Self::Log(error) => matches!(error, wal::Error::Damaged { .. }),
             Self::TableLength { .. } | Self::TableSkipped => true,
-            Self::Thread(_) | Self::ViewGone | Self::Simulated(_) => false,
+            Self::Compaction | Self::Thread(_) | Self::ViewGone | Self::Simulated(_) => false,
         }
     }
 
@@ -112,6 +114,12 @@ pub trait Engine: Debug + Send + Sync + 'static {
     fn check_files(&self, _pace: &mut Pace<'_>) -> Result<(), Error> {
         Ok(())
     }
+    /// Rewrites the engine's files without deleted and overwritten rows. Writes go on meanwhile.
+    fn compact(&self) -> Result<(), Error> {
+        Ok(())
+    }
+    /// Abandons all compactions for good. Call it only after the last write.
+    fn stop_compactions(&self) {}
     /// Returns the size of the files with a space's rows, without the write-ahead log.
     fn space_bytes(&self, _space: Space) -> u64 {
         0

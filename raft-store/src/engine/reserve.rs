@@ -60,6 +60,8 @@ pub struct Usage {
     pub writable_bytes: u64,
     /// Space that must be freed for the level to return to normal.
     pub missing_bytes: u64,
+    /// Space that can be used before the level becomes low.
+    pub spare_bytes: u64,
 }
 
 /// Size and free space of a file system.

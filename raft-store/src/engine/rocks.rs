@@ -52,6 +52,7 @@ const FILTER_BITS_PER_KEY: f64 = 10.0;
 /// Most bytes that a `WriteBatch` adds to a key and its value: a tag, the column family and two lengths.
 const OP_BYTES_MAX: usize = 12;
 const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
+const BACKGROUND_ERRORS: &str = "rocksdb.background-errors";
 const KEEP_LOGS: &str = "avoid_flush_during_recovery=true";
 /// A memtable remembers where it put the last row of each group, and starts there to search the place of the next.
 const HINT_BY_GROUP: &str = "memtable_insert_with_hint_prefix_extractor=fixed:4";
@@ -317,6 +318,8 @@ impl RocksEngine {
         self.db.flush_cf(family)?;
         let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
+        // Without automatic compactions, level 0 would fill up and stop writes.
+        options.set_exclusive_manual_compaction(false);
         self.db.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
         let bytes = self.db.property_int_value_cf(family, LIVE_BYTES)?;
         Ok(bytes.unwrap_or_default())
@@ -378,6 +381,23 @@ impl Engine for RocksEngine {
 
     fn check_files(&self, pace: &mut Pace<'_>) -> Result<(), Error> {
         scrub::check(&self.db, pace)
+    }
+
+    fn compact(&self) -> Result<(), Error> {
+        // RocksDB's C API does not return the result of a compaction. It counts failures in the default column family.
+        let failures = || self.db.property_int_value(BACKGROUND_ERRORS);
+        let before = failures()?;
+        for space in Space::ALL {
+            self.compacted_bytes(space)?;
+            if failures()? != before {
+                return Err(Error::Compaction);
+            }
+        }
+        Ok(())
+    }
+
+    fn stop_compactions(&self) {
+        self.db.cancel_all_background_work(false);
     }
 
     fn space_bytes(&self, space: Space) -> u64 {

@@ -82,7 +82,7 @@ pub enum Error {
     Sink(#[source] io::Error),
     #[error("the shard is not initialized")]
     Uninitialized,
-    #[error("invalid members for a restored group: {0}")]
+    #[error("invalid members for a restored shard: {0}")]
     Members(String),
     #[error("snapshot mismatch: expected {expected}, got {found}")]
     Meta { expected: Box<SnapshotMeta>, found: Box<SnapshotMeta> },

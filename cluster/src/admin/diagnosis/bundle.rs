@@ -192,6 +192,7 @@ fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
         node: status.node,
         cluster: status.cluster,
         version: status.version,
+        take_over: status.take_over.map(|it| v1::TakeOver { location: REDACTED.into(), ..it }),
         commit: status.commit,
         cluster_version_max: status.cluster_version_max,
         cluster_version_required: status.cluster_version_required,

@@ -17,6 +17,7 @@
 
 mod identity;
 mod map;
+mod marker;
 mod record_file;
 
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use tokio::sync::watch;
 
 pub(crate) use identity::{IdentityFile, claim, stored_layout, stored_shards, write_synced};
 pub(crate) use map::{Layout, Map, Replica, Shard};
+pub(crate) use marker::Marker;
 pub(crate) use record_file::{load_record, record_age, save_record};
 
 /// Receiver of the current map.

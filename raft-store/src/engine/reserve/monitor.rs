@@ -83,7 +83,16 @@ impl Targets {
         let missing_bytes =
             if level == Level::Normal { 0 } else { normal_from.saturating_sub(free_bytes) };
         let (reserve_bytes, writable_bytes) = (ballast + runway, free_bytes + runway);
-        Usage { level, free_bytes, total_bytes, reserve_bytes, writable_bytes, missing_bytes }
+        let spare_bytes = free_bytes.saturating_sub(low_below);
+        Usage {
+            level,
+            free_bytes,
+            total_bytes,
+            reserve_bytes,
+            writable_bytes,
+            missing_bytes,
+            spare_bytes,
+        }
     }
 }
 

@@ -104,12 +104,28 @@ fn damaged_block_passes_a_restart_and_fails_its_read() {
 }
 
 #[test]
+fn compaction_frees_the_space_of_deleted_rows_and_keeps_the_others() {
+    let dir = TempDir::new().unwrap();
+    let engine = filled(dir.path());
+    let mut batch = Batch::default();
+    batch.delete_range(Space::Log, &KeyRange::prefix(&[0]));
+    engine.write(&batch).unwrap();
+    assert!(engine.space_bytes(Space::Log) > 0);
+    engine.compact().unwrap();
+    assert_eq!(engine.space_bytes(Space::Log), 0);
+    engine.stop_compactions();
+    drop(engine);
+    let engine = RocksEngine::open(dir.path()).unwrap();
+    assert_eq!(engine.get(Space::State, &7_u32.to_be_bytes()).unwrap(), Some(vec![7; 100]));
+}
+
+#[test]
 fn compaction_of_a_damaged_block_fails_all_later_writes() {
     let dir = TempDir::new().unwrap();
     let engine = filled(dir.path());
     flip(&files(dir.path(), ".sst")[0], 10_000);
     write(&engine, Space::Log, 0..1);
-    drop(engine.compacted_bytes(Space::Log));
+    engine.compact().unwrap_err();
     let mut batch = Batch::default();
     batch.put(Space::State, b"key", b"value");
     assert!(engine.write(&batch).unwrap_err().is_damage());
