@@ -25,6 +25,7 @@ pub mod failure;
 pub mod ids;
 pub mod log;
 pub mod loopback;
+pub mod lost_sales;
 #[cfg(feature = "grpc")]
 pub mod placement;
 pub mod saga;

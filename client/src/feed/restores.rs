@@ -3,14 +3,18 @@
 use std::fmt;
 
 use rowlock_proto::backup::{REVISIONS_SKIPPED, restores};
+pub use rowlock_proto::lost_sales::{LostSale, LostSaleState};
+use rowlock_proto::lost_sales::{PER_PAGE, page_name};
 use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, EventId, OrganisationId, RequestKey, Slot, v1};
+use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, RequestKey, Slot, v1};
 
 use crate::feed::audit::AuditHead;
+use crate::inventory::attributes::{AttributePatch, Holder};
 use crate::model::error::Error;
+use crate::model::key::request_key;
 use crate::model::principal::CLUSTER;
 use crate::model::types::{Answered, RefundDecided};
 use crate::sales::money::money;
@@ -96,6 +100,39 @@ impl Client {
             Ok(Restores { backup_revisions, head, origin_revisions })
         })
         .await
+    }
+
+    /// Returns the charges whose booking a restore lost, from the entry with the number `from` on. API servers list
+    /// those of their own providers.
+    pub async fn lost_sales(&self, from: u32) -> Result<Vec<LostSale>, Error> {
+        let mut sales = Vec::new();
+        for page in from / PER_PAGE.. {
+            let page = self.attributes(Holder::Name(page_name(page))).await?;
+            let entries = page.iter().filter_map(|(key, value)| LostSale::decode(key, value));
+            sales.extend(entries.filter(|it| it.number >= from));
+            if page.iter().count() < PER_PAGE as usize {
+                break;
+            }
+        }
+        sales.sort_unstable_by_key(|it| it.number);
+        Ok(sales)
+    }
+
+    /// Replaces an entry of that list, or with `None` appends one, whose number must be the list's length. Returns
+    /// false if somebody else has written that entry meanwhile. Needs cluster version 2.
+    pub async fn put_lost_sale(
+        &self,
+        old: Option<&LostSale>,
+        new: &LostSale,
+    ) -> Result<bool, Error> {
+        let (key, old) = (new.number.to_string(), old.map(LostSale::encode));
+        let patch = AttributePatch::default().only_if(&key, old.as_deref()).set(&key, new.encode());
+        let page = Holder::Name(page_name(new.number / PER_PAGE));
+        match self.set_attributes(page, patch, CLUSTER, request_key()).await {
+            Ok(_) => Ok(true),
+            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::AlreadyExists => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns the running numbers of a booking's receipts.

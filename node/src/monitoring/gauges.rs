@@ -196,6 +196,8 @@ impl Metrics {
                 self.set_consumer(label.shard, lag);
             }
         }
+        let lost: usize = groups.iter().map(|group| super::lost_sales::unsettled(&group)).sum();
+        self.lost_sales.set(gauge_value(lost));
         let clock = clock.reading(clock.now());
         #[expect(clippy::cast_precision_loss, reason = "offsets are far below 2^52 us")]
         self.clock_offset_seconds.set(clock.offset_us as f64 / 1e6);

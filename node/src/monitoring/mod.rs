@@ -4,3 +4,4 @@
 
 mod gauges;
 pub(crate) mod http;
+mod lost_sales;

@@ -31,6 +31,7 @@ mod feed;
 mod ids;
 mod imports;
 mod ledgers;
+mod lost_sales;
 mod moves;
 mod plans;
 mod requests;

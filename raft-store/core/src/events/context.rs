@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, BookingView, ChangeKind, Reply, SeatsReturned};
 
 use super::deadlines::{Deadline, DeadlineIndex};
@@ -14,7 +15,7 @@ use super::event::Event;
 use crate::directory::organisations::shifts::Tills;
 use crate::dirty::Blocks;
 use crate::outbox::Outbox;
-use crate::record_key::{BOOKINGS_PER_BLOCK, SEATS_PER_BLOCK};
+use crate::record_key::{BOOKINGS_PER_BLOCK, RecordKey, SEATS_PER_BLOCK};
 use crate::seats::booking::{Booking, Extras, Places, RequestFingerprint};
 
 /// One event, together with the parts of its shard that a rule needs.
@@ -154,16 +155,32 @@ impl Context<'_> {
         }
     }
 
+    /// Returns the number for a booking that is about to be made.
+    pub(crate) fn next_seq(&mut self) -> u32 {
+        let restore = self.outbox.lossless.last_lossy(self.outbox.revision);
+        if self.outbox.version >= ClusterVersion::V3
+            && self.event.seats.skip_numbers(restore, self.outbox.clock.now_ms)
+        {
+            self.outbox.touch(RecordKey::Numbering(self.event.no()));
+        }
+        self.event.seats.next_seq()
+    }
+
+    /// Returns the block with a booking, its terms, extras and money. These go by index, so they have no gaps.
+    pub(crate) fn block_of_booking(&self, seq: u32) -> u32 {
+        (self.event.numbering().index_after(seq) - 1) / BOOKINGS_PER_BLOCK
+    }
+
     pub(crate) fn touch_booking(&mut self, seq: u32) {
-        self.touch_block(Blocks::Bookings, block_of_booking(seq));
+        self.touch_block(Blocks::Bookings, self.block_of_booking(seq).into());
     }
 
     pub(crate) fn touch_terms(&mut self, seq: u32) {
-        self.touch_block(Blocks::BookingTerms, block_of_booking(seq));
+        self.touch_block(Blocks::BookingTerms, self.block_of_booking(seq).into());
     }
 
     pub(crate) fn touch_extras(&mut self, seq: u32) {
-        self.touch_block(Blocks::Extras, block_of_booking(seq));
+        self.touch_block(Blocks::Extras, self.block_of_booking(seq).into());
     }
 
     /// Runs `work` as the system. The changes that it makes carry no user or request key, since they don't concern the
@@ -189,8 +206,4 @@ impl Context<'_> {
         let booking = self.event.find_booking(id)?;
         self.outbox.answer(|| Ok(reply(Box::new(self.event.view(self.outbox.clock, booking)))))
     }
-}
-
-fn block_of_booking(seq: u32) -> u64 {
-    ((seq - 1) / BOOKINGS_PER_BLOCK).into()
 }

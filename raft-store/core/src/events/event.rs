@@ -45,6 +45,7 @@ use crate::seats::booking::{Booking, Place, Places, is_lapsed};
 use crate::seats::bookings::Bookings;
 use crate::seats::free_index::Free;
 use crate::seats::layout::Layout;
+use crate::seats::numbering::Numbering;
 use crate::seats::ownership::{Claim, Moved, Seats, StoredSeats};
 use crate::table::Table;
 
@@ -190,6 +191,9 @@ impl Event {
 
     pub(crate) const fn seats(&self) -> &Seats {
         &self.seats
+    }
+    pub(crate) const fn numbering(&self) -> &Numbering {
+        self.seats.numbering()
     }
     pub(crate) const fn bookings(&self) -> &Bookings {
         self.seats.bookings()

@@ -104,7 +104,8 @@ impl Event {
                 self.put_key((refusal.user, refusal.key), KeyOwner::Refusal(number));
             }
         }
-        for seq in 1..=self.booking_count() {
+        for index in 0..self.booking_count() {
+            let seq = self.numbering().seq_at(index);
             if let Some(booking) = self.booking(seq) {
                 self.put_key(booking.hold_request(), KeyOwner::Booking(seq));
             }

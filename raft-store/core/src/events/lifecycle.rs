@@ -167,7 +167,7 @@ impl Event {
             return BTreeSet::new();
         }
         let seen = usize::try_from(self.lifecycle.refunds_seen).unwrap_or(usize::MAX);
-        let passed = (1..).zip(self.bookings().iter()).take(seen);
+        let passed = self.seats().numbered().take(seen);
         passed.filter(|(_, it)| it.state() == BookingState::Confirmed).map(|(seq, _)| seq).collect()
     }
 }
@@ -309,8 +309,8 @@ impl Context<'_> {
     /// Schedules the refund of a booking that was just sold, if the event is cancelled and the refund scan has passed
     /// it.
     pub(crate) fn record_late_sale(&mut self, seq: u32) {
-        let passed =
-            self.event.state == EventState::Cancelled && seq <= self.event.lifecycle.refunds_seen;
+        let passed = self.event.state == EventState::Cancelled
+            && self.event.numbering().index_after(seq) <= self.event.lifecycle.refunds_seen;
         if passed {
             self.event.lifecycle.late.insert(seq);
             self.schedule_lifecycle();

@@ -94,7 +94,7 @@ impl Event {
 
     /// Counts the bookings and the refusals to be collected later.
     pub(crate) fn count_collectable(&self) -> (u32, u32) {
-        let numbers = 1..=self.booking_count();
+        let numbers = (0..self.booking_count()).map(|index| self.numbering().seq_at(index));
         let lapsed = numbers.filter(|&seq| self.is_collectable(seq)).count();
         let refused = self.refusals.len();
         (u32::try_from(lapsed).unwrap_or(u32::MAX), u32::try_from(refused).unwrap_or(u32::MAX))
@@ -211,7 +211,8 @@ impl Context<'_> {
         }
         let (from, end) = (self.event.retention.swept, self.event.booking_count());
         let to = from.saturating_add(max.min(COLLECT_MAX)).min(end);
-        for seq in from + 1..=to {
+        for index in from..to {
+            let seq = self.event.numbering().seq_at(index);
             let is_old = self
                 .event
                 .seats()

@@ -25,11 +25,12 @@ impl Context<'_> {
         let mut seen = 0;
         while seen < max {
             let late = self.event.lifecycle.late.pop_first();
-            let seq = late.unwrap_or(self.event.lifecycle.refunds_seen.saturating_add(1));
+            let seq =
+                late.unwrap_or(self.event.numbering().seq_at(self.event.lifecycle.refunds_seen));
             let Some(booking) = self.event.seats().booking_or_collected(seq) else { break };
             let paid = booking.state() == BookingState::Confirmed;
             if late.is_none() {
-                self.event.lifecycle.refunds_seen = seq;
+                self.event.lifecycle.refunds_seen += 1;
                 self.outbox.touch(RecordKey::Lifecycle(self.event.no()));
             }
             if paid {

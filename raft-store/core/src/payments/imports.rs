@@ -85,7 +85,7 @@ impl Context<'_> {
         require(!is_taken, ErrorCode::BarcodeTaken)?;
         // The id must not follow from the order number, nor from the id of another order in the batch.
         let seed = derive_key(&request.to_bytes(), &order.number);
-        let id = next_booking_id(self.event, IMPORTED, seed)
+        let id = next_booking_id(self, IMPORTED, seed)
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
 
         let created_ms = self.outbox.clock.now_ms;

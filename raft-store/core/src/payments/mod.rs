@@ -185,7 +185,7 @@ impl Context<'_> {
         let no = self.event.no();
         if let Some(booking) = self.event.booking_mut(seq) {
             change(booking.money_mut());
-            self.outbox.touch(RecordKey::Money(no, Money::block(seq)));
+            self.outbox.touch(RecordKey::Money(no, self.block_of_booking(seq)));
         }
     }
 }

@@ -296,6 +296,11 @@ macro_rules! record_table {
                 load: event.access.extend(decode_numbered(bytes)?),
                 evict: access, event.access.len() * 3 * ENTRY_BYTES,
             }
+            /// Gaps that restores left in the numbers of bookings.
+            86 Numbering: Retained {
+                save: unless_default(event.numbering()).map(encode_value),
+                load: event.loading.get_or_insert_default().numbering = decode(bytes)?,
+            }
             /// A pending cancellation.
             38 GracePeriod: Retained {
                 save: event.grace_period.map(codec::GracePeriodRecord::encode),

@@ -71,7 +71,7 @@ impl Context<'_> {
         (seats, areas, types): Granted<'_>,
         terms: BookingTerms,
     ) -> Result<BookingId, Refusal> {
-        let id = next_booking_id(self.event, command.principal, command.key)
+        let id = next_booking_id(self, command.principal, command.key)
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
         let (user, key, seq) = (command.principal, command.key, id.locator().seq());
         let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
@@ -93,7 +93,7 @@ impl Context<'_> {
         let deadline = self.deadline_of(&booking);
         let Places { seats, .. } = self.event.add_hold(booking);
         self.add_deadline(deadline);
-        if seq == 1 {
+        if self.event.bookings().len() == 1 {
             self.indexes.booked.insert(event);
         }
         self.touch_seats(&seats);
@@ -258,9 +258,13 @@ pub(crate) fn check_user_limit(event: &Event, user: UserId, more: u32) -> Result
 }
 
 /// Returns the ID of the event's next booking; `None` if it has no booking numbers left.
-pub(crate) fn next_booking_id(event: &Event, user: UserId, key: RequestKey) -> Option<BookingId> {
-    let seq = u32::try_from(event.bookings().len()).ok()?.checked_add(1)?;
-    let locator = BookingLocator::new(event.slot, event.event_no, seq)?;
+pub(crate) fn next_booking_id(
+    context: &mut Context<'_>,
+    user: UserId,
+    key: RequestKey,
+) -> Option<BookingId> {
+    let seq = context.next_seq();
+    let locator = BookingLocator::new(context.event.slot, context.event.event_no, seq)?;
     // The tag is derived from the caller's random idempotency key, so other users can't guess it.
     let low = hash64(&key.to_bytes()) ^ mix64(hash64(&user.to_bytes()));
     let tag = u128::from(mix64(low)) | (u128::from(mix64(low ^ u64::from(seq))) << 64);

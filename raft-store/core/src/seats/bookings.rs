@@ -1,4 +1,4 @@
-//! The bookings of an event, indexed by number. They are kept in small chunks, so that adding a booking never moves the
+//! The bookings of an event, in the order of their numbers. They are kept in small chunks, so that adding a booking never moves the
 //! others, and an event takes fresh memory only a little at a time.
 //!
 //! A flush shares the chunks of the blocks that it writes, and releases them as soon as a block is encoded. Only a chunk
@@ -63,9 +63,9 @@ pub struct Bookings {
     full: Vec<Chunk>,
     /// The chunk of the newest booking. It is not in the list, which saves every hold a cache miss.
     last: Chunk,
-    /// Derived: for each hash of a user, the number of the newest booking.
+    /// Derived: for each hash of a user, the position of the newest booking, from 1.
     newest: Table<UserHash, u32>,
-    /// Derived: for each booking, the number of the previous one whose user has the same hash; 0 if there is none.
+    /// Derived: for each booking, the position of the previous one whose user has the same hash; 0 if there is none.
     before: Vec<u32>,
 }
 
@@ -109,7 +109,7 @@ impl Bookings {
         all.filter(move |booking| booking.user == user && !booking.is_collected())
     }
 
-    /// Changes the user of booking `number`, and moves it to its position in that user's chain.
+    /// Changes the user of the `number`th booking, and moves it to its place in that user's chain.
     pub(super) fn set_user(&mut self, number: u32, user: UserId) {
         let index = number as usize - 1;
         let Some(booking) = self.get_mut(index) else { return };

@@ -14,7 +14,6 @@ use rowlock_types::moves::{Funds, Move, MoveState};
 use rowlock_types::{Refund, Tender};
 
 use super::booking::{Booking, Place};
-use crate::record_key::BOOKINGS_PER_BLOCK;
 
 /// A completed exchange, stored to recognise retries of its request (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
@@ -85,11 +84,6 @@ pub struct Adjustments {
 }
 
 impl Money {
-    /// Returns the number of the block that stores the money of booking `seq`.
-    pub const fn block(seq: u32) -> u32 {
-        seq.saturating_sub(1) / BOOKINGS_PER_BLOCK
-    }
-
     /// Returns true if nothing happened except that receipts were issued and refunds described.
     pub(crate) fn has_only_documents(&self) -> bool {
         let links = Links { refunds: self.links.refunds.clone(), ..Links::default() };

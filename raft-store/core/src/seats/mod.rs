@@ -40,6 +40,7 @@ pub(crate) mod bookings;
 pub(crate) mod free_index;
 pub(crate) mod layout;
 pub(crate) mod ledger;
+pub(crate) mod numbering;
 pub(crate) mod owners;
 pub(crate) mod ownership;
 pub(crate) mod priced_seats;

@@ -4,7 +4,7 @@
 //! - `owners[seat]` is the number of the one booking that owns the seat, or 0 (P1).
 //! - A booking owns all its places that are not gone, or none, as its state says (P2).
 //! - `counts`, `taken` and `areas` are the sums of what bookings own and what is blocked. No area is over its capacity.
-//! - Bookings are numbered from 1 without gaps, and keep their numbers.
+//! - Bookings get rising numbers (`numbering.rs`), and keep them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +20,7 @@ use super::booking::{Booking, Place, Places, seat_count};
 use super::bookings::Bookings;
 use super::free_index::Free;
 use super::layout::Layout;
+use super::numbering::Numbering;
 use super::owners::Owners;
 
 /// Every step that a booking's state may take.
@@ -83,10 +84,10 @@ pub(crate) struct Seats {
     /// held.
     owners: Owners,
     blocked: Blocked,
-    /// Booking number n is at index n - 1.
     bookings: Bookings,
     /// True if the three fields above are on disk only.
     evicted: bool,
+    numbering: Numbering,
 
     // Derived from the owners, the bookings and the blocked seats.
     counts: SeatCounts,
@@ -103,6 +104,7 @@ pub(crate) struct StoredSeats {
     pub owners: Owners,
     pub blocked: Blocked,
     pub bookings: Bookings,
+    pub numbering: Numbering,
 }
 
 /// Changes of ownership.
@@ -111,9 +113,15 @@ impl Seats {
     pub(crate) fn hold(&mut self, booking: Booking) -> Moved {
         let (seq, places) = (booking.seq(), booking.places());
         assert_eq!(booking.state, Held, "a booking begins as a hold");
-        assert_eq!(seq as usize, self.bookings.len() + 1, "bookings are numbered without gaps");
+        assert_eq!(seq, self.next_seq(), "a booking gets the next number");
         self.bookings.push(booking);
         self.move_places(seq, places, Claim::None, Claim::Held)
+    }
+
+    /// Skips the numbers that a restore may have lost. Returns false if that is done already.
+    pub(crate) fn skip_numbers(&mut self, restore: u64, now_ms: u64) -> bool {
+        let index = self.next_index();
+        self.numbering.skip(restore, index, now_ms)
     }
 
     /// Changes the state of a booking, and takes, sells or gives back all its places accordingly.
@@ -169,7 +177,7 @@ impl Seats {
     /// Gives a booking, with its places, to another user.
     pub(crate) fn set_user(&mut self, seq: u32, user: UserId, terms: BookingTerms) {
         self.booking_mut(seq).expect("the caller has found the booking").terms = terms;
-        self.bookings.set_user(seq, user);
+        self.bookings.set_user(self.numbering.index_after(seq), user);
     }
 
     /// Erases a booking that ended unpaid. Its number is not used again.
@@ -314,6 +322,7 @@ impl Seats {
             blocked: Blocked::default(),
             bookings: Bookings::default(),
             evicted: false,
+            numbering: Numbering::default(),
             counts: SeatCounts { total, available: total, ..SeatCounts::default() },
             taken: Vec::new(),
             areas: layout.empty_area_counts(),
@@ -325,12 +334,12 @@ impl Seats {
     /// Builds the seats from their records. Returns `None` if owners and bookings disagree, which happens if the
     /// records were written at different log indexes.
     pub(crate) fn load(layout: Arc<Layout>, stored: StoredSeats) -> Option<Self> {
-        let StoredSeats { owners, blocked, bookings } = stored;
-        let mut seats = Self { owners, blocked, bookings, ..Self::new(layout) };
+        let StoredSeats { owners, blocked, bookings, numbering } = stored;
+        let mut seats = Self { owners, blocked, bookings, numbering, ..Self::new(layout) };
         let (mut counts, mut areas) = (seats.counts, seats.areas_without_owners(1));
         counts.blocked = u32::try_from(seats.blocked.seats.len()).unwrap_or(u32::MAX);
         let add = |sum: &mut u32, more: u32| *sum = sum.saturating_add(more);
-        for (seq, booking) in (1..).zip(seats.bookings.iter()) {
+        for (seq, booking) in seats.numbered() {
             let sold = match Claim::of(booking.state) {
                 Claim::None => continue,
                 Claim::Held => false,
@@ -364,6 +373,7 @@ impl Seats {
             owners: std::mem::take(&mut self.owners),
             blocked: std::mem::take(&mut self.blocked),
             bookings: std::mem::take(&mut self.bookings),
+            numbering: self.numbering.clone(),
         }
     }
 
@@ -382,14 +392,31 @@ impl Seats {
 
     pub(crate) fn booking_mut(&mut self, seq: u32) -> Option<&mut Booking> {
         self.assert_whole();
-        let booking = self.bookings.get_mut(usize::try_from(seq.checked_sub(1)?).ok()?);
+        let booking = self.bookings.get_mut(self.numbering.index_of(seq)? as usize);
         booking.filter(|booking| !booking.is_collected())
     }
 
     /// Returns a booking, even if it was collected.
     pub(crate) fn booking_or_collected(&self, seq: u32) -> Option<&Booking> {
         self.assert_whole();
-        self.bookings.get(usize::try_from(seq.checked_sub(1)?).ok()?)
+        self.bookings.get(self.numbering.index_of(seq)? as usize)
+    }
+
+    pub(crate) const fn numbering(&self) -> &Numbering {
+        &self.numbering
+    }
+
+    fn next_index(&self) -> u32 {
+        u32::try_from(self.bookings.len()).unwrap_or(u32::MAX)
+    }
+
+    pub(crate) fn next_seq(&self) -> u32 {
+        self.numbering.seq_at(self.next_index())
+    }
+
+    /// Returns all bookings with their numbers, also collected ones, which have no id.
+    pub(crate) fn numbered(&self) -> impl Iterator<Item = (u32, &Booking)> {
+        (0..).map(|index| self.numbering.seq_at(index)).zip(self.bookings.iter())
     }
 
     pub(crate) const fn bookings(&self) -> &Bookings {

@@ -84,7 +84,7 @@ impl State {
             return if kept.is_empty() { Vec::new() } else { vec![has_holds] };
         }
         let mut found = audit_event(event);
-        let held = (1..).zip(event.bookings().iter());
+        let held = event.seats().numbered();
         let held = held.filter(|(_, booking)| booking.state() == BookingState::Held);
         let held: BTreeSet<Deadline> = held
             .map(|(seq, booking)| Deadline {
@@ -299,8 +299,7 @@ fn audit_seats(event: &Event, found: &mut Vec<String>) {
     }
     let mut per_user: BTreeMap<_, UserCounts> = BTreeMap::new();
     let mut areas = event.seats().areas_without_owners(event.days());
-    let numbered =
-        (1..).zip(event.bookings().iter()).filter(|(_, booking)| !booking.is_collected());
+    let numbered = event.seats().numbered().filter(|(_, booking)| !booking.is_collected());
     for (seq, booking) in numbered {
         let has = owned.get(&seq).copied().unwrap_or(0);
         let places =
@@ -342,8 +341,7 @@ fn audit_seats(event: &Event, found: &mut Vec<String>) {
 
 /// P4: every booking is found by its key, and no key leads to one that was collected.
 fn audit_keys(event: &Event, found: &mut Vec<String>) {
-    let numbered =
-        (1..).zip(event.bookings().iter()).filter(|(_, booking)| !booking.is_collected());
+    let numbered = event.seats().numbered().filter(|(_, booking)| !booking.is_collected());
     let mut of_users: BTreeMap<UserId, BTreeSet<BookingId>> = BTreeMap::new();
     for (seq, booking) in numbered {
         of_users.entry(booking.user).or_default().insert(booking.id);

@@ -51,7 +51,7 @@ impl State {
         limit: usize,
     ) -> Option<(Vec<BookingView>, bool)> {
         let event = self.events.get(&id)?;
-        let from = usize::try_from(after_seq).ok()?;
+        let from = event.numbering().index_after(after_seq) as usize;
         event.assert_whole();
         let rest = event.bookings().iter_from(from);
         let mut rest = rest.filter(|booking| !booking.is_collected());
@@ -84,10 +84,9 @@ impl State {
         owed_only: bool,
     ) -> Result<(Vec<RefundLine>, u32), ErrorCode> {
         let event = self.events.get(&id).ok_or(ErrorCode::EventNotFound)?;
-        let from = usize::try_from(after_seq).unwrap_or(usize::MAX);
         let mut lines = Vec::new();
-        let mut next = after_seq;
-        for booking in event.bookings().iter_from(from).take(SCAN_MAX) {
+        let mut next = event.numbering().index_after(after_seq);
+        for booking in event.bookings().iter_from(next as usize).take(SCAN_MAX) {
             if lines.len() >= limit.min(PAGE_MAX) {
                 break;
             }
@@ -95,7 +94,7 @@ impl State {
             lines.extend(refund_lines(event, booking, owed_only));
         }
         let last = usize::try_from(next).is_ok_and(|next| next >= event.bookings().len());
-        Ok((lines, if last { 0 } else { next }))
+        Ok((lines, if last { 0 } else { event.numbering().seq_at(next) - 1 }))
     }
 
     /// Returns the receipts of a booking, in the order in which they were issued.
