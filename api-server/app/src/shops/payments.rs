@@ -271,6 +271,7 @@ impl Purchase {
         if is_paid_here(&order.details) && !follows_decline {
             return Err(foreign_payment());
         }
+        let fails_sale = order.state.was_sold() && matches!(step, Step::Fail { .. });
         match Box::pin(order.step(provider.unwrap_or_else(|| provider_of(&order)), step)).await {
             Ok(order) => Ok(Self { order, facts }),
             Err(error) => {
@@ -278,6 +279,9 @@ impl Purchase {
                 let problem = Problem::of_booking(error.into(), &order.details).after_side_effect();
                 Err(match problem.code() {
                     ErrorCode::AmountMismatch => problem.with("totalMinor", json!(order.total)),
+                    code @ ErrorCode::PaymentFenced if fails_sale => {
+                        Problem::new(code, "the booking was paid; refund it instead")
+                    }
                     _ => problem,
                 })
             }
