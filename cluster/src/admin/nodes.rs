@@ -139,9 +139,10 @@ fn address(view: &View, node: u64) -> anyhow::Result<String> {
 /// Returns the commands that start a node that was added.
 fn expect(context: &Context, reply: &v1::ChangeReply, addr: &str) -> anyhow::Result<Expected> {
     let node = reply.node;
-    let cluster = match context.endpoints.is_empty() {
-        true => format!("--data {}", quoted(&context.directory().root().to_string_lossy())),
-        false => format!("--endpoints {}", quoted(&context.endpoints.join(","))),
+    let cluster = match (&context.named, context.endpoints.is_empty()) {
+        (Some(name), _) => format!("--context {}", quoted(name)),
+        (None, true) => format!("--data {}", quoted(&context.directory().root().to_string_lossy())),
+        (None, false) => format!("--endpoints {}", quoted(&context.endpoints.join(","))),
     };
     // The other nodes let anybody in, too.
     let is_open = context.tls()?.is_none() && !listen(addr).ip().is_loopback();
@@ -181,7 +182,7 @@ fn certs_dir(context: &Context, given: Option<&Path>) -> PathBuf {
     match (given, context.endpoints.is_empty()) {
         (Some(dir), _) => dir.to_owned(),
         (None, true) => context.directory().certs(),
-        (None, false) => PathBuf::from("certs"),
+        (None, false) => context.certs(),
     }
 }
 

@@ -26,6 +26,13 @@ pub struct Args {
     action: Action,
 }
 
+impl Args {
+    /// Such a backup includes running nodes only if the command names them.
+    pub(super) fn reads_stopped_nodes(&self) -> bool {
+        matches!(&self.action, Action::Create(args) if !args.survivor.node_data.is_empty())
+    }
+}
+
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Action {
     /// Save the state of a running cluster.

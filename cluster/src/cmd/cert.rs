@@ -5,13 +5,11 @@ use std::path::PathBuf;
 use rowlock_tls::Role;
 
 use crate::admin::certs::folder::{self, Shown};
+use crate::admin::certs::{CA_DAYS, DAYS};
 use crate::cmd::output::Output;
 use crate::context::Context;
 use crate::table::{row, table};
 
-/// Validity of the CA: ten years.
-const CA_DAYS: u32 = 3650;
-const DAYS: u32 = 365;
 const DAYS_MAX: i64 = 3650;
 
 const RENEWED: &str = "Replace the files that the process uses with the new ones, keeping the old file names. A node that joined with \
@@ -92,7 +90,7 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
     let dir = match (args.dir, &context.data) {
         (Some(dir), _) => dir,
         (None, Some(_)) => context.directory().certs(),
-        (None, None) => PathBuf::from("certs"),
+        (None, None) => context.certs(),
     };
     match args.action {
         Action::CreateCa { cluster, days } => {

@@ -6,6 +6,7 @@ pub mod backup;
 pub mod cert;
 pub mod clock;
 pub mod cluster;
+pub mod context;
 pub mod crowd;
 pub mod diagnosis;
 pub mod event;
@@ -29,15 +30,14 @@ use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use rowlock_tls::Files;
 use tracing_subscriber::EnvFilter;
 
 use self::diagnosis::{debug, doctor, log_level, top};
 use self::help::completion;
 use self::output::{Output, REPORTER};
 use crate::admin::{self, majority};
-use crate::context::{Context, ENDPOINTS};
-use crate::error::{Usage, usage};
+use crate::context::{Context, Flags, Sources};
+use crate::error::Usage;
 use crate::load;
 
 #[derive(Clone, Debug, clap::Parser)]
@@ -46,6 +46,9 @@ pub struct Cli {
     /// Format of results: `table` for people, or `json` with one line for each result.
     #[arg(long, global = true, value_enum, default_value_t)]
     pub output: Output,
+    /// Name of the cluster, as `rowctl context list` shows it [default: ROWLOCK_CONTEXT, or the current context].
+    #[arg(long, global = true, value_name = "NAME")]
+    pub context: Option<String>,
     /// Directory of a playground [default: data/playground].
     #[arg(long, global = true)]
     pub data: Option<PathBuf>,
@@ -99,8 +102,14 @@ pub enum Command {
     /// Show and move the replicas and leaders of shards.
     #[command(visible_alias = "group")]
     Shard(shard::Args),
-    /// Rebalance replicas and leaders over zones and nodes.
+    /// Set up a cluster from one file, and rebalance its replicas.
     Cluster(cluster::Args),
+    /// Name clusters, and choose the one that commands work on.
+    ///
+    /// A command takes the first of: --context, --data or --endpoints; ROWLOCK_ENDPOINTS; ROWLOCK_CONTEXT; a playground
+    /// in data/playground; the current context. Contexts are kept in ~/.config/rowlock/contexts.toml, or in the file
+    /// that ROWLOCK_CONFIG names. An empty ROWLOCK_CONFIG turns them off.
+    Context(context::Args),
     /// Show the progress of an upgrade, and finalise it.
     Upgrade(upgrade::Args),
     /// Check the nodes' files, compare replicas, and check every invariant.
@@ -135,10 +144,6 @@ pub enum Command {
     Completion(completion::Args),
 }
 
-fn addresses(text: &str) -> Vec<String> {
-    text.split(',').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
-}
-
 /// Runs a command, and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let wanted = rowlock_proto::log::filter(|name| std::env::var(name).ok());
@@ -171,28 +176,28 @@ pub fn main(cli: Cli) -> ExitCode {
 
 /// Runs a command. Returns `false` if it ran, but something is not clean.
 async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
-    let Cli { output, data, endpoints, tls_ca, tls_cert, tls_key, command } = cli;
-    if data.is_some() && !endpoints.is_empty() {
-        usage!("--data and --endpoints can't be used together");
-    }
-    let tls = match (tls_ca, tls_cert, tls_key) {
-        (Some(ca), Some(cert), Some(key)) => Some(Files { ca, cert, key }),
-        (None, None, None) => None,
-        _ => {
-            usage!("--tls-ca, --tls-cert and --tls-key must be given together");
+    let Cli { output, context, data, endpoints, tls_ca, tls_cert, tls_key, command } = cli;
+    let flags = Flags { context, data, endpoints, tls_ca, tls_cert, tls_key };
+    let sources = match &command {
+        Command::Context(args) => return context::run(args, flags, output),
+        Command::Playground(_) | Command::Token(_) | Command::Cert(_) | Command::Completion(_) => {
+            Sources::Flags
         }
+        Command::Backup(args) if args.reads_stopped_nodes() => Sources::Variables,
+        Command::Sizing(_) | Command::Crowd(_) => Sources::Variables,
+        _ => Sources::CurrentContext,
     };
-    let is_local = matches!(
-        command,
-        Command::Playground(_) | Command::Token(_) | Command::Cert(_) | Command::Completion(_)
-    );
-    let endpoints = match is_local || data.is_some() || !endpoints.is_empty() {
-        true => endpoints,
-        false => addresses(&std::env::var(ENDPOINTS).unwrap_or_default()),
-    };
-    let context = Context { reporter: REPORTER, data, endpoints, tls };
-    if !is_local && let Some(tls) = context.tls()? {
-        admin::act_as(tls);
+    let (context, is_local) = (flags.choose(sources, REPORTER)?, sources == Sources::Flags);
+    if !is_local {
+        // The context of a lost cluster must not stop commands that need none. The others fail when they connect.
+        let tls = if context.named.is_some() {
+            context.tls().unwrap_or_default()
+        } else {
+            context.tls()?
+        };
+        if let Some(tls) = tls {
+            admin::act_as(tls);
+        }
     }
     match run(command, &context, output).await {
         Err(error) if !is_local && !error.is::<Usage>() => {
@@ -217,6 +222,7 @@ async fn run(command: Command, context: &Context, output: Output) -> anyhow::Res
         Command::Node(args) => node::run(&args, context, output).await,
         Command::Shard(args) => shard::run(&args, context, output).await,
         Command::Cluster(args) => cluster::run(&args, context, output).await,
+        Command::Context(_) => unreachable!("it runs before a cluster is chosen"),
         Command::Upgrade(args) => upgrade::run(&args, context, output).await,
         Command::Verify => verify::run(context, output).await,
         Command::Log(args) => log::run(&args, context, output).await,

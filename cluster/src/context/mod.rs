@@ -1,9 +1,11 @@
-//! The cluster that a command works on, named by its nodes' addresses or by a playground's directory.
+//! The cluster that a command works on, named by its nodes' addresses, a playground's directory or a saved context.
 //!
 //! Owns: finding the nodes and the operator's certificate ([`Context`]), and the files in which a playground describes
 //! itself ([`Directory`], [`state`]).
 
+mod choice;
 mod directory;
+pub(crate) mod saved;
 pub mod state;
 
 use crate::reporter::Reporter;
@@ -16,10 +18,12 @@ use std::path::Path;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub(crate) use self::choice::{Flags, Sources, overriding_variable};
 pub use self::directory::Directory;
 
 /// Environment variable that names the nodes for a whole session, as `--endpoints` does for one command.
 pub(crate) const ENDPOINTS: &str = "ROWLOCK_ENDPOINTS";
+const PLAYGROUND: &str = "data/playground";
 
 /// Timeout for a cluster's answer: nodes that were just started load their data first.
 const CONNECT_WAIT: Duration = Duration::from_secs(15);
@@ -35,23 +39,34 @@ pub struct Context {
     pub endpoints: Vec<String>,
     /// Certificate files for connections to nodes at `endpoints`.
     pub tls: Option<Files>,
+    /// The saved context that all of this comes from.
+    pub named: Option<String>,
 }
 
 impl Context {
     /// The playground's directory, given or default.
     pub fn directory(&self) -> Directory {
-        Directory::new(self.data.as_deref().unwrap_or(Path::new("data/playground")))
+        Directory::new(self.data.as_deref().unwrap_or(Path::new(PLAYGROUND)))
+    }
+
+    /// The folder with the CA of a cluster that is no playground: that of its context, or else `certs`.
+    pub(crate) fn certs(&self) -> PathBuf {
+        let own = self.named.as_ref().and(self.tls.as_ref()).and_then(|it| it.ca.parent());
+        own.filter(|dir| dir.join("ca.key").exists()).unwrap_or(Path::new("certs")).to_owned()
     }
 
     /// Addresses of the cluster's nodes.
     pub fn endpoints(&self) -> anyhow::Result<Vec<String>> {
         if !self.endpoints.is_empty() {
+            if let Some(name) = &self.named {
+                self.tls().with_context(|| format!("use context {name}"))?;
+            }
             return Ok(self.endpoints.clone());
         }
         let directory = self.directory();
         let running = state::read(&directory)?.with_context(|| {
             format!(
-                "no playground found in {}: name the cluster with --data or --endpoints",
+                "no playground found in {}: name the cluster with --data or --endpoints, or with --context",
                 directory.root().display()
             )
         })?;

@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod booking_lifecycle;
+mod contexts;
 mod conventions;
 mod imports;
 mod playground;

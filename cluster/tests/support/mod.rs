@@ -1,6 +1,7 @@
 //! Runs the programs for `tests/it` and `tests/system`.
 #![allow(dead_code, reason = "each of the two test binaries uses a part")]
 
+pub(crate) mod host;
 pub(crate) mod playground;
 pub(crate) mod sale;
 pub(crate) mod shop;

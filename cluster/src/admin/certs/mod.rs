@@ -33,6 +33,9 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
 
+/// Default validity of the CA, and of the certificates that it issues.
+pub(crate) const CA_DAYS: u32 = 3650;
+pub(crate) const DAYS: u32 = 365;
 const DAY_S: i64 = 24 * 60 * 60;
 pub(crate) use files::write_secret;
 

@@ -202,6 +202,10 @@ impl Target {
                 if context.data.is_some() { format!(" --data {dir}") } else { String::new() };
             return Ok(Self { playground: Some(dir), flags, certificate });
         }
+        if let Some(name) = &context.named {
+            let flags = format!(" --context {}", quoted(name));
+            return Ok(Self { playground: None, flags, certificate });
+        }
         let mut given = vec![("endpoints", ENDPOINTS, PathBuf::from(context.endpoints.join(",")))];
         if let Some(files) = context.tls.clone() {
             given.push(("tls-ca", "ROWLOCK_TLS_CA", files.ca));
