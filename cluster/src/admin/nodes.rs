@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use super::diagnosis::facts::quoted;
 use crate::admin::certs::{Authority, write_secret};
+use crate::admin::diagnosis::stalled_archives;
 use crate::admin::members::{View, wait, warn_of_zones};
 use crate::admin::{self, majority};
 use crate::context::Context;
@@ -107,6 +108,9 @@ pub(crate) async fn drain(
     no_wait: bool,
 ) -> anyhow::Result<()> {
     let endpoints = context.endpoints()?;
+    if !undo {
+        stalled_archives::warn(&endpoints, context.reporter).await;
+    }
     let drain = Change::Drain(v1::DrainNode { node, undo });
     let before = View::read(&endpoints).await?;
     warn_of_zones(&before, &admin::change(&endpoints, drain).await?, context.reporter);

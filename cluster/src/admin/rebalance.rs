@@ -19,6 +19,7 @@ use rowlock_proto::v1::{self, PlaceShard, PlaceShards};
 use serde::Serialize;
 
 use crate::admin;
+use crate::admin::diagnosis::stalled_archives;
 use crate::admin::majority::{self, named};
 use crate::admin::members::{self, View};
 use crate::context::Context;
@@ -292,6 +293,9 @@ pub(crate) async fn rebalance(
     let plan = Plan::read(&endpoints).await?;
     let planned = plan.moves();
     announce(&planned)?;
+    if planned.iter().any(|it| it.kind != Kind::Leader) {
+        stalled_archives::warn(&endpoints, context.reporter).await;
+    }
     let (moves, plan) = match dry_run {
         true => (planned, plan),
         false => run(&endpoints, plan, parallel, context.reporter, true).await?,

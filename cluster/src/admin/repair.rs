@@ -12,6 +12,7 @@ use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use serde::Serialize;
 
+use crate::admin::diagnosis::stalled_archives;
 use crate::admin::members::View;
 use crate::admin::{self, integrity};
 use crate::context::Context;
@@ -34,6 +35,9 @@ pub(crate) struct Args {
     /// Return as soon as the repair has begun.
     #[arg(long)]
     pub(crate) no_wait: bool,
+    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -73,6 +77,9 @@ pub(crate) async fn repair(
     let is_under_way = !discarded(&view, node).is_empty() && step(&view, node, store) != Step::Done;
     let mut epoch = view.record.epoch;
     if !stores.is_empty() || (store.is_none() && !is_under_way) {
+        if let Some(warning) = stalled_archives::warning(&endpoints).await {
+            context.reporter.confirm(&warning, &format!("Repair node {node} now?"), args.yes)?;
+        }
         let order = Change::Repair(v1::RepairNode { node, stores });
         let reply = admin::change(&endpoints, order).await.map_err(|error| {
             // The answer of a node that does not know this change.

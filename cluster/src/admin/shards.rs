@@ -7,6 +7,7 @@ use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use serde::Serialize;
 
+use crate::admin::diagnosis::stalled_archives;
 use crate::admin::members::{Standing, View, transfer, wait, warn_of_zones};
 use crate::admin::{self, majority};
 use crate::context::Context;
@@ -70,6 +71,7 @@ pub(crate) async fn move_replica(
     no_wait: bool,
 ) -> anyhow::Result<Listed> {
     let endpoints = context.endpoints()?;
+    stalled_archives::warn(&endpoints, context.reporter).await;
     let moved = Change::Move(v1::MoveReplica { shard, from, to });
     let before = View::read(&endpoints).await?;
     warn_of_zones(&before, &admin::change(&endpoints, moved).await?, context.reporter);

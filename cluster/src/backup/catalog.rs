@@ -123,6 +123,35 @@ impl Catalog {
         Ok(catalog)
     }
 
+    /// Like [`Self::read`], but lists each archive only from the backup that a restore of `at`, or of the latest state,
+    /// begins with. Earlier backups then seem to be followed by a gap.
+    pub async fn read_from(location: &Location, at: Option<Timestamp>) -> anyhow::Result<Self> {
+        let mut catalog = Self::of_backups(location).await?;
+        for history in location.folder(log_archive::FOLDER)?.folders().await? {
+            catalog.list_from_backup(&history, at).await?;
+        }
+        Ok(catalog)
+    }
+
+    /// Adds one archive as [`Self::read_from`] does.
+    pub async fn list_from_backup(
+        &mut self,
+        history: &str,
+        at: Option<Timestamp>,
+    ) -> anyhow::Result<()> {
+        let base = self.bases(history).rfind(|it| at.is_none_or(|at| it.earliest() <= at));
+        let base = base.or_else(|| self.bases(history).next_back());
+        let archive = match base.filter(|_| self.sharing(history).is_empty()) {
+            Some(base) => {
+                let passed: Vec<_> = base.manifest.shards.iter().map(|it| it.index).collect();
+                Archive::read_from(&self.location, history, &passed).await?
+            }
+            None => Archive::read(&self.location, history).await?,
+        };
+        self.add_archive(archive);
+        Ok(())
+    }
+
     /// Reads the manifests, and how far each archive is.
     pub async fn without_segments(location: &Location) -> anyhow::Result<Self> {
         let mut catalog = Self::of_backups(location).await?;

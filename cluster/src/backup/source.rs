@@ -368,12 +368,14 @@ pub(super) async fn fetch_log(
 ) -> anyhow::Result<()> {
     let mut file = BufWriter::new(File::create(to)?);
     let parts = segments.iter().map(|segment| async move {
-        archive.part(segment, keys).await.inspect(|_| progress.inc(segment.bytes))
+        archive.parts(segment, keys).await.inspect(|_| progress.inc(segment.bytes))
     });
     let mut parts = stream::iter(parts).buffered(SEGMENTS_IN_FLIGHT);
     let writing = "write to the scratch directory (--scratch)";
-    while let Some(part) = parts.try_next().await? {
-        rowlock_proto::backup::write_chunk(&part, &mut file).context(writing)?;
+    while let Some(segment) = parts.try_next().await? {
+        for part in segment {
+            rowlock_proto::backup::write_chunk(&part, &mut file).context(writing)?;
+        }
     }
     file.flush().context(writing)
 }

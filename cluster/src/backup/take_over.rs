@@ -67,7 +67,7 @@ pub async fn run(
 ) -> anyhow::Result<TakenOver> {
     let endpoints = &context.endpoints()?;
     let reporter = context.reporter;
-    let catalog = Catalog::read(&Location::open(place)?).await?;
+    let catalog = Catalog::read_from(&Location::open(place)?, None).await?;
     let (keys, map) = (Identities::read(args.identity.as_deref())?, restore::map(endpoints).await?);
     let cluster = hex::encode(&map.cluster);
     let base = base(&catalog, &cluster, args)?;
@@ -291,7 +291,7 @@ impl TakeOver<'_> {
     ) -> anyhow::Result<Archive> {
         let (location, cluster) = (&self.catalog.location, &self.base.history);
         let passed: Vec<u64> = positions.iter().map(|it| it.passed).collect();
-        let recent = Archive::read_recent(location, cluster, &passed).await?;
+        let recent = Archive::read_from(location, cluster, &passed).await?;
         let is_whole = (0..).zip(&passed).all(|(shard, &index)| {
             let chain = recent.chain(shard, index);
             chain.gap.is_none()
@@ -300,7 +300,7 @@ impl TakeOver<'_> {
         if is_whole {
             return Ok(recent);
         }
-        // A listing may miss a file that is written meanwhile, and a long segment begins before the recent ones.
+        // A listing may miss a file that is written meanwhile.
         let all = Archive::read(location, cluster).await?;
         for (shard, &index) in (0..).zip(&passed) {
             let (before, chain) = (recent.chain(shard, index), all.chain(shard, index));

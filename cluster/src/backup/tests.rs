@@ -192,7 +192,7 @@ async fn changed_or_renamed_files_of_the_archive_are_named() {
         let catalog = place.catalog().await;
         let archive = &catalog.archives["aa"];
         let keys = Identities::default();
-        archive.part(archive.all().next().unwrap(), &keys).await.unwrap_err().to_string()
+        archive.parts(archive.all().next().unwrap(), &keys).await.unwrap_err().to_string()
     };
     let renamed = file.to_str().unwrap().replace("-000000000008-", "-000000000009-");
     fs::rename(&file, &renamed).unwrap();

@@ -3,6 +3,7 @@
 mod abandon;
 mod archive;
 mod list;
+mod merge;
 mod prune;
 mod seal;
 
@@ -54,6 +55,11 @@ enum Action {
     ///
     /// Restores then pass over it, its predecessor's alarm ends, and `prune` lets its last backup expire.
     Abandon(abandon::Args),
+    /// Merge the small files of the log archive into one for each hour. Needs no key.
+    ///
+    /// An archiver does this by itself once the location has a backup of cluster version 3. Earlier releases can't
+    /// restore from merged files. It is safe to interrupt, and beside any other command.
+    Merge(merge::Args),
     /// Make a key for encrypting backups: the secret key in FILE, and the public key in FILE.pub.
     Keygen {
         /// File to write the secret key to.
@@ -111,6 +117,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         Action::List(args) => list::run(&args, output).await,
         Action::Prune(args) => prune::run(&args, output).await,
         Action::Abandon(args) => abandon::run(&args, context, output).await,
+        Action::Merge(args) => merge::run(&args, context, output).await,
         Action::Keygen { file } => keygen(&file, output),
         Action::Verify { location, source, files_only } => {
             let verified = verify::verify(&location, &source, files_only, context.reporter).await?;

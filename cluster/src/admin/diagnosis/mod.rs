@@ -29,3 +29,4 @@ mod tests {
         assert_eq!(super::printable(name), "\u{fffd}[2JÄrzte\u{fffd}\u{fffd}第九\u{fffd}");
     }
 }
+pub(crate) mod stalled_archives;

@@ -313,5 +313,5 @@ fn split_off(archive: &mut Archive, first: &Backup) -> Archive {
         covered.push(own.map_or_else(Covered::default, std::mem::take));
     }
     let (cluster, files) = (first.history.clone(), archive.files.clone());
-    Archive { cluster, files, segments, covered, problem: None }
+    Archive { cluster, files, segments, covered, problem: None, search: Default::default() }
 }

@@ -3,7 +3,7 @@
 //! The code handles these failures:
 //! - This process dies: it has no state but the archive, and goes on after the last segment.
 //! - A leader changes, or a node stops or hangs: the shard's replicas are asked in turn, the leader first.
-//! - The location fails: the same entries are read again until they are stored. Nodes keep them meanwhile, since they
+//! - The location fails: the same entries are written again until they are stored. Nodes keep them meanwhile, since they
 //!   are told only of stored ones.
 //! - A replica has purged the next entry: another may have it. If none has, the archive goes on after a gap, which is
 //!   logged and reported to the nodes until a backup is newer than it.
@@ -22,7 +22,8 @@ use serde::Serialize;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-use super::{Archive, Covered, Gap, Segment};
+use super::pending::{self, Pending};
+use super::{Archive, Covered, Gap, Segment, merge};
 use crate::admin;
 use crate::backup::catalog::Catalog;
 use crate::backup::keys::Recipients;
@@ -57,6 +58,11 @@ pub struct Progress {
     pub revision: u64,
     #[serde(skip)]
     covered: Covered,
+    /// As the location has it.
+    #[serde(skip)]
+    recorded: Covered,
+    #[serde(skip)]
+    pending: Pending,
     /// True if the archive had segments at the start.
     #[serde(skip)]
     had_segments: bool,
@@ -102,10 +108,8 @@ pub struct Archiver {
     shards: RefCell<Vec<Progress>>,
     /// Indexes of the cluster's newest backup, by shard.
     backup: RefCell<Option<Vec<u64>>>,
-    /// True if `covered` is out of date.
-    has_advanced: Cell<bool>,
-    /// Time up to which the stored `covered` has every shard.
-    written_ms: Cell<u64>,
+    /// Time up to which a restore would lack nothing of any shard but housekeeping.
+    covered_ms: Cell<u64>,
 }
 
 impl Archiver {
@@ -122,7 +126,7 @@ impl Archiver {
             rowlock_location::make_private(&dir.join(super::FOLDER))?;
         }
         let mut catalog = Catalog::of_backups(&location).await?;
-        catalog.add_archive(Archive::read(&location, &cluster).await?);
+        catalog.list_from_backup(&cluster, None).await?;
         catalog.check_encryption(&recipients)?;
         let archive = &catalog.archives[&cluster];
         let (oldest, newest) =
@@ -138,13 +142,14 @@ impl Archiver {
                 shard,
                 next,
                 covered,
+                recorded: covered,
                 had_segments: archived.is_some(),
                 ..Progress::default()
             }
         });
-        let written_ms = archive.covered.iter().map(|it| it.until_ms).min().unwrap_or(0);
+        let covered_ms = archive.covered.iter().map(|it| it.until_ms).min().unwrap_or(0);
         Ok(Self {
-            written_ms: Cell::new(written_ms),
+            covered_ms: Cell::new(covered_ms),
             files: archive.files.clone(),
             shards: RefCell::new(shards.collect()),
             backup: RefCell::new(newest_indexes(&catalog, &cluster)),
@@ -154,16 +159,27 @@ impl Archiver {
             member,
             cluster: map.cluster.clone(),
             map: RefCell::new(map),
-            has_advanced: Cell::new(false),
         })
     }
 
     /// Archives until it is dropped. Returns only if it must not go on.
     pub async fn follow(&self, every: Duration) -> anyhow::Result<()> {
+        let reporting = async {
+            // The time in the archive of an idle cluster is old, and would raise an alarm.
+            let (found_ms, began) = (self.covered_ms.get(), Instant::now());
+            while found_ms > 0
+                && self.covered_ms.get() == found_ms
+                && began.elapsed() < ANSWER_WAIT_MAX
+            {
+                sleep(RETRY_PAUSE).await;
+            }
+            self.keep_reporting().await;
+        };
         tokio::select! {
             result = self.all_shards(Some(every)) => result,
             () = self.keep_covered(every) => Ok(()),
-            () = self.keep_reporting() => Ok(()),
+            () = reporting => Ok(()),
+            () = Box::pin(merge::keep_merging(&self.location, self.member.name())) => Ok(()),
         }
     }
 
@@ -183,7 +199,7 @@ impl Archiver {
         Summary {
             location: self.location.to_string(),
             cluster: hex::encode(&self.cluster),
-            covered: Some(self.written_ms.get()).filter(|&ms| ms > 0).map(time::from_ms),
+            covered: Some(self.covered_ms.get()).filter(|&ms| ms > 0).map(time::from_ms),
             problem: self.problem(),
             shards: self.shards.borrow().clone(),
         }
@@ -236,6 +252,10 @@ impl Archiver {
                     Ended::CaughtUp => return Ok(()),
                     Ended::Purged(first) => purged.push(first),
                     Ended::Failed(error) => failures.push(format!("{addr}: {error:#}")),
+                    Ended::Unstored(error) if every.is_none() && self.files.dir().is_none() => {
+                        // A bucket has been retried already, or refuses.
+                        return Err(error);
+                    }
                     Ended::Unstored(error) => {
                         (purged, failures) = (Vec::new(), vec![format!("{error:#}")]);
                         break;
@@ -243,6 +263,8 @@ impl Archiver {
                     Ended::Fatal(error) => return Err(error),
                 }
             }
+            // The shard may be lost, and then this is the last time that can be restored.
+            self.progress(shard, |it| it.pending.record_now());
             let (stuck, failure) = (advanced.elapsed(), failures.join("; "));
             if position() != before {
                 (advanced, warned) = (Instant::now(), None);
@@ -307,11 +329,14 @@ impl Archiver {
 
     /// Stores what one replica sends.
     async fn read(&self, addr: &str, shard: u32, every: Option<Duration>) -> Ended {
+        if let Err(error) = self.store(shard, false).await {
+            return Ended::Unstored(error);
+        }
         let pause = every.unwrap_or(CATCH_UP_PAUSE);
         let request = v1::FollowLogRequest {
             cluster: self.cluster.clone(),
             shard,
-            from: self.progress(shard, |it| it.next),
+            from: self.progress(shard, |it| it.next + it.pending.count()),
             pause_ms: u32::try_from(pause.as_millis()).unwrap_or(u32::MAX),
         };
         let opened = timeout(ANSWER_WAIT_MAX, async {
@@ -337,13 +362,16 @@ impl Archiver {
                 Ok(Err(status)) => return refused(status),
                 Err(_) => return silent(),
             };
-            let next = self.progress(shard, |it| it.next);
+            let next = self.progress(shard, |it| it.next + it.pending.count());
             if part.first > next {
-                return Ended::Purged(part.first);
+                // The pending entries can't go with the next if a gap follows.
+                let stored = self.store(shard, true).await;
+                return stored.map_or_else(Ended::Unstored, |()| Ended::Purged(part.first));
             } else if part.first < next {
                 return Ended::Failed(anyhow!("the replica's log has changed"));
             }
-            if let Err(error) = self.store(&part).await {
+            self.progress(shard, |it| it.pending.push(&part));
+            if let Err(error) = self.store(shard, every.is_none()).await {
                 return Ended::Unstored(error);
             }
             if every.is_none() && part.is_current {
@@ -356,41 +384,70 @@ impl Archiver {
         }
     }
 
-    async fn store(&self, part: &v1::LogPart) -> anyhow::Result<()> {
-        let count = part.entries.len() as u64;
-        if count > 0 {
-            let (segment, stored) = Segment::encode(part, &self.recipients)?;
+    /// Stores the pending entries of a shard if they are due, or `at_once`. Their time then counts as covered.
+    async fn store(&self, shard: u32, at_once: bool) -> anyhow::Result<()> {
+        let (count, is_due) =
+            self.progress(shard, |it| (it.pending.count(), it.pending.is_due || at_once));
+        if is_due && count > 0 {
+            let (segment, stored) =
+                self.progress(shard, |it| Segment::encode(&it.pending.part, &self.recipients))?;
             self.files.put(&segment.path(), stored).await?;
         }
-        self.progress(part.shard, |it| {
-            it.next += count;
-            it.entries += count;
+        self.progress(shard, |it| {
+            if is_due {
+                it.next += count;
+                it.entries += count;
+                it.pending.clear();
+            }
+            let part = &it.pending.part;
             it.revision = part.revision.filter(|_| part.is_current).unwrap_or(it.revision);
             if part.until_ms > it.covered.until_ms {
                 it.covered = Covered { index: it.next - 1, until_ms: part.until_ms };
-                self.has_advanced.set(true);
             }
         });
         Ok(())
     }
 
+    /// Returns the time up to which a shard's log up to `index` lacks nothing but housekeeping, if that is known. While
+    /// the cluster is idle, it is later than the time in the location.
+    pub fn complete_until_ms(&self, shard: u32, index: u64) -> Option<u64> {
+        let Progress { covered, .. } = *self.shards.borrow().get(shard as usize)?;
+        (covered.index <= index).then_some(covered.until_ms)
+    }
+
     async fn write_covered(&self) -> anyhow::Result<()> {
         let covered: Vec<_> = self.shards.borrow().iter().map(|shard| shard.covered).collect();
         Archive::write_covered(&self.files, &covered).await?;
-        self.written_ms.set(covered.iter().map(|it| it.until_ms).min().unwrap_or(0));
+        self.covered_ms.set(covered.iter().map(|it| it.until_ms).min().unwrap_or(0));
+        self.shards
+            .borrow_mut()
+            .iter_mut()
+            .zip(covered)
+            .for_each(|(it, covered)| it.recorded = covered);
         Ok(())
+    }
+
+    fn is_record_due(&self) -> bool {
+        let shards = self.shards.borrow();
+        let until_ms = match self.files.dir() {
+            // A directory keeps no earlier versions.
+            Some(_) => u64::MAX,
+            None => shards.iter().map(|it| it.pending.record_until_ms).max().unwrap_or(0),
+        };
+        shards.iter().any(|it| pending::is_record_due(it.covered, it.recorded, until_ms))
     }
 
     async fn keep_covered(&self, every: Duration) {
         loop {
             // Gives the shards' parts of one round time to arrive.
             sleep(RETRY_PAUSE).await;
-            if !self.has_advanced.replace(false) {
+            if !self.is_record_due() {
+                let idle_until = self.shards.borrow().iter().map(|it| it.covered.until_ms).min();
+                self.covered_ms.set(idle_until.unwrap_or(0));
                 continue;
             }
             if let Err(error) = self.write_covered().await {
                 tracing::warn!(error = format!("{error:#}"), "record the progress");
-                self.has_advanced.set(true);
                 sleep(REPORT_INTERVAL).await;
             }
             sleep(every.saturating_sub(RETRY_PAUSE)).await;
@@ -432,7 +489,7 @@ impl Archiver {
         let report = v1::ArchiveReport {
             location: self.location.to_string(),
             archived: self.shards.borrow().iter().map(|shard| shard.next - 1).collect(),
-            covered_unix_ms: self.written_ms.get(),
+            covered_unix_ms: self.covered_ms.get(),
             is_broken: self.problem().is_some(),
             ..v1::ArchiveReport::default()
         };

@@ -10,16 +10,19 @@
 //! - Every file states a fact that stays true: these are the entries at these indexes, and the log up to this index is
 //!   enough for any time up to that one. So two archivers need no lock: their segments overlap, and agree.
 //! - A segment is never changed. Its name has all that listing, retention and the search for gaps need, and the hash
-//!   of its stored bytes.
+//!   of its stored bytes. Old ones are replaced by one that contains them: see `merge.rs`.
 //! - `covered` is written after the segments that it speaks of, and read before they are listed.
 
+mod contents;
 pub mod follow;
+pub(crate) mod merge;
+mod merged;
+mod pending;
 pub(crate) mod service;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 use futures_util::future::try_join_all;
 use prost::Message as _;
@@ -27,14 +30,18 @@ use rowlock_location::Location;
 use rowlock_proto::v1;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use tokio::sync::Mutex;
 
-use super::keys::{self, Identities, Recipients};
+use super::keys::{self, Recipients};
 use super::time;
 
 pub const FOLDER: &str = "log-archive";
 const COVERED: &str = "covered";
-/// A segment counts as recent if it begins at most this many entries before a reader's position.
-const RECENT_ENTRIES: u64 = 5_000;
+/// Names sort by their first entry, so a listing must begin before a reader's position: by each of these in turn, until
+/// it has the segment that continues from there.
+const LOOK_BACK_ENTRIES: [u64; 4] = [100, 5_000, 250_000, u64::MAX];
+/// Interval at which `covered` is written to a bucket while the cluster is idle.
+pub(crate) const IDLE_INTERVAL_MS: u64 = 30 * 60 * 1_000;
 /// First bytes of a segment, with the version of its format. An encoded `LogPart` follows.
 const MAGIC: &[u8] = b"rowlock-log-1\n";
 
@@ -79,6 +86,14 @@ impl Segment {
         format!("{shard:04}/{first:012}-{last:012}-{until_ms}-{}.log{suffix}", hex::encode(hash))
     }
 
+    /// Returns true if, by their names, this may be a merged segment with `other` as a member.
+    fn may_contain(&self, other: &Self) -> bool {
+        self.shard == other.shard
+            && self.first <= other.first
+            && other.last <= self.last
+            && other.bytes < self.bytes
+    }
+
     fn parse(path: &str, bytes: u64) -> Option<Self> {
         let mut fields = path.split(['/', '-', '.']);
         let segment = Self {
@@ -93,6 +108,11 @@ impl Segment {
         let is_sane = segment.first <= segment.last && segment.last < u64::MAX;
         (is_sane && segment.path() == path).then_some(segment)
     }
+}
+
+/// Returns the index after sorted segments, or `None` if they have a gap from `first` on.
+fn end_of(first: u64, segments: &[Segment]) -> Option<u64> {
+    segments.iter().try_fold(first, |next, it| (it.first <= next).then_some(next.max(it.last + 1)))
 }
 
 /// The log of a shard up to `index` is enough to restore any time up to `until_ms`.
@@ -163,10 +183,11 @@ pub struct Archive {
     pub covered: Vec<Covered>,
     /// Set if `covered` is damaged.
     pub problem: Option<String>,
+    pub(super) search: Mutex<contents::Search>,
 }
 
 impl Archive {
-    /// Reads how far the archive is, and lists no segments.
+    /// Reads `covered`, and lists no segments.
     pub async fn covered_only(location: &Location, cluster: &str) -> anyhow::Result<Self> {
         let files = location.folder(FOLDER)?.folder(cluster)?;
         let covered =
@@ -177,47 +198,68 @@ impl Archive {
             )
         });
         let (cluster, covered) = (cluster.to_owned(), covered.unwrap_or_default());
-        Ok(Self { cluster, files, segments: BTreeMap::new(), covered, problem })
+        Ok(Self {
+            cluster,
+            files,
+            segments: BTreeMap::new(),
+            covered,
+            problem,
+            search: Mutex::default(),
+        })
     }
 
+    /// Lists all segments.
     pub async fn read(location: &Location, cluster: &str) -> anyhow::Result<Self> {
-        let archive = Self::covered_only(location, cluster).await?;
-        let (mut listed, mut segments) =
-            (archive.files.files(), BTreeMap::<u32, Vec<Segment>>::new());
-        while let Some((path, bytes)) = listed.try_next().await? {
-            if let Some(segment) = Segment::parse(&path, bytes) {
-                segments.entry(segment.shard).or_default().push(segment);
-            }
+        let mut archive = Self::covered_only(location, cluster).await?;
+        for shard in archive.files.folders().await?.iter().filter_map(|name| name.parse().ok()) {
+            archive.segments.insert(shard, archive.list_shard(shard, 0).await?);
         }
-        segments.values_mut().for_each(|segments| segments.sort_unstable());
-        Ok(Self { segments, ..archive })
+        Ok(archive)
     }
 
-    /// Lists only the segments near and after the index `passed` of each shard, in a time that does not depend on the
-    /// length of an archive in a bucket.
-    pub async fn read_recent(
+    /// Lists the segments that continue each shard from its index in `passed`, and a few before them. In a bucket, the
+    /// time does not depend on the length of the earlier archive.
+    pub async fn read_from(
         location: &Location,
         cluster: &str,
         passed: &[u64],
     ) -> anyhow::Result<Self> {
-        let files = location.folder(FOLDER)?.folder(cluster)?;
-        let list = async |(shard, index): (u32, &u64)| {
-            let (folder, from) = (format!("{shard:04}"), index.saturating_sub(RECENT_ENTRIES));
-            let listed = files.folder(&folder)?.files_after(&format!("{from:012}"))?;
-            let listed: Vec<_> = listed.try_collect().await?;
-            let parse = |(name, bytes)| Segment::parse(&format!("{folder}/{name}"), bytes);
-            let mut segments: Vec<_> = listed.into_iter().filter_map(parse).collect();
+        let mut archive = Self::covered_only(location, cluster).await?;
+        let mut left: Vec<(u32, u64)> = (0..).zip(passed.iter().copied()).collect();
+        for back in LOOK_BACK_ENTRIES {
+            let lists = left
+                .iter()
+                .map(|&(shard, index)| archive.list_shard(shard, index.saturating_sub(back)));
+            let lists = try_join_all(lists).await?;
+            archive.segments.extend(left.iter().map(|&(shard, _)| shard).zip(lists));
+            left.retain(|&(shard, index)| {
+                let is_whole =
+                    !archive.of(shard).is_empty() && archive.chain(shard, index).gap.is_none();
+                !is_whole && index > back
+            });
+        }
+        Ok(archive)
+    }
+
+    /// Returns the sorted segments of a shard that begin at `from` or later.
+    async fn list_shard(&self, shard: u32, from: u64) -> anyhow::Result<Vec<Segment>> {
+        let (folder, mut segments) = (format!("{shard:04}"), Vec::new());
+        // A listing may pass the name of a merged segment before it is written, and its members after they are deleted.
+        // A second one has it. In a directory, which is listed in no order, the first segments can be missed too.
+        for _ in 0..2 {
+            let mut listed = self.files.folder(&folder)?.files_after(&format!("{from:012}"))?;
+            while let Some((name, bytes)) = listed.try_next().await? {
+                segments.extend(Segment::parse(&format!("{folder}/{name}"), bytes));
+            }
             segments.sort_unstable();
-            anyhow::Ok((shard, segments))
-        };
-        let segments = try_join_all((0..).zip(passed).map(list)).await?.into_iter().collect();
-        Ok(Self {
-            cluster: cluster.to_owned(),
-            files,
-            segments,
-            covered: Vec::new(),
-            problem: None,
-        })
+            segments.dedup();
+            if self.files.dir().is_none()
+                && segments.first().is_none_or(|it| end_of(it.first, &segments).is_some())
+            {
+                break;
+            }
+        }
+        Ok(segments)
     }
 
     pub fn all(&self) -> impl Iterator<Item = &Segment> {
@@ -237,6 +279,21 @@ impl Archive {
     pub fn end_ms(&self) -> u64 {
         let covered = self.covered.iter().map(|it| it.until_ms);
         self.all().map(|segment| segment.until_ms).chain(covered).max().unwrap_or(0)
+    }
+
+    /// Explains why a time soon after the end of an archive in a bucket may be missing, although its archiver ran.
+    pub fn idle_note(&self, at_ms: u64) -> Option<String> {
+        let end_ms = self.end_ms();
+        let is_soon_after = end_ms < at_ms && at_ms <= end_ms + IDLE_INTERVAL_MS;
+        (is_soon_after && self.files.dir().is_none()).then(|| {
+            format!(
+                "nothing was archived after {}. Either the archiver stopped, or the cluster was idle, which is \
+                 recorded every {} minutes. If it was idle, a restore without --at gives the same state. If it still \
+                 runs, `rowctl backup archive --once` extends the archive to now",
+                time::shown(time::from_ms(end_ms)),
+                IDLE_INTERVAL_MS / 60_000
+            )
+        })
     }
 
     /// Follows the log of a shard from the entry after `index`.
@@ -264,44 +321,6 @@ impl Archive {
         chain.gap =
             missing_until.map(|last| Gap { cluster: self.cluster.clone(), shard, first, last });
         chain
-    }
-
-    /// Returns the stored bytes of a segment, if they have the hash in its name.
-    pub async fn stored(&self, segment: &Segment) -> anyhow::Result<Vec<u8>> {
-        let (files, path) = (&self.files, segment.path());
-        let stored =
-            files.get(&path).await?.with_context(|| format!("{files}/{path} is missing"))?;
-        ensure!(
-            hash_of(&stored) == segment.hash,
-            "{files}/{path} is damaged: its SHA-256 does not match its file name. It has entries {} to {} of \
-             shard {}, from before {}",
-            segment.first,
-            segment.last,
-            segment.shard,
-            time::shown(time::from_ms(segment.until_ms)),
-        );
-        Ok(stored)
-    }
-
-    /// Returns the encoded `LogPart` of a segment.
-    pub async fn part(&self, segment: &Segment, keys: &Identities) -> anyhow::Result<Vec<u8>> {
-        let name = format!("{}/{}", self.files, segment.path());
-        let mut plain = self.stored(segment).await?;
-        if segment.is_encrypted {
-            let stored = std::mem::take(&mut plain);
-            keys.decrypt(&name, &stored[..], &mut plain)?;
-        }
-        let unknown = || format!("{name} has an unknown format: use a newer rowctl");
-        let encoded = plain.strip_prefix(MAGIC).with_context(unknown)?;
-        let part = v1::LogPart::decode(encoded).with_context(unknown)?;
-        let named =
-            (segment.shard, segment.first, segment.last - segment.first + 1, segment.until_ms);
-        ensure!(
-            hex::encode(&part.cluster) == super::lineage::cluster_of(&self.cluster)
-                && (part.shard, part.first, part.entries.len() as u64, part.until_ms) == named,
-            "{name} does not match its file name: it was renamed, or belongs to another cluster or shard"
-        );
-        Ok(encoded.to_vec())
     }
 
     pub async fn write_covered(files: &Location, shards: &[Covered]) -> anyhow::Result<()> {
