@@ -75,6 +75,7 @@ bench:
 	$(FLAGS) bash scripts/previous-release
 	bash scripts/bench $(BENCH)
 	bash scripts/bench-engine
+	python3 scripts/bench-backup
 
 # `make jepsen SEEDS=100 JEPSEN="--minutes 3"` for a short one. The store and the decoders come first, for some minutes.
 SEEDS ?= 1000

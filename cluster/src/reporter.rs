@@ -10,6 +10,8 @@ pub enum Unit {
     Bytes,
     /// Bytes whose total is unknown.
     StreamedBytes,
+    /// Only the time that has passed.
+    Time,
 }
 
 /// Receives the progress of a long operation. Results are returned, not reported.
@@ -45,6 +47,11 @@ impl Reporter {
     /// Returns a progress bar. The caller sets its length.
     pub fn progress(self, what: &'static str) -> ProgressBar {
         (self.new_bar)(Unit::Items).with_message(what)
+    }
+
+    /// Shows that a step of unknown length is running, until the result is dropped.
+    pub fn spinner(self, what: &'static str) -> ProgressBar {
+        (self.new_bar)(Unit::Time).with_message(what)
     }
 
     pub fn progress_of_bytes(self) -> ProgressBar {

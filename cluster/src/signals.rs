@@ -1,13 +1,14 @@
-//! Stops long operations at SIGINT or SIGTERM.
+//! Stops long operations at SIGINT or SIGTERM, and those with temporary files also at SIGHUP.
 
 use anyhow::Context as _;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 
-/// Catches both signals from its creation on, so that none is lost between two steps.
+/// Catches the signals from its creation on, so that none is lost between two steps.
 pub(crate) struct Signals {
     interrupt: Signal,
     terminate: Signal,
+    hangup: Option<Signal>,
 }
 
 impl Signals {
@@ -15,7 +16,19 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
+            hangup: None,
         })
+    }
+
+    /// Also catches the end of the terminal, unless that is ignored, as under `nohup`.
+    pub(crate) fn catch_with_hangup() -> std::io::Result<Self> {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+        let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
+        // SIGHUP is the lowest bit.
+        let hangup =
+            ignored.is_some_and(|mask| mask & 1 == 0).then(|| signal(SignalKind::hangup()));
+        Ok(Self { hangup: hangup.transpose()?, ..Self::catch()? })
     }
 
     /// Runs `work`. At a signal, drops it and returns `None`.
@@ -30,6 +43,7 @@ impl Signals {
                 done = work => Some(done),
                 _ = self.interrupt.recv() => None,
                 _ = self.terminate.recv() => None,
+                Some(()) = async { self.hangup.as_mut()?.recv().await } => None,
             }
         }
     }
@@ -56,6 +70,9 @@ pub(crate) fn until_signal<T>(
 ) -> impl Future<Output = anyhow::Result<T>> {
     let work = Box::pin(work);
     async move {
-        Signals::catch()?.cancel(work).await.with_context(|| format!("interrupted; {outcome}"))?
+        Signals::catch_with_hangup()?
+            .cancel(work)
+            .await
+            .with_context(|| format!("interrupted; {outcome}"))?
     }
 }

@@ -238,7 +238,7 @@ impl Shard {
 }
 
 /// Raises every shard of `survey` to its target version. Returns the survey afterwards.
-async fn raise_all(
+pub(crate) async fn raise_all(
     endpoints: &[String],
     mut survey: Survey,
     reporter: Reporter,

@@ -1,14 +1,16 @@
 //! Checking a backup without a cluster: its files, then the state in them.
 
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::Read as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::Context as _;
 use indicatif::ProgressBar;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Command;
 
 use super::{MANIFEST, Manifest, SUMS, noted_hash};
 use crate::process;
@@ -89,7 +91,7 @@ struct CrossShardReport {
 
 /// Loads the states of `files` one after another and checks every invariant. Returns the reports in the same order,
 /// and what events refer to but no shard has. `rowlock-node`, next to this program, does the work.
-pub fn audit(
+pub async fn audit(
     dir: &Path,
     files: &[&str],
     scratch: &Path,
@@ -102,12 +104,13 @@ pub fn audit(
         .args(files.iter().map(|file| dir.join(file)))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
+        .kill_on_drop(true)
         .spawn()
         .context("start rowlock-node")?;
     let said = child.stdout.take().context("read the output of rowlock-node")?;
     let (mut audited, mut missing) = (Vec::new(), None);
-    for line in BufReader::new(said).lines() {
-        let line = line.context("read the output of rowlock-node")?;
+    let mut lines = BufReader::new(said).lines();
+    while let Some(line) = lines.next_line().await.context("read the output of rowlock-node")? {
         if audited.len() < files.len() {
             audited.push(serde_json::from_str(&line).context("read the output of rowlock-node")?);
             progress.inc(1);
@@ -115,7 +118,7 @@ pub fn audit(
             missing = Some(serde_json::from_str::<CrossShardReport>(&line)?.missing);
         }
     }
-    let ended = child.wait().context("wait for rowlock-node")?;
+    let ended = child.wait().await.context("wait for rowlock-node")?;
     let missing = missing.with_context(|| format!("rowlock-node audit-backup failed: {ended}"))?;
     Ok((audited, missing))
 }

@@ -25,6 +25,8 @@ use crate::reporter::Reporter;
 
 /// Time after which a node that sends nothing is given up.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(60);
+/// Typical size of a booking or a user, from which the progress bar's length is estimated.
+const ROW_BYTES: u64 = 200;
 /// Number of times that a shard is read from its beginning.
 const ATTEMPTS_MAX: u32 = 5;
 
@@ -33,7 +35,6 @@ const ATTEMPTS_MAX: u32 = 5;
 pub struct Plan {
     /// `None`: as fast as nodes send and the disk writes.
     pub mib_per_second: Option<u32>,
-    pub progress: ProgressBar,
     pub reporter: Reporter,
     /// Skips the question before an empty, sealed or replaced cluster is saved.
     pub yes: bool,
@@ -55,13 +56,16 @@ pub async fn create(
     let sources = try_join_all(opening).await?;
     // After the shards' moments, so that a backup with an event is never called empty.
     let lineage = Some(Box::pin(identity(map, &destination, plan)).await?);
-    let mut pace = RateLimiter { began: Instant::now(), bytes: 0, plan: plan.clone() };
+    let progress = plan.reporter.progress_of_bytes();
+    progress.set_length(sources.iter().map(|it| it.rows * ROW_BYTES).sum());
+    let mut pace = RateLimiter { began: Instant::now(), bytes: 0, plan: plan.clone(), progress };
     let mut saved = Vec::new();
     for (number, source) in (1..).zip(sources) {
         let of = addresses.len();
-        plan.progress.set_message(format!("shard {number} of {of}"));
+        pace.progress.set_message(format!("shard {number} of {of}, size estimated"));
         saved.push(source.save(&destination, &mut pace).await?);
     }
+    pace.progress.finish_and_clear();
     let manifest = Manifest { lineage, ..Manifest::new(hex::encode(&map.cluster), began, saved) };
     let manifest = destination.finish(manifest).await?;
     // Only tells nodes the age of the last backup: a node that is down learns of the next one.
@@ -85,7 +89,7 @@ async fn identity(
     let Some(location) = destination.location() else { return lineage::observe(map).await };
     let member = Member::join(location, map, Purpose::Backup).await?;
     if let Some(warning) = member.warning() {
-        plan.progress.suspend(|| plan.reporter.confirm(warning, "Back it up anyway?", plan.yes))?;
+        plan.reporter.confirm(warning, "Back it up anyway?", plan.yes)?;
     }
     Ok(member.identity())
 }
@@ -106,12 +110,16 @@ struct RateLimiter {
     began: Instant,
     bytes: u64,
     plan: Plan,
+    progress: ProgressBar,
 }
 
 impl RateLimiter {
     async fn count(&mut self, bytes: usize) {
         self.bytes += bytes as u64;
-        self.plan.progress.inc(bytes as u64);
+        self.progress.inc(bytes as u64);
+        if self.progress.length() < Some(self.bytes) {
+            self.progress.set_length(self.bytes + self.bytes / 4);
+        }
         if let Some(limit) = self.plan.mib_per_second {
             let due = self.bytes / u64::from(limit).max(1) * 1_000 / (1 << 20);
             let due = self.began + Duration::from_millis(due);
@@ -126,6 +134,8 @@ struct Source {
     replicas: Vec<String>,
     /// Log index up to which everything was acknowledged before the backup began.
     min_index: u64,
+    /// Number of bookings and users.
+    rows: u64,
     replica: Sending,
 }
 
@@ -139,9 +149,10 @@ struct Sending {
 impl Source {
     async fn open(client: &Client, shard: ShardId, replicas: Vec<String>) -> anyhow::Result<Self> {
         let at = client.stats(shard).await;
-        let min_index = at.with_context(|| format!("query shard {}", shard.0))?.at.index;
+        let stats = at.with_context(|| format!("query shard {}", shard.0))?;
+        let (min_index, rows) = (stats.at.index, stats.value.bookings + stats.value.users);
         let replica = ask(&replicas, shard, min_index).await?;
-        Ok(Self { shard, replicas, min_index, replica })
+        Ok(Self { shard, replicas, min_index, rows, replica })
     }
 
     async fn save(

@@ -64,7 +64,7 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
 /// Formats the differences for a terminal.
 pub fn text(moment: jiff::Timestamp, differences: &[Difference]) -> String {
     let mut text = format!(
-        "The cluster is as of {moment}. Changes after that time are lost, with these effects:\n"
+        "The cluster is as of {moment} or later. Changes after each shard's end are lost, with these effects:\n"
     );
     for Difference { what, state, action } in differences {
         text += &format!("\n- {what}: {state}");

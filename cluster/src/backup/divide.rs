@@ -23,7 +23,6 @@ use jiff::Timestamp;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
 use serde::{Deserialize, Serialize};
-use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tonic::Code;
@@ -77,7 +76,7 @@ pub(super) struct Division {
     child: Child,
     requests: ChildStdin,
     answers: BufReader<ChildStdout>,
-    work: TempDir,
+    work: source::PrivateDir,
     replicas: Vec<Replica>,
     /// Number of shards of the new cluster.
     shards: u32,

@@ -7,8 +7,10 @@ use rowlock_location::Location;
 use serde::Serialize;
 
 use crate::backup::catalog::{Catalog, Window};
+use crate::backup::keys::Identities;
 use crate::backup::lineage;
 use crate::backup::log_archive::Gap;
+use crate::backup::source::{Choice, ShardEnd};
 
 #[derive(Serialize)]
 pub(crate) struct Listed {
@@ -21,6 +23,8 @@ pub(crate) struct Listed {
     pub(crate) histories: Vec<lineage::Summary>,
     /// Set if a restore could not be sure which history is the real one.
     pub(crate) lineage_warning: Option<String>,
+    /// The end of each shard in a restore without a time.
+    pub(crate) ends: Vec<ShardEnd>,
     pub(crate) restorable: Vec<Window>,
     pub(crate) gaps: Vec<ListedGap>,
     pub(crate) unfinished: Vec<String>,
@@ -72,9 +76,18 @@ pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
         backups: backups.collect(),
         histories: catalog.histories(),
         lineage_warning: catalog.default_doubt(),
+        ends: Box::pin(ends(&catalog)).await,
         restorable: catalog.windows(),
         gaps: catalog.gaps().into_iter().map(|(gap, healed)| ListedGap { gap, healed }).collect(),
         unfinished: catalog.unfinished.clone(),
         problems: catalog.problems(),
     })
+}
+
+async fn ends(catalog: &Catalog) -> Vec<ShardEnd> {
+    let Ok(newest) = catalog.choose_history(None) else { return Vec::new() };
+    let choice = Choice::most(catalog, newest);
+    // Encrypted segments can't be read here.
+    let plans = choice.plans(&Identities::default()).await;
+    plans.map_or_else(|_| choice.ends(), |plans| plans.into_iter().map(|plan| plan.end).collect())
 }

@@ -80,6 +80,9 @@ pub struct Manifest {
     pub lineage: Option<lineage::Identity>,
     /// By number.
     pub shards: Vec<Shard>,
+    /// Set only in the temporary backup that a restore builds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ends: Vec<source::ShardEnd>,
 }
 
 /// The state of a shard at one moment.
@@ -115,6 +118,7 @@ impl Manifest {
             began,
             recipients: Vec::new(),
             survivor: None,
+            ends: Vec::new(),
             lineage: None,
             shards,
         }
@@ -202,8 +206,21 @@ impl Manifest {
 
     /// Returns the time before which every acknowledged write to a shard is in the backup.
     pub fn moment_of(&self, shard: u32) -> Timestamp {
-        let report = self.survivor.as_ref().and_then(|report| report.shards.get(shard as usize));
-        report.map_or(self.began, |report| report.missing_after)
+        let end = self.ends.get(shard as usize).map(|end| end.until);
+        end.or_else(|| Some(self.report_of(shard)?.missing_after)).unwrap_or(self.began)
+    }
+
+    fn report_of(&self, shard: u32) -> Option<&survivor::ShardReport> {
+        self.survivor.as_ref()?.shards.iter().find(|report| report.shard == shard)
+    }
+
+    /// Returns where each shard ends in a restore of this backup.
+    pub fn shard_ends(&self) -> Vec<source::ShardEnd> {
+        let end = |shard: &Shard| {
+            let built = self.ends.get(shard.shard as usize).cloned();
+            built.unwrap_or_else(|| source::ShardEnd::of(self, shard))
+        };
+        self.shards.iter().map(end).collect()
     }
 
     pub fn bytes(&self) -> u64 {

@@ -1,5 +1,7 @@
 //! Restores a location into a new cluster: checks that the two fit, builds the state, and begins the cluster with it.
 
+pub(crate) mod preview;
+
 use std::path::Path;
 
 use crate::backup::restore::{self, Restored};
@@ -32,10 +34,14 @@ pub(crate) async fn restore(
         Ok(())
     };
     let plain = source::prepare_if(location, source, context.reporter, fits).await?;
+    let mut ends = Manifest::read(plain.dir())?.shard_ends();
+    if let Some((manifest, _)) = &chosen {
+        Box::pin(preview::count_beside(location, manifest, &mut ends, context.reporter)).await;
+    }
     let restored =
         restore::begin(&endpoints, plain.dir(), &source.scratch(), context.reporter).await?;
     if let Some((manifest, map)) = &chosen {
         lineage::record_restore(location, manifest, map, context.reporter).await;
     }
-    Ok(restored)
+    Ok(Restored { ends, ..restored })
 }

@@ -9,6 +9,8 @@
 //! - The backup has a cluster version that a node does not support: it is refused before anything is sent.
 //! - The backup is damaged: all files are checked before the first is sent.
 
+pub mod reconcile;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::BufReader;
@@ -26,6 +28,7 @@ use serde::Serialize;
 
 use super::differences::{self, Difference};
 use super::divide::Division;
+use super::source::ShardEnd;
 use super::{Manifest, check, mib, origin};
 use crate::admin::{self, majority};
 use crate::reporter::Reporter;
@@ -45,6 +48,17 @@ pub struct Restored {
     /// Everything that was acknowledged before this moment is in the cluster.
     pub moment: jiff::Timestamp,
     pub differences: Vec<Difference>,
+    /// By old shard. Empty after a take-over, which loses nothing.
+    pub ends: Vec<ShardEnd>,
+    pub reconciled: Vec<reconcile::Finding>,
+}
+
+impl Restored {
+    /// Describes the losses and the repairs for a terminal.
+    pub fn effects(&self) -> String {
+        let differences = differences::text(self.moment, &self.differences);
+        [differences, ShardEnd::table(&self.ends), reconcile::text(&self.reconciled)].join("\n\n")
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -63,8 +77,7 @@ pub async fn begin(
     scratch: &Path,
     reporter: Reporter,
 ) -> anyhow::Result<Restored> {
-    let progress = reporter.progress_of_bytes();
-    let manifest = checked(dir, &progress)?;
+    let manifest = checked(dir, reporter)?;
     if let Some(report) = &manifest.survivor {
         reporter.note(&report.to_string());
     }
@@ -74,33 +87,52 @@ pub async fn begin(
     let nodes = ready_nodes(&map, manifest.cluster_version()).await?;
     let (backup, begins) = (origin::of(&manifest), begins(&manifest, new));
     let left = unrestored(&begins, &nodes, origin::check(&map, &backup).await?)?;
-    ensure!(!left.is_empty(), "the cluster has this backup already, and nothing was changed");
-    origin::claim(&map, &backup).await?;
+    if !left.is_empty() {
+        origin::claim(&map, &backup).await?;
+    }
     let moments = manifest.shards.iter().map(|shard| manifest.moment_of(shard.shard));
     let moment = moments.min().unwrap_or(manifest.began);
-    progress.reset();
-    if new == old {
+    if left.is_empty() {
+        // An earlier run may have broken off after the last shard.
+        reporter.note("all shards are restored already");
+    } else if new == old {
         reporter.note(&format!("restoring {old} shards ({size})"));
-        send_all(&map, &left, (dir, &manifest), &progress).await?;
+        send_all(&map, &left, (dir, &manifest), &reporter.progress_of_bytes()).await?;
     } else {
         reporter
             .note(&format!("restoring {old} shards ({size}), divided among the cluster's {new}"));
         let mut division = Division::start(&map, &left, (dir, &manifest), scratch).await?;
-        division.round(&[], &progress).await?;
+        division.round(&[], &reporter.progress_of_bytes()).await?;
         division.begin(&backup, (moment, false), reporter).await?;
     }
-    progress.finish_and_clear();
-    let shards = placed(&map, &begins, reporter).await?;
+    let shards = match left.is_empty() {
+        true => copied(&map, &begins, reporter).await?,
+        false => placed(&map, &begins, reporter).await?,
+    };
+    let ends = manifest.shard_ends();
+    let reconciled = Box::pin(reconcile::run(endpoints, &ends, reporter)).await;
+    ensure!(
+        !left.is_empty() || reconciled.iter().any(|it| it.repaired),
+        "the cluster has this backup already, and nothing was changed. {}",
+        reconcile::text(&reconciled)
+    );
     let nodes = with_retries(|| statuses(&map)).await?;
     let mut replicas = nodes.values().flat_map(|node| &node.replicas);
     let is_version_1 = replicas.any(|it| it.applied_index > 0 && it.cluster_version < 2);
     let differences = differences::after_restore(is_version_1);
-    Ok(Restored { cluster: hex::encode(&map.cluster), shards, moment, differences })
+    Ok(Restored {
+        cluster: hex::encode(&map.cluster),
+        shards,
+        moment,
+        differences,
+        ends,
+        reconciled,
+    })
 }
 
 /// Returns the manifest of a plain backup whose files are all whole.
-pub(super) fn checked(dir: &Path, progress: &ProgressBar) -> anyhow::Result<Manifest> {
-    progress.set_message("files");
+pub(super) fn checked(dir: &Path, reporter: Reporter) -> anyhow::Result<Manifest> {
+    let progress = &reporter.progress_of_bytes().with_message("checking files");
     let check::Files { manifest, problems } = check::files(dir, progress)?;
     if let Some((file, reason)) = problems.first() {
         bail!("{file} is damaged: {reason}. Nothing was restored");
@@ -129,6 +161,13 @@ pub fn check_fit(map: &v1::ClusterMap, manifest: &Manifest) -> anyhow::Result<()
     Ok(())
 }
 
+/// Refuses a cluster that is not new, or can't take the backup. Changes nothing.
+pub(super) async fn check_new(map: &v1::ClusterMap, manifest: &Manifest) -> anyhow::Result<()> {
+    check_fit(map, manifest)?;
+    let nodes = ready_nodes(map, manifest.cluster_version()).await?;
+    unrestored(&vec![u64::MAX; map.shards.len()], &nodes, false).map(drop)
+}
+
 /// Returns the status of all nodes, if they are up and support the cluster version.
 pub(super) async fn ready_nodes(
     map: &v1::ClusterMap,
@@ -149,7 +188,7 @@ async fn send_all(
     let left = || manifest.shards.iter().filter(|shard| left.contains(&shard.shard));
     progress.set_length(left().map(|shard| shard.bytes).sum());
     for shard in left() {
-        progress.set_message(format!("shard {}", shard.shard));
+        progress.set_message(format!("sending shard {}", shard.shard));
         let entry = map.shards.iter().find(|entry| entry.shard == shard.shard);
         let first = entry.and_then(|entry| entry.replicas.first()).map(|replica| replica.node);
         let node = map.nodes.iter().find(|node| Some(node.node) == first);

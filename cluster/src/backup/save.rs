@@ -37,13 +37,8 @@ pub(crate) struct Created {
 
 pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<Created> {
     let began = Instant::now();
-    let progress = context.reporter.count_of_bytes();
-    let plan = Plan {
-        mib_per_second: args.mib_per_second,
-        progress: progress.clone(),
-        reporter: context.reporter,
-        yes: args.yes,
-    };
+    let plan =
+        Plan { mib_per_second: args.mib_per_second, reporter: context.reporter, yes: args.yes };
     let destination = Destination::open(&args.destination).await?;
     let dir = destination.name().to_owned();
     let manifest = if args.survivor.from_survivor {
@@ -54,13 +49,11 @@ pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result
             (false, true) => context.endpoints().unwrap_or_default(),
             (false, false) => Vec::new(),
         };
-        survivor::create(&args.survivor, &endpoints, destination, &progress, context.reporter)
-            .await?
+        survivor::create(&args.survivor, &endpoints, destination, context.reporter).await?
     } else {
         let map = admin::map(&context.endpoints()?).await?;
         create(&context.connect().await?, &map, destination, &plan).await?
     };
-    progress.finish_and_clear();
     let (seconds, bytes) = (began.elapsed().as_secs_f64(), manifest.bytes());
     Ok(Created { dir, seconds, bytes, manifest })
 }

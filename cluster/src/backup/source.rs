@@ -2,13 +2,16 @@
 //! downloads and decrypts it, and replays the log archive on it.
 //!
 //! Invariants:
-//! - The result is exactly the time that was asked for, or an error. It is never a nearby time.
+//! - The result is exactly the time that was asked for, or an error. It is never a nearby time, unless
+//!   `--allow-partial` says so. Without a time, each shard gets the most that exists (`ends.rs`).
 //! - For the same time, the result is the same bytes, so an interrupted restore can be repeated.
 //! - Every file is compared with its hash before it is decrypted, so damage is never taken for a wrong key.
 
-use std::fs::{self, File, Permissions};
+mod ends;
+mod scratch;
+
+use std::fs::{self, File};
 use std::io::{BufWriter, Write};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -19,13 +22,15 @@ use jiff::Timestamp;
 use rowlock_location::Location;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
-use tempfile::TempDir;
 
+pub use self::ends::{Choice, ShardEnd, Source};
+pub(super) use self::ends::{LogId, ShardPlan};
+pub use self::scratch::{PrivateDir, private_dir, sweep};
 use super::catalog::{Backup, Catalog, Reach};
 use super::keys::Identities;
 use super::log_archive::{Archive, Segment};
 use super::time::{self, At, shown};
-use super::{MANIFEST, Manifest, SUMS, Shard, check, file_of};
+use super::{MANIFEST, Manifest, SUMS, Shard, check, file_of, survivor};
 use crate::process;
 use crate::reporter::Reporter;
 
@@ -36,9 +41,12 @@ const SEGMENTS_IN_FLIGHT: usize = 16;
 #[group(id = "source")]
 pub struct Args {
     /// Replay the log archive up to this time, which must have a zone: 2026-12-21T14:02:00Z,
-    /// 2026-12-21T15:02:00+01:00 [default: latest, the end of the archive; without an archive, the newest backup].
+    /// 2026-12-21T15:02:00+01:00 [default: latest, the most that the location has of each shard].
     #[arg(long, value_name = "TIME")]
     pub at: Option<At>,
+    /// Take a shard whose log archive has a gap, or ends before --at, as far as it goes. The others are not cut.
+    #[arg(long)]
+    pub allow_partial: bool,
     /// File with the age secret key, for an encrypted backup.
     #[arg(long, env = "ROWLOCK_BACKUP_IDENTITY", value_name = "FILE")]
     pub identity: Option<PathBuf>,
@@ -80,7 +88,7 @@ impl Args {
 pub enum Plain {
     InPlace(PathBuf),
     /// Deleted when dropped.
-    Temporary(TempDir),
+    Temporary(PrivateDir),
 }
 
 impl Plain {
@@ -115,22 +123,26 @@ pub async fn prepare_if(
     reporter: Reporter,
     fits: impl AsyncFnOnce(&Manifest) -> anyhow::Result<()>,
 ) -> anyhow::Result<Plain> {
+    sweep(&args.scratch(), reporter);
     if is_single(place, args) {
         fits(&Manifest::read(place)?).await?;
         return Ok(Plain::InPlace(place.to_owned()));
     }
-    let catalog = Catalog::read(&Location::open(place)?).await?;
+    let catalog = read_catalog(place, args, reporter).await?;
     let choice = choose(&catalog, args)?;
     args.confirm(&catalog, choice.reach.backup, reporter)?;
     fits(&choice.reach.backup.manifest).await?;
     build(&catalog, &choice, args, reporter).await
 }
 
-/// A backup, and the time to replay it to.
-#[derive(Debug)]
-pub struct Choice<'a> {
-    pub reach: Reach<'a>,
-    pub at: Option<Timestamp>,
+/// Lists what a restore with `args` may need.
+pub(super) async fn read_catalog(
+    place: &Path,
+    _args: &Args,
+    reporter: Reporter,
+) -> anyhow::Result<Catalog> {
+    let _listing = reporter.spinner("listing the location");
+    Catalog::read(&Location::open(place)?).await
 }
 
 pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a>> {
@@ -148,21 +160,33 @@ pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a
     }
     let explained = |error| anyhow::anyhow!("{error}. {}", restorable(catalog));
     let Some(At::Time(at)) = args.at else {
-        return latest(catalog, catalog.choose_history(from_cluster).map_err(explained)?, args.at);
+        return latest(catalog, catalog.choose_history(from_cluster).map_err(explained)?, args);
     };
     let reaches = backups.iter().map(|backup| catalog.reach(backup));
-    let covers =
-        |reach: &Reach<'_>| reach.window().is_some_and(|it| it.from <= at && at <= it.until);
+    let covers_a_shard = |reach: &Reach<'_>| {
+        reach.backup.earliest() <= at
+            && reach.chains.iter().any(|it| time::to_ms(at) <= it.until_ms)
+    };
+    let covers = |reach: &Reach<'_>| {
+        reach.window().is_some_and(|it| it.from <= at && at <= it.until)
+            || (args.allow_partial && covers_a_shard(reach))
+    };
     let mut covering: Vec<_> = reaches.filter(covers).collect();
     let histories: Vec<_> = covering.iter().map(|it| it.backup.history.as_str()).collect();
     let history = catalog.choose_history_at(from_cluster, at, &histories).map_err(explained)?;
     covering.retain(|it| Some(it.backup.history.as_str()) == history);
     if let Some(reach) = covering.pop() {
-        return Ok(Choice { reach, at: Some(at) });
+        return Ok(Choice::new(catalog, reach, Some(at)));
     }
     let mut reasons = vec![format!("{} can't be restored", shown(at))];
     match backups.iter().rfind(|backup| backup.earliest() <= at) {
-        Some(base) => reasons.extend(catalog.reach(base).gaps().map(ToString::to_string)),
+        Some(base) => {
+            let reach = catalog.reach(base);
+            reasons.extend(reach.gaps().map(ToString::to_string));
+            let partly =
+                "only some shards reach it, and --allow-partial takes the others as far as they go";
+            reasons.extend(covers_a_shard(&reach).then(|| partly.to_owned()));
+        }
         None => reasons.push("every backup is newer".to_owned()),
     }
     reasons.extend(catalog.unreadable.iter().cloned());
@@ -171,50 +195,35 @@ pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a
 }
 
 /// Chooses the newest state, unless something suggests that there was a newer one.
-fn latest<'a>(
-    catalog: &'a Catalog,
-    newest: &'a Backup,
-    at: Option<At>,
-) -> anyhow::Result<Choice<'a>> {
-    check_survivor(catalog, newest)?;
-    let (reach, archive) = (catalog.reach(newest), catalog.archives.get(&newest.history));
-    let doubts = reach.gaps().map(ToString::to_string).chain(catalog.unreadable.iter().cloned());
-    let doubts: Vec<_> = doubts.chain(archive.and_then(|it| it.problem.clone())).collect();
+fn latest<'a>(catalog: &'a Catalog, newest: &'a Backup, args: &Args) -> anyhow::Result<Choice<'a>> {
+    let choice = Choice::most(catalog, newest);
+    let damaged = choice.archive.and_then(|it| it.problem.clone());
+    let doubts: Vec<_> = catalog.unreadable.iter().cloned().chain(damaged).collect();
     ensure!(
-        doubts.is_empty(),
-        "{}. So the latest state can't be restored: name a time with --at, or a backup such as {}. {}",
+        doubts.is_empty() || args.allow_partial,
+        "{}. So the latest state can't be restored: take what is readable with --allow-partial, or name a time with \
+         --at, or a backup such as {}. {}",
         doubts.join("; "),
         newest.files,
         restorable(catalog)
     );
-    ensure!(at.is_none() || archive.is_some(), restorable(catalog));
-    Ok(Choice { at: reach.window().map(|window| window.until), reach })
+    check_gaps(catalog, &Vec::from_iter(choice.estimates()), args)?;
+    ensure!(args.at.is_none() || choice.archive.is_some(), restorable(catalog));
+    Ok(choice)
 }
 
-/// Refuses a survivor's backup if an ordinary one, with the log archive, has later entries: the survivor was behind.
-fn check_survivor(catalog: &Catalog, newest: &Backup) -> anyhow::Result<()> {
-    let base = catalog.bases(&newest.history).next_back();
-    let Some(base) = base.filter(|_| !newest.manifest.is_committed()) else { return Ok(()) };
-    let reach = catalog.reach(base);
-    let mut behind = Vec::new();
-    for shard in &newest.manifest.shards {
-        let archived = reach.chains.get(shard.shard as usize).map(|chain| chain.last);
-        if archived.max(base.index_of(shard.shard)) > Some(shard.index) {
-            behind.push(format!("shard {}", shard.shard));
-        }
-    }
-    let other = match reach.window() {
-        Some(window) => format!("the end of the log archive with --at {}", shown(window.until)),
-        None => format!("the earlier backup by its own path, {}", base.files),
-    };
+pub(super) fn check_gaps(
+    catalog: &Catalog,
+    plans: &[ShardPlan<'_>],
+    args: &Args,
+) -> anyhow::Result<()> {
+    let gaps: Vec<_> = plans.iter().filter_map(|plan| Some(plan.gap?.to_string())).collect();
     ensure!(
-        behind.is_empty(),
-        "the newest backup was made with --from-survivor, and lacks writes to {} that {} has, so their seats \
-         could be sold twice. \
-         Choose {other}, or the survivor's backup by its own path, {}",
-        behind.join(", "),
-        catalog.location,
-        newest.files
+        gaps.is_empty() || args.allow_partial,
+        "{}. So the latest state can't be restored: take each shard as far as it goes with --allow-partial, or name a \
+         time with --at. {}",
+        gaps.join("; "),
+        restorable(catalog)
     );
     Ok(())
 }
@@ -249,69 +258,92 @@ pub async fn build(
     args: &Args,
     reporter: Reporter,
 ) -> anyhow::Result<Plain> {
-    let Choice { reach: Reach { backup, chains }, at } = choice;
+    let Choice { reach: Reach { backup, chains }, at, .. } = choice;
     let manifest = &backup.manifest;
     let keys = Identities::read(args.identity.as_deref())?;
     if manifest.is_encrypted() {
         keys.require(&backup.files.to_string())?;
     }
-    reporter.note(&match at {
-        Some(at) => {
-            format!(
-                "building the state as of {} from backup {} and the log archive",
-                shown(*at),
-                backup.files
-            )
-        }
-        None => format!(
+    let plans = choice.plans(&keys).await?;
+    check_gaps(catalog, &plans, args)?;
+    for problem in catalog.problems().iter().filter(|_| args.allow_partial) {
+        reporter.note(&format!("warning: {problem}"));
+    }
+    let is_one_backup = chains.is_empty() && plans.iter().all(|it| it.backup.name == backup.name);
+    reporter.note(&match (at, is_one_backup) {
+        (Some(at), _) => format!(
+            "building the state as of {} from backup {} and the log archive",
+            shown(*at),
+            backup.files
+        ),
+        (None, true) => format!(
             "building the state as of {} from backup {}",
             shown(manifest.began),
             backup.files
         ),
+        (None, false) => {
+            format!("building the latest state of each shard from backup {} on", backup.files)
+        }
     });
-    if let Some(dir) = backup.files.dir().filter(|_| at.is_none() && !manifest.is_encrypted()) {
+    if let Some(dir) = backup.files.dir().filter(|_| is_one_backup && !manifest.is_encrypted()) {
         return Ok(Plain::InPlace(dir.to_owned()));
     }
-    let needed = |shard: u32| match at.zip(chains.get(shard as usize)) {
-        Some((at, chain)) => chain.needed_for(time::to_ms(at)),
-        None => &[],
-    };
     let progress = reporter.progress_of_bytes();
-    let segments = manifest.shards.iter().flat_map(|shard| needed(shard.shard));
-    progress.set_length(manifest.bytes() + segments.map(|segment| segment.bytes).sum::<u64>());
+    progress.set_length(plans.iter().map(ShardPlan::work_bytes).sum());
     let result = private_dir(&args.scratch())?;
-    let mut shards = Vec::new();
-    for shard in &manifest.shards {
-        progress.set_message(format!("shard {}", shard.shard));
-        let (work, to) = (private_dir(&args.scratch())?, result.path().join(file_of(shard.shard)));
-        let mut state = shard.clone();
-        let base = fetch(backup, shard, &keys, work.path(), &progress).await?;
-        match at.zip(catalog.archives.get(&backup.history)) {
-            Some((at, archive)) => {
-                let log = work.path().join("log");
-                fetch_log(archive, needed(shard.shard), &keys, &log, &progress).await?;
-                progress.set_message(format!("replaying shard {}", shard.shard));
-                let replayed = replay(shard, &base, &log, at, &to).await;
-                state = replayed.with_context(|| format!("replay shard {}", shard.shard))?;
-            }
-            None => fs::rename(base, &to)?,
-        }
-        let (bytes, sha256) = check::hash(&to, &ProgressBar::hidden())?;
-        shards.push(Shard { file: file_of(shard.shard), bytes, sha256, ..state });
+    let (mut shards, mut ends) = (Vec::new(), Vec::new());
+    for plan in &plans {
+        let state = Box::pin(build_shard(choice, plan, &keys, result.path(), &progress)).await?;
+        let index = if at.is_some() { state.index } else { plan.end.index };
+        let left_behind = plan.end.left_behind + plan.end.index.saturating_sub(index);
+        ends.push(ShardEnd { index, left_behind, estimated: false, ..plan.end });
+        shards.push(state);
     }
     progress.finish_and_clear();
-    let plain = Manifest { began: at.unwrap_or(manifest.began), shards, ..manifest.clone() };
+    ShardEnd::note_left_behind(&ends, reporter);
+    let earliest = ends.iter().map(|end| end.until).min().filter(|_| !is_one_backup);
+    let survivor = survivor::Report::of_plans(&plans);
+    let plain = Manifest {
+        began: earliest.unwrap_or(manifest.began),
+        survivor,
+        shards,
+        ends,
+        ..manifest.clone()
+    };
     let (text, sums) = plain.encrypted_for(Vec::new()).texts()?;
     fs::write(result.path().join(MANIFEST), text)?;
     fs::write(result.path().join(SUMS), sums)?;
     Ok(Plain::Temporary(result))
 }
 
-pub(super) fn private_dir(scratch: &Path) -> anyhow::Result<TempDir> {
-    rowlock_location::make_private(scratch)?;
-    let mut builder = tempfile::Builder::new();
-    let made = builder.prefix("rowlock-restore-").permissions(Permissions::from_mode(0o700));
-    made.tempdir_in(scratch).with_context(|| format!("make a directory in {}", scratch.display()))
+/// Writes the plain file of one shard into `dir`.
+pub(super) async fn build_shard(
+    choice: &Choice<'_>,
+    plan: &ShardPlan<'_>,
+    keys: &Identities,
+    dir: &Path,
+    progress: &ProgressBar,
+) -> anyhow::Result<Shard> {
+    let (number, mut state) = (plan.file.shard, plan.file.clone());
+    let (work, to) = (private_dir(dir)?, dir.join(file_of(number)));
+    progress.set_message(format!("reading shard {number}"));
+    let base = fetch(plan.backup, plan.file, keys, work.path(), progress).await?;
+    // For a time, the bytes must not depend on whether later segments exist.
+    match choice.archive.filter(|_| choice.at.is_some() || !plan.segments.is_empty()) {
+        Some(archive) => {
+            let log = work.path().join("log");
+            progress.set_message(format!("reading the log of shard {number}"));
+            fetch_log(archive, plan.segments, keys, &log, progress).await?;
+            progress.set_message(format!("replaying shard {number}"));
+            let replayed = replay(plan.file, &base, &log, choice.at, &to).await;
+            state = replayed.with_context(|| format!("replay shard {number}"))?;
+        }
+        None => fs::rename(base, &to)?,
+    }
+    let hashed = tokio::task::spawn_blocking(move || check::hash(&to, &ProgressBar::hidden()));
+    let (bytes, sha256) = hashed.await??;
+    progress.inc(plan.bytes());
+    Ok(Shard { file: file_of(number), bytes, sha256, ..state })
 }
 
 /// Copies a shard's file as it is stored. Fails if it is not what the manifest says.
@@ -338,7 +370,7 @@ async fn download(
 }
 
 /// Puts the plain file of a shard into `work`, and returns its path.
-async fn fetch(
+pub(super) async fn fetch(
     backup: &Backup,
     shard: &Shard,
     keys: &Identities,
@@ -348,7 +380,8 @@ async fn fetch(
     let (stored, plain) = (work.join(&shard.file), work.join(file_of(shard.shard)));
     download(backup, shard, &mut File::create(&stored)?, progress).await?;
     if backup.manifest.is_encrypted() {
-        let (from, mut to) = (File::open(&stored)?, File::create(&plain)?);
+        let (from, mut to) = (progress.wrap_read(File::open(&stored)?), File::create(&plain)?);
+        progress.set_message(format!("decrypting shard {}", shard.shard));
         let (keys, name) = (keys.clone(), format!("{}/{}", backup.files, shard.file));
         let decrypted = tokio::task::spawn_blocking(move || keys.decrypt(&name, from, &mut to));
         let recipients = backup.manifest.recipients.join(", ");
@@ -390,17 +423,17 @@ struct Replayed {
     cluster_version: u32,
 }
 
-/// Writes the state at `at` to the file `to`, and returns its position. `rowlock-node` does the work.
+/// Writes the state at `at`, or at the end, to the file `to`, and returns its position. `rowlock-node` does the work.
 async fn replay(
     shard: &Shard,
     base: &Path,
     log: &Path,
-    at: Timestamp,
+    at: Option<Timestamp>,
     to: &Path,
 ) -> anyhow::Result<Shard> {
     let mut command = tokio::process::Command::new(process::beside("rowlock-node")?);
     command.args(["replay-log", "--shard", &shard.shard.to_string()]);
-    command.args(["--until-ms", &time::to_ms(at).to_string()]);
+    command.args(["--until-ms", &at.map_or(u64::MAX, time::to_ms).to_string()]);
     command.arg("--snapshot").arg(base).arg("--log").arg(log).arg("--to").arg(to);
     command.arg("--scratch").arg(log.with_file_name("store"));
     let ended = command.stdin(Stdio::null()).kill_on_drop(true).output().await;

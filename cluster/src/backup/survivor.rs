@@ -3,6 +3,7 @@
 //! Each shard comes from the survivor with the most advanced log, by Raft's own comparison, and includes that whole log
 //! (`node/src/backup/survivor.rs`). The code handles these failures:
 //! - No survivor has a shard: the backup is refused, unless an earlier backup is named for that shard.
+//! - The log archive has entries that the survivors lack: the shard is taken from it (`source/ends.rs`).
 //! - The survivors belong to different clusters: the backup is refused.
 //! - The best replica can't be read: the next best is taken, and the report says so.
 //! - Somebody restores the backup without knowing its origin: the manifest has the report, which is printed again.
@@ -19,14 +20,16 @@ use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
 use prost::Message;
+use rowlock_location::Location;
 use rowlock_proto::{backup, v1};
 use serde::{Deserialize, Serialize};
-use tempfile::TempDir;
 use tonic::Code;
 
+use super::catalog::Catalog;
 use super::destination::{Destination, Stored};
-use super::source::{self, Plain};
-use super::{Manifest, Shard, check};
+use super::keys::Identities;
+use super::source::{self, Choice, LogId, PrivateDir, ShardPlan};
+use super::{Manifest, Shard};
 use crate::admin::majority::named;
 use crate::reporter::Reporter;
 use crate::{admin, process};
@@ -48,7 +51,7 @@ pub struct Args {
     /// asked too if --endpoints or --data names them.
     #[arg(long, value_name = "DIR", requires = "from_survivor")]
     pub node_data: Vec<PathBuf>,
-    /// Take the shards that have no surviving replica from this earlier backup, or from the latest state in this location.
+    /// Take a shard from this backup or location if no replica survives, or if it has entries that the survivors lack.
     #[arg(long, value_name = "LOCATION", requires = "from_survivor")]
     lost_shards_from: Option<PathBuf>,
     /// File with the age secret key, if that backup is encrypted.
@@ -70,23 +73,39 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardReport {
     pub shard: u32,
-    /// `None`: no replica survived, and the shard is from an earlier backup.
+    /// `None`: the shard is from an earlier backup and its log archive, which had more than any survivor.
     pub node: Option<u64>,
+    /// The replica that led when the last entry was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<u64>,
     /// Writes after this time may be missing.
     pub missing_after: Timestamp,
     /// Replicas and log entries that could not be used.
     pub problems: Vec<String>,
 }
 
+impl Report {
+    /// Returns the report on those shards of a restore that come from survivors' backups.
+    pub(super) fn of_plans(plans: &[ShardPlan<'_>]) -> Option<Self> {
+        let report = |plan: &ShardPlan<'_>| {
+            let report = plan.backup.manifest.report_of(plan.file.shard)?.clone();
+            Some(ShardReport { missing_after: plan.end.until, ..report })
+        };
+        let shards: Vec<_> = plans.iter().filter_map(report).collect();
+        (!shards.is_empty()).then(|| Self { warning: WARNING.to_owned(), shards })
+    }
+}
+
 impl std::fmt::Display for Report {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "WARNING: {}", self.warning)?;
-        for ShardReport { shard, node, missing_after, problems } in &self.shards {
+        for ShardReport { shard, node, missing_after, problems, .. } in &self.shards {
             match node {
                 Some(node) => write!(f, "\n  shard {shard} is from node {node}: writes after ")?,
-                None => {
-                    write!(f, "\n  shard {shard} is from an earlier backup: ALL writes after ")?
-                }
+                None => write!(
+                    f,
+                    "\n  shard {shard} is from an earlier backup and any log after it: ALL writes after "
+                )?,
             }
             match (*missing_after == Timestamp::UNIX_EPOCH, node) {
                 (true, _) => write!(f, "its creation may be missing")?,
@@ -107,7 +126,7 @@ struct Survivor {
 
 enum Place {
     Running { addr: String },
-    Stopped { data: PathBuf, copy: TempDir },
+    Stopped { data: PathBuf, copy: PrivateDir },
 }
 
 type Parts = BoxStream<'static, anyhow::Result<v1::SavedPart>>;
@@ -117,57 +136,85 @@ pub async fn create(
     args: &Args,
     endpoints: &[String],
     destination: Destination,
-    progress: &ProgressBar,
     reporter: Reporter,
 ) -> anyhow::Result<Manifest> {
     let began = Timestamp::now();
+    let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
+    source::sweep(&scratch, reporter);
     let mut survivors = running(endpoints, args.node_data.is_empty(), reporter).await?;
     for data in &args.node_data {
         reporter.note(&format!("copying {}", data.display()));
-        let survivor = stopped(data, args.scratch.as_deref()).await;
+        let _copying = reporter.spinner("copying");
+        let survivor = stopped(data, &scratch).await;
         survivors.push(survivor.with_context(|| format!("read {}", data.display()))?);
     }
     let surveys: Vec<_> = survivors.iter().map(|survivor| &survivor.survey).collect();
     let (cluster, count) = cluster_of(&surveys)?;
-    let earlier = match &args.lost_shards_from {
-        Some(place) => Some(Earlier::open(place, args, &cluster, reporter).await?),
+    let catalog = match &args.lost_shards_from {
+        Some(place) => Some(Catalog::read_from(&Location::open(place)?, None).await?),
         None => check_complete(&surveys, count).map(|()| None)?,
     };
-    let (mut shards, mut reports) = (Vec::new(), Vec::new());
+    let choice = catalog.as_ref().map(|it| earlier_of(it, &cluster, reporter)).transpose()?;
+    let keys = Identities::read(args.identity.as_deref().filter(|_| choice.is_some()))?;
+    let plans = match &choice {
+        Some(choice) => choice.plans(&keys).await?,
+        None => Vec::new(),
+    };
+    let (mut shards, mut reports, progress) = (Vec::new(), Vec::new(), &reporter.count_of_bytes());
     for shard in 0..count {
         progress.set_message(format!("shard {} of {count}", shard + 1));
         let (mut problems, mut saved) = (unreadable(&surveys, shard), None);
-        for Survivor { place, survey } in
-            ranked(&surveys, shard).into_iter().map(|it| &survivors[it])
-        {
-            let written = match place.parts(shard).await {
-                Ok(parts) => write(shard, parts, &destination, progress).await?,
+        let earlier = match choice.as_ref().zip(plans.get(shard as usize)) {
+            Some((choice, plan)) => Some((choice, plan, choice.last_entry(plan, &keys).await?)),
+            None => None,
+        };
+        for survivor in ranked(&surveys, shard).into_iter().map(|it| &survivors[it]) {
+            let node = survivor.survey.node;
+            let written = match survivor.open(shard).await {
+                Ok((last, _)) if earlier.is_some_and(|(_, _, it)| !last.includes(it)) => {
+                    problems.push(format!("node {node} lacks entries that the location has"));
+                    continue;
+                }
+                Ok((last, parts)) => {
+                    write(shard, parts, &destination, progress).await?.map(|it| (last, it))
+                }
                 Err(error) => Err(error),
             };
             match written {
-                Ok((file, halted)) => {
+                Ok((last, (file, halted))) => {
                     problems
                         .extend(halted.map(|why| format!("the end of its log is left out: {why}")));
-                    saved = Some((Some(survey.node), file.clock, file));
+                    saved = Some((Some(node), last.leader, file));
                     break;
                 }
-                Err(error) => {
-                    problems.push(format!("node {} can't be read: {error:#}", survey.node))
-                }
+                Err(error) => problems.push(format!("node {node} can't be read: {error:#}")),
             }
         }
-        let (node, missing_after, file) = match (saved, &earlier) {
+        let (node, leader, file) = match (saved, earlier) {
             (Some(saved), _) => saved,
-            (None, Some(earlier)) => {
-                let (file, _) =
-                    write(shard, earlier.parts(shard)?, &destination, progress).await??;
-                (None, earlier.manifest.moment_of(shard), file)
+            (None, Some((choice, plan, _))) => {
+                let work = source::private_dir(&scratch)?;
+                let built =
+                    Box::pin(source::build_shard(choice, plan, &keys, work.path(), progress))
+                        .await?;
+                let parts = parts_of_file(work.path(), &built)?;
+                (None, None, write(shard, parts, &destination, progress).await??.0)
             }
             (None, None) => return Err(incomplete(&[shard], &problems)),
         };
+        let mut missing_after = file.clock;
+        if let Some((_, ShardPlan { end, gap, .. }, _)) = earlier {
+            missing_after = if node.is_some() { end.until.max(file.clock) } else { end.until };
+            let known = end.index + end.left_behind;
+            let gap = gap.filter(|_| file.index < known);
+            problems.extend(
+                gap.map(|gap| format!("entries up to {known} are left behind, since {gap}")),
+            );
+        }
         shards.push(file);
-        reports.push(ShardReport { shard, node, missing_after, problems });
+        reports.push(ShardReport { shard, node, leader, missing_after, problems });
     }
+    progress.finish_and_clear();
     let survivor = Some(Report { warning: WARNING.to_owned(), shards: reports });
     destination.finish(Manifest { survivor, ..Manifest::new(cluster, began, shards) }).await
 }
@@ -288,19 +335,30 @@ async fn running(
 }
 
 /// Copies a stopped node's store, and surveys the copy.
-async fn stopped(data: &Path, scratch: Option<&Path>) -> anyhow::Result<Survivor> {
-    let scratch = scratch.map_or_else(std::env::temp_dir, Path::to_owned);
+async fn stopped(data: &Path, scratch: &Path) -> anyhow::Result<Survivor> {
     // The copy has the names, addresses and password hashes of all users.
-    let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
-    let copy = tempfile::Builder::new()
-        .prefix("rowlock-survivor-")
-        .permissions(private)
-        .tempdir_in(&scratch);
-    let copy = copy.with_context(|| format!("make a directory in {}", scratch.display()))?;
+    let copy = source::private_dir(scratch)?;
     let surveys: Vec<v1::SurveyReply> =
         read_survivor(data, copy.path(), None)?.try_collect().await?;
     let survey = surveys.into_iter().next().context("rowlock-node printed nothing")?;
     Ok(Survivor { place: Place::Stopped { data: data.to_owned(), copy }, survey })
+}
+
+impl Survivor {
+    /// Returns a shard's parts, and the last entry that they include. A halted replica ends before its log does.
+    async fn open(&self, shard: u32) -> anyhow::Result<(LogId, Parts)> {
+        let mut parts = self.place.parts(shard).await?;
+        let first = parts.try_next().await?.unwrap_or_default();
+        let v1::SavedMoment { term, index, .. } =
+            first.moment.context("the node sent no snapshot")?;
+        let surveyed = self
+            .survey
+            .replicas
+            .iter()
+            .find(|it| (it.shard, it.term, it.index) == (shard, term, index));
+        let last = LogId { term, leader: surveyed.map(|it| it.leader), index };
+        Ok((last, stream::iter([Ok(first)]).chain(parts).boxed()))
+    }
 }
 
 impl Place {
@@ -364,45 +422,32 @@ fn read_survivor<M: Message + Default + 'static>(
     Ok(messages.boxed())
 }
 
-/// The backup for shards without a survivor.
-struct Earlier {
-    plain: Plain,
-    manifest: Manifest,
+/// Chooses the most that a location has of the survivors' history.
+fn earlier_of<'a>(
+    catalog: &'a Catalog,
+    cluster: &str,
+    reporter: Reporter,
+) -> anyhow::Result<Choice<'a>> {
+    for problem in catalog.problems() {
+        reporter.note(&format!("warning: {problem}"));
+    }
+    let args = source::Args {
+        from_cluster: Some(cluster.to_owned()),
+        allow_partial: true,
+        ..source::Args::default()
+    };
+    source::choose(catalog, &args)
 }
 
-impl Earlier {
-    async fn open(
-        place: &Path,
-        args: &Args,
-        cluster: &str,
-        reporter: Reporter,
-    ) -> anyhow::Result<Self> {
-        let (identity, scratch) = (args.identity.clone(), args.scratch.clone());
-        let source = source::Args { identity, scratch, ..source::Args::default() };
-        let plain = Box::pin(source::prepare(place, &source, reporter)).await?;
-        let check::Files { manifest, problems } =
-            check::files(plain.dir(), &ProgressBar::hidden())?;
-        let (place, its) = (place.display(), &manifest.cluster);
-        if let Some((file, reason)) = problems.first() {
-            bail!("{file} of {place} is damaged: {reason}");
-        }
-        ensure!(its == cluster, "{place} has a backup of cluster {its}, not of {cluster}");
-        Ok(Self { plain, manifest })
-    }
-
-    fn parts(&self, shard: u32) -> anyhow::Result<Parts> {
-        let saved = self.manifest.shards.get(shard as usize);
-        let saved = saved.with_context(|| format!("the earlier backup has no shard {shard}"))?;
-        let Shard { term, index, revision, clock, cluster_version, .. } = *saved;
-        let clock_ms = u64::try_from(clock.as_millisecond())?;
-        let moment = Some(v1::SavedMoment { term, index, revision, clock_ms });
-        let first = v1::SavedPart { moment, cluster_version, ..v1::SavedPart::default() };
-        let mut file = BufReader::new(File::open(self.plain.dir().join(&saved.file))?);
-        let chunks = std::iter::from_fn(move || backup::read_chunk(&mut file).transpose());
-        let rest =
-            chunks.map(|chunk| Ok(v1::SavedPart { chunk: chunk?.into(), ..Default::default() }));
-        Ok(stream::iter(std::iter::once(Ok(first)).chain(rest)).boxed())
-    }
+fn parts_of_file(dir: &Path, saved: &Shard) -> anyhow::Result<Parts> {
+    let Shard { term, index, revision, clock, cluster_version, .. } = *saved;
+    let clock_ms = u64::try_from(clock.as_millisecond())?;
+    let moment = Some(v1::SavedMoment { term, index, revision, clock_ms });
+    let first = v1::SavedPart { moment, cluster_version, ..v1::SavedPart::default() };
+    let mut file = BufReader::new(File::open(dir.join(&saved.file))?);
+    let chunks = std::iter::from_fn(move || backup::read_chunk(&mut file).transpose());
+    let rest = chunks.map(|chunk| Ok(v1::SavedPart { chunk: chunk?.into(), ..Default::default() }));
+    Ok(stream::iter(std::iter::once(Ok(first)).chain(rest)).boxed())
 }
 
 #[cfg(test)]

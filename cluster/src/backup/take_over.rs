@@ -68,6 +68,7 @@ pub async fn run(
     let endpoints = &context.endpoints()?;
     let reporter = context.reporter;
     let catalog = Catalog::read_from(&Location::open(place)?, None).await?;
+    source::sweep(&args.scratch(), reporter);
     let (keys, map) = (Identities::read(args.identity.as_deref())?, restore::map(endpoints).await?);
     let cluster = hex::encode(&map.cluster);
     let base = base(&catalog, &cluster, args)?;
@@ -165,7 +166,14 @@ impl TakeOver<'_> {
         self.switch.put(&self.cluster, &successor).await?;
         let shards = restore::placed(&self.map, &self.begins(&seal), self.reporter).await?;
         let (cluster, differences) = (self.cluster.clone(), Vec::new());
-        let restored = Restored { cluster, shards, moment, differences };
+        let restored = Restored {
+            cluster,
+            shards,
+            moment,
+            differences,
+            ends: Vec::new(),
+            reconciled: Vec::new(),
+        };
         Ok(TakenOver { restored, old_cluster, old_shards: seal.ends, pause_seconds })
     }
 
@@ -266,12 +274,11 @@ impl TakeOver<'_> {
         if let Some(gap) = reach.gaps().next() {
             bail!("{gap}. {AFTER_A_GAP}");
         }
-        let choice = Choice { reach, at: None };
+        let choice = Choice::only(self.base);
         let plain = source::build(self.catalog, &choice, self.args, self.reporter).await?;
-        let progress = self.reporter.progress_of_bytes();
-        let manifest = restore::checked(plain.dir(), &progress)?;
+        let manifest = restore::checked(plain.dir(), self.reporter)?;
         self.reporter.note(&format!("dividing {} shards among {new}", old.shards.len()));
-        let scratch = self.args.scratch();
+        let (scratch, progress) = (self.args.scratch(), self.reporter.progress_of_bytes());
         let mut division =
             Division::start(&self.map, left, (plain.dir(), &manifest), &scratch).await?;
         let passed: Vec<u64> = old.shards.iter().map(|shard| shard.index).collect();

@@ -54,10 +54,21 @@ impl Place {
     }
 
     async fn segment(&self, cluster: &str, first: u64, last: u64, day: u64) -> PathBuf {
+        self.segment_in_term(cluster, (first, last), day, 1).await
+    }
+
+    async fn segment_in_term(
+        &self,
+        cluster: &str,
+        (first, last): (u64, u64),
+        day: u64,
+        term: u64,
+    ) -> PathBuf {
+        let entry = |index| Bytes::from([term, 1, index].map(u64::to_be_bytes).concat());
         let part = v1::LogPart {
             cluster: hex::decode(cluster).unwrap().into(),
             first,
-            entries: (first..=last).map(|_| Bytes::from_static(b"entry")).collect(),
+            entries: (first..=last).map(entry).collect(),
             until_ms: day * DAY_MS,
             ..v1::LogPart::default()
         };
@@ -90,9 +101,18 @@ impl Place {
         let catalog = self.catalog().await;
         let choice = source::choose(&catalog, &args).map_err(|error| error.to_string())?;
         let began = choice.reach.backup.manifest.began;
-        let at_ms = to_ms(choice.at.unwrap_or(began));
-        let segments = choice.reach.chains.iter().flat_map(|chain| chain.needed_for(at_ms));
+        let at_ms = to_ms(choice.ends()[0].until);
+        let segments = choice.estimates().flat_map(|plan| plan.segments);
         Ok((to_ms(began) / DAY_MS, at_ms / DAY_MS, segments.map(|it| it.first).collect()))
+    }
+
+    /// Returns the source and index of the shard's end in a restore without a time, and the entries left behind.
+    async fn end(&self) -> (source::Source, u64, u64) {
+        let (catalog, args) =
+            (self.catalog().await, source::Args { allow_partial: true, ..source::Args::default() });
+        let choice = source::choose(&catalog, &args).unwrap();
+        let end = choice.plans(&Identities::default()).await.unwrap().remove(0).end;
+        (end.source, end.index, end.left_behind)
     }
 
     /// Returns the days of the backups that are left, and the first indexes of the segments.
@@ -252,24 +272,44 @@ async fn retention_keeps_the_newest_backup_and_the_log_of_all_kept_ones() {
 }
 
 #[tokio::test]
-async fn survivor_that_was_behind_is_not_chosen_by_default() {
+async fn longer_log_of_survivor_and_archive_is_chosen_unless_a_time_is_given() {
     let place = Place::new();
     place.backup("aa", 10, 5);
     place.survivor("aa", 11, 4);
-    let refused = place.choose(None, "").await.unwrap_err();
-    assert!(refused.contains("the earlier backup by its own path"), "{refused}");
-
+    assert_eq!(place.end().await, (source::Source::Backup, 5, 0));
     place.segment("aa", 6, 9, 12).await;
-    let behind = place.survivor("aa", 13, 8);
-    let refused = place.choose(None, "").await.unwrap_err();
-    let name = behind.file_name().unwrap().to_str().unwrap();
-    for part in ["shard 0", "--at 1970-01-13T00:00:00.000Z", name] {
-        assert!(refused.contains(part), "{refused}");
-    }
+    place.survivor("aa", 13, 8);
+    assert_eq!(place.end().await, (source::Source::Archive, 9, 0));
+    place.survivor("aa", 14, 12);
+    place.survivor("aa", 15, 11);
+    place.survivor("bb", 2, 99);
+    assert_eq!(place.end().await, (source::Source::Survivor, 12, 0));
     assert_eq!(place.choose(Some(12), "").await, Ok((10, 12, vec![6])));
+}
 
-    place.survivor("aa", 14, 9);
-    assert_eq!(place.choose(None, "").await, Ok((14, 14, vec![])));
+#[tokio::test]
+async fn deposed_leader_with_a_longer_log_loses_to_the_archive() {
+    let place = Place::new();
+    place.backup("aa", 10, 5);
+    place.segment_in_term("aa", (6, 9), 12, 2).await;
+    place.survivor("aa", 13, 20);
+    assert_eq!(place.end().await, (source::Source::Archive, 9, 0));
+    let in_one_term = |leader, index| source::LogId { term: 2, leader: Some(leader), index };
+    assert!(!in_one_term(1, 20).includes(in_one_term(2, 9)));
+}
+
+#[tokio::test]
+async fn entries_after_a_gap_are_left_behind_unless_a_survivor_has_them() {
+    let place = Place::new();
+    place.backup("aa", 10, 5);
+    place.segment("aa", 6, 8, 11).await;
+    place.segment("aa", 12, 15, 14).await;
+    assert_eq!(place.end().await, (source::Source::Archive, 8, 7));
+    place.survivor("aa", 15, 10);
+    assert_eq!(place.end().await, (source::Source::Survivor, 10, 5));
+    assert!(place.choose(None, "").await.unwrap_err().contains("--allow-partial"));
+    place.survivor("aa", 16, 15);
+    assert_eq!(place.choose(None, "").await, Ok((10, 16, vec![])));
 }
 
 #[tokio::test]

@@ -41,15 +41,16 @@ pub(crate) async fn verify(
     files_only: bool,
     reporter: Reporter,
 ) -> anyhow::Result<Verified> {
-    if source::is_single(location, source) {
-        return verify_plain(
-            location,
-            (!files_only).then(|| source.scratch()).as_deref(),
-            reporter,
-        );
-    }
-    until_signal(verify_location(location, source, files_only, reporter), "the check is incomplete")
-        .await
+    source::sweep(&source.scratch(), reporter);
+    let check = async {
+        if source::is_single(location, source) {
+            verify_plain(location, (!files_only).then(|| source.scratch()).as_deref(), reporter)
+                .await
+        } else {
+            verify_location(location, source, files_only, reporter).await
+        }
+    };
+    until_signal(check, "the check is incomplete").await
 }
 
 /// Without a time, checks all files of a location, and the latest state. With one, checks what its restore needs.
@@ -75,7 +76,7 @@ async fn verify_location(
             args.confirm(&catalog, choice.reach.backup, reporter)?;
             if !files_only {
                 let plain = source::build(&catalog, &choice, args, reporter).await?;
-                return verify_plain(plain.dir(), Some(&args.scratch()), reporter);
+                return verify_plain(plain.dir(), Some(&args.scratch()), reporter).await;
             }
             &choice.reach.backup.manifest
         }
@@ -90,7 +91,7 @@ async fn verify_location(
     Ok(Verified { ok: problems.is_empty(), cluster, began, shards, problems, missing: Vec::new() })
 }
 
-fn verify_plain(
+async fn verify_plain(
     dir: &Path,
     scratch: Option<&Path>,
     reporter: Reporter,
@@ -107,8 +108,8 @@ fn verify_plain(
         manifest.shards.iter().map(|it| &*it.file).filter(|file| is_whole(file)).collect();
     let (mut audited, mut missing) = (Vec::new(), Vec::new());
     if let Some(scratch) = scratch {
-        let progress = reporter.progress("states");
-        (audited, missing) = check::audit(dir, &whole, scratch, &progress)?;
+        let (progress, work) = (reporter.progress("states"), source::private_dir(scratch)?);
+        (audited, missing) = check::audit(dir, &whole, work.path(), &progress).await?;
         progress.finish_and_clear();
         if whole.len() < manifest.shards.len() {
             missing.clear();

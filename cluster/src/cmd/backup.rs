@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use crate::backup::recover::preview::{self, Preview};
 use crate::backup::restore::Restored;
 use crate::backup::save::{self, CreateArgs, Created};
 use crate::backup::take_over::{self, TakenOver};
@@ -86,11 +87,15 @@ enum Action {
         source: source::Args,
         /// Replace a cluster that still sells, with a short pause and no loss: follow its log archive, and begin as
         /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/operate/sizing.md#more-shards.
-        #[arg(long, conflicts_with = "at")]
+        #[arg(long, conflicts_with_all = ["at", "allow_partial"])]
         take_over: bool,
         /// Restore although a take-over into this cluster has started. Only if the old cluster is permanently lost.
         #[arg(long, conflicts_with = "take_over")]
         abandon_take_over: bool,
+        /// Only show where each shard would end, and what would be left behind. Needs no cluster, but checks one that
+        /// is named. Exits with 1 if the restore would be refused.
+        #[arg(long, conflicts_with = "take_over")]
+        dry_run: bool,
         /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
         #[arg(long, short)]
         yes: bool,
@@ -124,7 +129,13 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
-        Action::Restore { location, source, take_over: false, abandon_take_over, yes } => {
+        Action::Restore { location, source, abandon_take_over, dry_run: true, .. } => {
+            let preview = preview::dry_run(&location, &source, abandon_take_over, context);
+            let preview = until_signal(preview, "nothing was changed").await?;
+            output.show(&preview, text_of_preview)?;
+            Ok(preview.problems.is_empty())
+        }
+        Action::Restore { location, source, take_over: false, abandon_take_over, yes, .. } => {
             let source = source::Args { asks: !yes, ..source };
             let restored = recover::restore(&location, &source, abandon_take_over, context);
             output.show(
@@ -200,7 +211,7 @@ fn text_of_verified(verified: &Verified) -> String {
     let head = ["SHARD", "REVISION", "EVENTS", "BOOKINGS", "HELD", "SOLD"];
     let mut text = format!("{}\n\n", table(&head, rows));
     for missing in &verified.missing {
-        text += &format!("Created while the backup ran, and not included: {missing}.\n");
+        text += &format!("Created after the end of its shard, and not included: {missing}.\n");
     }
     let looked = verified.shards.iter().all(|shard| shard.events.is_some());
     text += &match (verified.ok, looked) {
@@ -209,6 +220,21 @@ fn text_of_verified(verified: &Verified) -> String {
         (false, _) => verified.problems.join("\n"),
     };
     text
+}
+
+fn text_of_preview(preview: &Preview) -> String {
+    let Preview { cluster, backup, bytes, ends, target_checked, warnings, problems } = preview;
+    let mut lines = vec![format!(
+        "{}\n\nA restore of cluster {cluster} would begin with {backup}, and read {}.",
+        source::ShardEnd::table(ends),
+        mib(*bytes)
+    )];
+    lines.extend(warnings.iter().map(|warning| format!("Warning: {warning}.")));
+    lines.extend(problems.iter().map(|problem| format!("It would be refused: {problem}.")));
+    lines.extend(
+        (!target_checked).then(|| "No new cluster was named, so none was checked.".to_owned()),
+    );
+    lines.join("\n") + "\nNothing was changed."
 }
 
 fn table_of_shards(restored: &Restored) -> String {
@@ -234,7 +260,7 @@ fn text_of_taken_over(taken: &TakenOver) -> String {
 
 fn text_of_restored(restored: &Restored) -> String {
     let shards = table_of_shards(restored);
-    let differences = crate::backup::differences::text(restored.moment, &restored.differences);
+    let differences = restored.effects();
     format!(
         "{shards}\n\n{differences}\n\nThe cluster serves. `rowctl verify` compares its replicas."
     )

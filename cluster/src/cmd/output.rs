@@ -100,10 +100,16 @@ fn bar(unit: Unit) -> ProgressBar {
     }
     let template = match unit {
         Unit::Items => "{msg} {wide_bar} {pos}/{len} {eta}",
-        Unit::Bytes => "{msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} {eta}",
+        Unit::Bytes => "{spinner} {msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} {eta}",
+        Unit::Time => "{spinner} {msg} {elapsed}",
         Unit::StreamedBytes => "{spinner} {msg} {bytes} {bytes_per_sec}",
     };
     let style = ProgressStyle::with_template(template);
     let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
-    ProgressBar::no_length().with_style(style)
+    let bar = ProgressBar::no_length().with_style(style);
+    if !matches!(unit, Unit::Items) {
+        // These wait for other programs at times, and must not look frozen then.
+        bar.enable_steady_tick(std::time::Duration::from_millis(200));
+    }
+    bar
 }

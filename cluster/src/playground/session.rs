@@ -110,7 +110,8 @@ pub(crate) async fn run(
         usage!("--rate-limit-store must begin with redis:// or rediss://");
     }
     // Registered first: a Ctrl-C during the start must not leave processes behind.
-    let mut signals = Signals::catch()?;
+    let mut signals =
+        if args.restore.is_some() { Signals::catch_with_hangup() } else { Signals::catch() }?;
     let directory = context.directory();
     let fitting = u32::try_from(args.nodes).unwrap_or(u32::MAX).min(3);
     let replicas = args.replicas.unwrap_or(fitting);
@@ -136,6 +137,7 @@ pub(crate) async fn run(
         None if args.source.at.is_some() || args.source.from_cluster.is_some() => {
             usage!("--at and --from-cluster need --restore");
         }
+        None if args.source.allow_partial => usage!("--allow-partial needs --restore"),
         None => None,
     };
     let request = Request {

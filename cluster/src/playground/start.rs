@@ -10,7 +10,7 @@ use rowlock_tls::{Role, Tls};
 use tokio::net::TcpStream;
 
 use super::{certs, ports, secrets, stop};
-use crate::backup::{Manifest, differences, restore};
+use crate::backup::{Manifest, restore};
 use crate::context::state::{self, ApiProcess, NodeProcess, Plan, Running};
 use crate::context::{Context, Directory};
 use crate::error::{Usage, usage};
@@ -180,7 +180,7 @@ async fn start_all(
         let endpoints = plan.endpoints();
         let restored =
             Box::pin(restore::begin(&endpoints, dir, &request.scratch, reporter)).await?;
-        reporter.note(&differences::text(restored.moment, &restored.differences));
+        reporter.note(&restored.effects());
         plan.restoring = false;
         state::write_plan(directory, plan)?;
     }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::backup::list::{Listed, list};
+use crate::backup::source::ShardEnd;
 use crate::backup::time::shown;
 use crate::backup::{lineage, mib};
 use crate::cmd::output::Output;
@@ -43,6 +44,9 @@ fn text(listed: &Listed) -> String {
         true => "No backup has a log archive, so --at can't be used.".to_owned(),
         false => table(&["RESTORABLE FROM", "UNTIL", "CLUSTER"], windows),
     });
+    if !listed.ends.is_empty() {
+        parts.push(format!("Without --at, a restore takes:\n{}", ShardEnd::table(&listed.ends)));
+    }
     parts.extend((!listed.histories.is_empty()).then(|| lineage::text(&listed.histories)));
     parts.extend(listed.lineage_warning.iter().map(|warning| format!("Warning: {warning}.")));
     let baseless = listed.without_backup.iter();

@@ -7,3 +7,4 @@ pub(crate) mod lost_majority;
 mod point_in_time;
 mod restore;
 mod restored;
+mod shard_ends;

@@ -5,10 +5,10 @@ use std::path::Path;
 use rowlock_cluster::admin;
 use rowlock_cluster::backup::Manifest;
 use rowlock_proto::v1;
-use rowlock_testing::{Output, Process};
+use rowlock_testing::{Output, Process, Signal};
 use tonic::Code;
 
-use crate::support::playground::free_ports;
+use crate::support::playground::{Playground, free_ports};
 use crate::support::{Rowctl, SELL_OUT, require_servers, start_node};
 
 /// Starts two empty nodes without TLS. Each has one of two shards.
@@ -88,4 +88,38 @@ async fn other_backup_is_refused_at_the_same_time_after_an_interruption_and_afte
     cluster.run("backup verify rest").exits(0);
     let report = Manifest::read(&dir.path().join("rest")).unwrap().survivor.unwrap();
     assert_eq!(report.shards.iter().map(|it| it.node).collect::<Vec<_>>(), [Some(1), None]);
+}
+
+#[test]
+fn decrypted_files_are_deleted_at_a_hangup_and_by_the_run_after_a_kill() {
+    let old = Playground::start("--nodes 1 --apis 0");
+    old.json("backup create kept --add");
+    old.json("backup archive kept --once");
+    let port = free_ports();
+    let _nodes = start(&old.dir, port);
+    let new = Rowctl::at(&old.dir, &format!("127.0.0.1:{port}"));
+    let take_over = |disposition: &str| {
+        let rowctl = new.command("backup restore kept --take-over --scratch scratch");
+        let mut command = std::process::Command::new("env");
+        command.arg(disposition).arg(rowctl.get_program()).args(rowctl.get_args());
+        let mut process = Process::start(command.current_dir(&old.dir));
+        process.ready(|it| it.stderr.contains("is ready"));
+        process
+    };
+    let is_clean = || std::fs::read_dir(old.dir.join("scratch")).unwrap().next().is_none();
+    let process = take_over("--default-signal=HUP");
+    process.signal(Signal::SIGHUP);
+    process.finish();
+    assert!(is_clean());
+
+    // As under `nohup`.
+    let mut process = take_over("--ignore-signal=HUP");
+    process.signal(Signal::SIGHUP);
+    old.json("backup verify kept --scratch scratch");
+    process.running();
+    process.signal(Signal::SIGKILL);
+    process.finish();
+    assert!(!is_clean(), "the files of a running process were deleted");
+    old.json("backup verify kept --scratch scratch");
+    assert!(is_clean());
 }

@@ -1,0 +1,126 @@
+//! `rowctl backup restore --dry-run`: the result of a restore, without a change to the location or a cluster.
+
+use std::path::Path;
+
+use futures_util::future::OptionFuture;
+use rowlock_location::Location;
+use serde::Serialize;
+
+use crate::backup::catalog::{self, Catalog};
+use crate::backup::keys::Identities;
+use crate::backup::source::{self, Choice, ShardEnd};
+use crate::backup::{Manifest, lineage, restore, take_over};
+use crate::context::Context;
+use crate::reporter::Reporter;
+
+#[derive(Serialize)]
+pub(crate) struct Preview {
+    /// The old cluster's id.
+    pub(crate) cluster: String,
+    pub(crate) backup: String,
+    /// Size of the shards' files and segments.
+    pub(crate) bytes: u64,
+    pub(crate) ends: Vec<ShardEnd>,
+    /// False if no new cluster was named.
+    pub(crate) target_checked: bool,
+    pub(crate) warnings: Vec<String>,
+    /// Reasons why the restore would be refused.
+    pub(crate) problems: Vec<String>,
+}
+
+pub(crate) async fn dry_run(
+    place: &Path,
+    args: &source::Args,
+    abandon_take_over: bool,
+    context: &Context,
+) -> anyhow::Result<Preview> {
+    let reporter = context.reporter;
+    source::sweep(&args.scratch(), reporter);
+    let catalog = source::read_catalog(place, args, reporter).await?;
+    // The ends are of most use when the restore would be refused.
+    let partial = source::Args { allow_partial: true, ..args.clone() };
+    let (choice, mut refusal) = match source::choose(&catalog, args) {
+        Ok(choice) => (choice, None),
+        Err(refusal) => (source::choose(&catalog, &partial)?, Some(refusal)),
+    };
+    let (backup, manifest) = (choice.reach.backup, &choice.reach.backup.manifest);
+    let mut warnings =
+        Vec::from_iter(catalog.doubt(&backup.history, args.from_cluster.as_deref(), choice.at));
+    let is_encrypted = manifest.is_encrypted()
+        || catalog.archives.get(&backup.history).is_some_and(|it| it.is_encrypted());
+    let mut ends = if is_encrypted && args.identity.is_none() {
+        warnings.push(
+            "the restore needs --identity, with which a dry run also checks the key".to_owned(),
+        );
+        choice.ends()
+    } else if choice.at.is_some() {
+        // Only a replay finds the last entry before a time.
+        Manifest::read(Box::pin(source::build(&catalog, &choice, &partial, reporter)).await?.dir())?
+            .shard_ends()
+    } else {
+        let keys = Identities::read(args.identity.as_deref())?;
+        if let Some(smallest) =
+            manifest.shards.iter().min_by_key(|it| it.bytes).filter(|_| is_encrypted)
+        {
+            let work = source::private_dir(&args.scratch())?;
+            source::fetch(
+                backup,
+                smallest,
+                &keys,
+                work.path(),
+                &reporter.spinner("checking the key"),
+            )
+            .await?;
+        }
+        let plans = choice.plans(&keys).await?;
+        refusal = refusal.or_else(|| source::check_gaps(&catalog, &plans, args).err());
+        plans.into_iter().map(|plan| plan.end).collect()
+    };
+    Box::pin(count_beside(place, manifest, &mut ends, reporter)).await;
+    let target_checked = context.data.is_some() || !context.endpoints.is_empty();
+    let mut map = None;
+    let check_target = async {
+        let map = map.insert(crate::admin::map(&context.endpoints()?).await?);
+        if !abandon_take_over {
+            take_over::check_none_started(place, manifest.history(), map).await?;
+        }
+        restore::check_new(map, manifest).await
+    };
+    let unfit = OptionFuture::from(target_checked.then(|| Box::pin(check_target)))
+        .await
+        .and_then(Result::err);
+    let new = map.as_ref().filter(|_| unfit.is_none());
+    warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
+    Ok(Preview {
+        cluster: manifest.cluster.clone(),
+        backup: backup.files.to_string(),
+        bytes: choice.estimates().map(|plan| plan.bytes()).sum(),
+        ends,
+        target_checked,
+        warnings,
+        problems: refusal.iter().chain(&unfit).map(|error| format!("{error:#}")).collect(),
+    })
+}
+
+/// If `place` is one backup's folder in a location, counts that location's later entries as left behind.
+pub(super) async fn count_beside(
+    place: &Path,
+    manifest: &Manifest,
+    ends: &mut [ShardEnd],
+    reporter: Reporter,
+) {
+    let most = async {
+        catalog::time_of(place.file_name()?.to_str()?)?;
+        let parent = place.canonicalize().unwrap_or_else(|_| place.to_owned());
+        // The parent need not be readable.
+        let catalog =
+            Catalog::read_from(&Location::open(parent.parent()?).ok()?, None).await.ok()?;
+        let backup = catalog.backups.iter().find(|it| it.manifest.shards == manifest.shards)?;
+        Some(Choice::most(&catalog, backup).ends())
+    };
+    let Some(most) = most.await else { return };
+    for (end, most) in ends.iter_mut().zip(most) {
+        end.left_behind = (most.index + most.left_behind).saturating_sub(end.index);
+    }
+    ShardEnd::note_left_behind(ends, reporter);
+}

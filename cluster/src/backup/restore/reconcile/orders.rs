@@ -1,0 +1,126 @@
+//! Reconciles orders with their buyers' accounts, their shops' references, and the orders that they were moved to.
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use rowlock_client::Error;
+use rowlock_client::attributes::Holder;
+use rowlock_client::buyers::Order;
+use rowlock_client::moves::MoveState;
+use rowlock_client::types::{BookingId, BookingState, Event, OrganisationId, UserId};
+
+use super::{CALLS_IN_FLIGHT, CLOCK_MARGIN_MS, Finding, PAGE, Reconciler, optional};
+use crate::backup::time;
+use crate::reporter::Reporter;
+
+// Stored keys of the API servers' attributes.
+const CUSTOMER: &str = "shop.customer";
+const REFERENCE: &str = "shop.reference";
+const BOOKING: &str = "booking";
+
+/// Returns true if an order in this state keeps its shop's reference from others.
+const fn keeps_reference(state: BookingState) -> bool {
+    !matches!(state, BookingState::Expired | BookingState::Released | BookingState::RefundDue)
+}
+
+impl Reconciler<'_> {
+    /// Reads the orders of all events that are not archived, a page at a time.
+    pub(super) async fn orders(&self, events: &[Event], reporter: Reporter) -> Result<Vec<Finding>, Error> {
+        let progress = reporter.progress("reconciling orders");
+        progress.set_length(events.len() as u64);
+        let mut found = Vec::new();
+        for event in events {
+            let mut after = (event.life.archived_ms == 0).then_some(0);
+            while let Some(seq) = after {
+                let page = self.client.orders(event.id, seq, PAGE).await?.value;
+                after = page.items.last().filter(|_| page.more).map(|it| it.id.locator().seq());
+                let checks = page.items.iter().map(|order| self.order(event, order));
+                found.extend(stream::iter(checks).buffer_unordered(CALLS_IN_FLIGHT).try_concat().await?);
+            }
+            progress.inc(1);
+        }
+        progress.finish_and_clear();
+        Ok(found)
+    }
+
+    async fn order(&self, event: &Event, order: &Order) -> Result<Vec<Finding>, Error> {
+        let mut found = Box::pin(self.moves(order)).await?;
+        let (id, user) = (order.id, order.user);
+        // This takes a call for each order, so it is left out for shards that end almost together.
+        if order.extras.buyer.is_some()
+            && !order.desk
+            && !self.may_lack(user.slot(), time::to_ms(self.end_of(id.slot()).until))
+            && self.client.account(user).await?.value.deleted
+        {
+            self.client.set_buyer(id, None, user).await?;
+            found.push(Finding::repaired("buyer-deleted", id, user));
+        }
+        let is_sold = order.state == BookingState::Confirmed;
+        for holder in Vec::from_iter(order.extras.tickets.iter().filter_map(|it| it.holder)) {
+            if is_sold && holder != user && self.is_lost(holder, id).await? {
+                let action = "The ticket still admits. If its holder has no copy, give the order new codes.";
+                found.push(Finding::open("ticket-holder-lost", id, holder, action));
+            }
+        }
+        let created = time::from_ms(order.created_ms.saturating_add(CLOCK_MARGIN_MS));
+        if self.ends.iter().all(|it| created < it.until) || !keeps_reference(order.state) {
+            return Ok(found);
+        }
+        let attributes = self.client.attributes(id.into()).await?;
+        if let Some((seller, reference)) = event.spec.organisation.zip(attributes.get(REFERENCE)) {
+            found.extend(Box::pin(self.reference(id, seller, reference)).await?);
+        }
+        let has_address = order.extras.buyer.as_deref().is_some_and(|it| !it.email.is_empty());
+        let needs_account = is_sold && !(order.desk || has_address || attributes.has(CUSTOMER));
+        if needs_account && self.may_lack(user.slot(), order.created_ms) && self.is_lost(user, id).await? {
+            let action = "The tickets still admit. If the buyer can't sign in, enter their email address in the order, \
+                          and send its link. Users of outside tokens never had an account, and are not affected.";
+            found.push(Finding::open("account-lost", id, user, action));
+        }
+        Ok(found)
+    }
+
+    async fn is_lost(&self, user: UserId, order: BookingId) -> Result<bool, Error> {
+        Ok(self.ends_before(user.slot(), order.slot())
+            && optional(self.client.user(user).await)?.is_none()
+            && !self.client.account(user).await?.value.deleted)
+    }
+
+    async fn reference(&self, id: BookingId, seller: OrganisationId, reference: &str) -> Result<Option<Finding>, Error> {
+        let holder = Holder::name("shop-reference", &format!("{seller}/{reference}"));
+        let stored = self.client.attributes(holder).await?;
+        let other = match stored.parse::<BookingId>(BOOKING) {
+            Some(claimant) if claimant == id => return Ok(None),
+            Some(other) => optional(self.client.booking(other).await)?,
+            None => None,
+        };
+        let is_free = other.is_none_or(|it| !keeps_reference(it.state));
+        Ok(Some(if is_free && self.claim(holder, BOOKING, (stored.get(BOOKING), id.to_string())).await? {
+            Finding::repaired("reference-unclaimed", id, reference)
+        } else {
+            Finding::open("reference-taken", id, reference, "The reference leads to another order: tell the shop to use this one's id.")
+        }))
+    }
+
+    async fn moves(&self, order: &Order) -> Result<Vec<Finding>, Error> {
+        let mut found = Vec::new();
+        for done in &order.ledger.moves {
+            let plan = &done.plan;
+            // Attempt 0 completed a move of an earlier version, which the new order does not record.
+            if done.state != MoveState::Done || plan.attempt == 0 {
+                continue;
+            }
+            let other_id = if order.id == plan.old { plan.new } else { plan.old };
+            let other = optional(self.client.order(other_id).await)?;
+            if other.as_ref().is_some_and(|it| it.ledger.moves.iter().any(|it| it.plan == *plan)) {
+                continue;
+            }
+            found.push(if order.id == plan.old || other.is_some_and(|it| it.state.was_sold()) {
+                let action = "Start an API server, which completes the move or refunds it. Then run `rowctl verify`.";
+                Finding::open("move-divided", order.id, other_id, action)
+            } else {
+                let action = "These tickets are valid, and were paid with the lost order: don't refund that as a lost sale.";
+                Finding::open("move-origin-lost", order.id, other_id, action)
+            });
+        }
+        Ok(found)
+    }
+}
