@@ -24,6 +24,8 @@ pub struct View {
     pub record: v1::ClusterRecord,
     /// Nodes that answer.
     pub up: BTreeSet<u64>,
+    /// Nodes that are to lead no shards, of those that answer.
+    pub leaders_drained: BTreeSet<u64>,
     /// The leader of each shard, and the shard's members as its leader sees them. Missing if there is no leader, or
     /// while the members are being changed.
     pub shards: BTreeMap<u32, (u64, v1::ShardMembers)>,
@@ -84,6 +86,7 @@ impl View {
         for reply in said {
             zones.insert(reply.node, reply.zone);
             view.up.insert(reply.node);
+            view.leaders_drained.extend(reply.leaders_drained.then_some(reply.node));
             if let Some(record) = reply.record
                 && (view.record.nodes.is_empty() || record.epoch > view.record.epoch)
             {
@@ -189,6 +192,11 @@ pub async fn transfer(view: &View, shard: u32, to: u64) -> anyhow::Result<()> {
     if *leader == to {
         return Ok(());
     }
+    // The leader learns of a drain up to a second later, and one of an earlier release never does.
+    anyhow::ensure!(
+        !view.leaders_drained.contains(&to),
+        "the leaders of node {to} are drained: first run `rowctl node drain {to} --leaders-only --undo`"
+    );
     let known = view.record.nodes.iter().find(|node| node.node == *leader);
     let addr = &known.with_context(|| format!("node {leader} has no address"))?.addr;
     let request = v1::TransferLeaderRequest { shard, to_node: to };

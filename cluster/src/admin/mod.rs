@@ -2,12 +2,14 @@
 //!
 //! This file owns the calls to single nodes, which a routing client must not make.
 
+pub(crate) mod bookings;
 pub mod certs;
 pub(crate) mod clock;
 pub(crate) mod diagnosis;
 pub mod integrity;
 pub(crate) mod log;
 pub(crate) mod log_level;
+pub(crate) mod maintenance;
 pub mod majority;
 pub mod members;
 pub(crate) mod nodes;

@@ -14,7 +14,7 @@ use super::diagnosis::facts::quoted;
 use crate::admin::certs::{Authority, write_secret};
 use crate::admin::diagnosis::stalled_archives;
 use crate::admin::members::{View, wait, warn_of_zones};
-use crate::admin::{self, majority};
+use crate::admin::{self, maintenance, majority};
 use crate::context::Context;
 
 /// The default of `rowctl cert issue`.
@@ -34,6 +34,8 @@ pub(crate) struct Node {
     /// True if its replicas were placed elsewhere, since it did not answer for too long.
     pub(crate) dead: bool,
     pub(crate) zone: Option<String>,
+    /// Known only while the node is up.
+    pub(crate) leaders_drained: bool,
 }
 
 /// A node that is to be started.
@@ -114,6 +116,9 @@ pub(crate) async fn drain(
     let drain = Change::Drain(v1::DrainNode { node, undo });
     let before = View::read(&endpoints).await?;
     warn_of_zones(&before, &admin::change(&endpoints, drain).await?, context.reporter);
+    if undo && before.leaders_drained.contains(&node) {
+        maintenance::drain_leaders(context, node, true, true).await?;
+    }
     if !undo && !no_wait {
         let has_left = |view: &View, shard| !view.is_on(shard, node);
         wait(&endpoints, "draining", has_left, context.reporter).await?;
@@ -258,6 +263,7 @@ pub(crate) fn nodes(view: &View) -> Vec<Node> {
             leads: count(&|shard| view.shards.get(&shard).is_some_and(|(leader, _)| *leader == id)),
             dead: node.dead,
             zone: view.zone(id),
+            leaders_drained: view.leaders_drained.contains(&id),
         }
     };
     view.record.nodes.iter().map(node).collect()

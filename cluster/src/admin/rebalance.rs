@@ -113,6 +113,7 @@ impl Plan {
             let replicas = replicas.map(|(from, to)| Move { shard, kind: Kind::Replica, from, to });
             let leader = view.leader(shard).zip(after.first().copied());
             let leader = leader.filter(|(from, to)| from != to && !down.contains(to));
+            let leader = leader.filter(|(_, to)| !view.leaders_drained.contains(to));
             let leader = leader.map(|(from, to)| Move { shard, kind: Kind::Leader, from, to });
             let moves: Vec<Move> = replicas.chain(leader).collect();
             if !moves.is_empty() || before != after {
@@ -338,6 +339,17 @@ mod tests {
         let expected =
             ["shard 1: replica from node 3 to node 4", "shard 0: replica from node 3 to node 4"];
         assert_eq!(moves(view), expected);
+    }
+
+    #[test]
+    fn plan_returns_no_leadership_to_a_drained_node() {
+        let mut view = view();
+        view.record.placements[1].nodes = vec![2, 1, 4];
+        view.shards.get_mut(&0).unwrap().0 = 2;
+        let back = "shard 0: leader from node 2 to node 1".to_owned();
+        assert!(moves(view.clone()).contains(&back));
+        view.leaders_drained.insert(1);
+        assert!(!moves(view).contains(&back));
     }
 
     #[test]

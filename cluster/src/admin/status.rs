@@ -1,12 +1,13 @@
 //! The state of every node, and of every shard's replicas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::v1;
 use serde::Serialize;
 
+use crate::admin::majority::{self, named};
 use crate::admin::members::View;
-use crate::admin::{self, majority, upgrade};
+use crate::admin::{self, upgrade};
 use crate::context::Context;
 use crate::table::{or_dash, row, table};
 
@@ -36,6 +37,8 @@ pub(crate) struct Node {
     clock_checked: Option<bool>,
     pub(crate) leads: usize,
     zone: Option<String>,
+    /// Kinds of its alarms.
+    alarms: BTreeSet<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -105,9 +108,33 @@ impl Status {
     }
 }
 
+/// Returns the reasons why the whole cluster does not sell, or must not. Other alarms are no problems, since shards move
+/// away from their nodes.
+fn cluster_problems(known: &Known) -> Vec<String> {
+    let mut nodes = BTreeMap::<_, Vec<u64>>::new();
+    for status in known.values().flatten() {
+        for alarm in status.alarms.iter().filter(|it| matches!(&*it.kind, "sealed" | "superseded"))
+        {
+            nodes.entry((&alarm.kind, &alarm.detail)).or_default().push(status.node);
+        }
+    }
+    let alarms = nodes.iter().map(|((kind, detail), nodes)| {
+        format!("the cluster is {kind} on {}: {detail}; see rowctl doctor", named("node", nodes))
+    });
+    let statuses = || known.values().flatten();
+    let replicas = || statuses().flat_map(|it| &it.replicas);
+    let begun: BTreeSet<u32> =
+        replicas().filter(|it| majority::has_begun(it)).map(|it| it.shard).collect();
+    let is_waiting = known.values().all(Option::is_some)
+        && statuses().any(|it| it.take_over.is_some())
+        && replicas().any(|it| !begun.contains(&it.shard));
+    let take_over = "a take-over into this cluster is not finished; see rowctl doctor";
+    alarms.chain(is_waiting.then(|| take_over.to_owned())).collect()
+}
+
 /// Returns the problems that somebody has to look at.
 fn problems(known: &Known, shards: &[Shard]) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut found = cluster_problems(known);
     for (node, status) in known {
         let Some(status) = status else {
             found.push(format!("node {node} does not answer"));
@@ -156,6 +183,7 @@ pub(crate) fn build(map: &v1::ClusterMap, known: &Known) -> Status {
                 status.replicas.iter().filter(|replica| replica.role == "leader").count()
             }),
             zone: None,
+            alarms: status.iter().flat_map(|it| &it.alarms).map(|it| it.kind.clone()).collect(),
         }
     });
     let shards = map.shards.iter().map(|entry| {
@@ -222,6 +250,7 @@ pub(crate) fn text(status: &Status) -> String {
             "VERSION",
             "COMMIT",
             "ZONE",
+            "ALARMS",
         ],
         status.nodes.iter().map(|node| {
             row![
@@ -233,7 +262,8 @@ pub(crate) fn text(status: &Status) -> String {
                 or_dash(node.clock_checked),
                 or_dash(node.version.as_ref()),
                 or_dash(node.commit.as_ref()),
-                or_dash(node.zone.as_ref())
+                or_dash(node.zone.as_ref()),
+                or_dash(node.alarms.iter().cloned().reduce(|all, it| all + "," + &it))
             ]
         }),
     );
@@ -284,6 +314,28 @@ mod tests {
         };
         let status = build(&map, &(1..).zip(nodes).collect());
         assert_eq!(status.problems, expected);
+    }
+
+    #[test]
+    fn seal_on_any_node_is_one_problem() {
+        let seal = |nodes: &mut [Option<v1::StatusReply>; 3]| {
+            let alarm = v1::Alarm { kind: "sealed".into(), detail: "no sales".into(), shard: None };
+            nodes[1..].iter_mut().flatten().for_each(|it| it.alarms.push(alarm.clone()));
+        };
+        check(seal, &["the cluster is sealed on nodes 2, 3: no sales; see rowctl doctor"]);
+    }
+
+    #[test]
+    fn take_over_is_a_problem_until_its_shards_have_begun() {
+        let at = |applied_index| {
+            move |nodes: &mut [Option<v1::StatusReply>; 3]| {
+                let node = nodes[0].as_mut().unwrap();
+                node.take_over = Some(v1::TakeOver::default());
+                node.replicas[0].applied_index = applied_index;
+            }
+        };
+        check(at(0), &["a take-over into this cluster is not finished; see rowctl doctor"]);
+        check(at(1), &[]);
     }
 
     #[test]

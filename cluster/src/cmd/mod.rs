@@ -3,6 +3,7 @@
 
 pub mod audit;
 pub mod backup;
+pub mod booking;
 pub mod cert;
 pub mod clock;
 pub mod cluster;
@@ -97,7 +98,7 @@ pub enum Command {
     Backup(backup::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
     Clock(clock::Args),
-    /// Add, drain, remove, replace and repair nodes.
+    /// Add, drain, remove, replace, repair and compact nodes.
     Node(node::Args),
     /// Show and move the replicas and leaders of shards.
     #[command(visible_alias = "group")]
@@ -122,6 +123,8 @@ pub enum Command {
     Event(event::Args),
     /// Import orders that another system has sold.
     Order(order::Args),
+    /// Look up bookings and holds.
+    Booking(booking::Args),
     /// Show what happened to an event, and check that its history is complete.
     Audit(audit::Args),
     /// Archive, export and publish the change feeds, and manage their consumers.
@@ -229,6 +232,7 @@ async fn run(command: Command, context: &Context, output: Output) -> anyhow::Res
         Command::Venue(args) => venue::run(args, context, output).await,
         Command::Event(args) => event::run(args, context, output).await,
         Command::Order(args) => order::run(args, context, output).await,
+        Command::Booking(args) => booking::run(&args, context, output).await,
         Command::Audit(args) => audit::run(args, context, output).await,
         Command::Feed(args) => feed::run(args, context, output).await,
         Command::Workload(args) => workload::run(&args, context, output).await,

@@ -1,11 +1,14 @@
-//! `rowctl node`: adds, drains, removes, replaces and repairs nodes.
+//! `rowctl node`: adds, drains, removes, replaces, repairs and compacts nodes.
 
 use std::path::PathBuf;
 
 use serde::Serialize;
 
+use crate::admin::diagnosis::printable;
+use crate::admin::maintenance;
 use crate::admin::nodes::{self, Expected, Node};
 use crate::admin::repair::{self, Outcome};
+use crate::backup::mib;
 use crate::cmd::output::Output;
 use crate::context::Context;
 use crate::playground::start;
@@ -44,17 +47,21 @@ enum Action {
         #[arg(long, value_name = "FILE")]
         to: Option<PathBuf>,
     },
-    /// Move all replicas off a node, and wait until they are gone.
+    /// Move all replicas off a node, or only its leaders, and wait until they are gone.
     ///
     /// The node continues to sell meanwhile. If you interrupt this command, the moves go on; run it again to wait for
     /// the rest.
     Drain {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
-        /// Let the node have replicas again.
+        /// Keep the replicas, and let other nodes lead their shards. This lasts until --undo, also across restarts. The
+        /// node still leads a shard that no other healthy node can.
+        #[arg(long)]
+        leaders_only: bool,
+        /// Let the node have replicas and lead again.
         #[arg(long)]
         undo: bool,
-        /// Do not wait for the replicas to move.
+        /// Do not wait for the moves.
         #[arg(long)]
         no_wait: bool,
     },
@@ -92,6 +99,22 @@ enum Action {
     /// If the node has stopped or refuses to start, run this first, and then start it as usual. Sales go on meanwhile.
     /// If you interrupt this command, the repair goes on; run it again to follow it.
     Repair(repair::Args),
+    /// Compact a node's store, which frees the disk space of deleted and overwritten data.
+    ///
+    /// Nodes do this gradually by themselves; run it to get the space back at once, as after moving replicas away. Sales
+    /// go on, and no history is lost. It needs free space of the store's size, and keeps the disk busy, so drain the
+    /// node's leaders first. If you interrupt this command, the compaction goes on.
+    Compact {
+        /// The node's id, as `rowctl node list` shows it.
+        node: u64,
+    },
+    /// Show the settings that a node runs with.
+    ///
+    /// To change one, restart the node with that flag. Only the log level changes while it runs: see `rowctl log-level`.
+    Config {
+        /// The node's id, as `rowctl node list` shows it.
+        node: u64,
+    },
     /// Record that a node has a new address.
     SetAddress {
         /// The node's id, as `rowctl node list` shows it.
@@ -126,7 +149,17 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
                 )
             })?;
         }
-        Action::Drain { node, undo, no_wait } => {
+        Action::Drain { node, leaders_only: true, undo, no_wait } => {
+            maintenance::drain_leaders(context, node, undo, no_wait).await?;
+            let back = format!("To undo: rowctl node drain {node} --leaders-only --undo");
+            let done = match (undo, no_wait) {
+                (true, _) => format!("node {node} may lead shards again"),
+                (false, true) => format!("node {node} is handing its shards over. {back}"),
+                (false, false) => format!("node {node} leads no shards. {back}"),
+            };
+            say(node, done)?;
+        }
+        Action::Drain { node, leaders_only: false, undo, no_wait } => {
             nodes::drain(context, node, undo, no_wait).await?;
             let done = match (undo, no_wait) {
                 (true, _) => format!("node {node} may have replicas again"),
@@ -149,6 +182,18 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             let start = async || start::restart_own_node(context, args.node).await;
             let outcome = Box::pin(repair::repair(&args, context, start)).await?;
             output.show(&Repaired { node: args.node, outcome }, text_of_repaired)?;
+        }
+        Action::Compact { node } => {
+            output.show(&maintenance::compact(context, node).await?, |it| {
+                let (before, after) = (mib(it.bytes_before), mib(it.bytes_after));
+                format!("the store of node {node} is compacted, from {before} to {after}")
+            })?;
+        }
+        Action::Config { node } => {
+            output.show(&maintenance::settings(context, node).await?, |settings| {
+                let rows = settings.iter().map(|(name, it)| row![printable(name), printable(it)]);
+                table(&["SETTING", "VALUE"], rows)
+            })?;
         }
         Action::SetAddress { node, addr } => {
             nodes::set_address(context, node, &addr).await?;
@@ -210,6 +255,7 @@ fn text(nodes: &[Node]) -> String {
             (false, _) if node.dead => "dead",
             (false, _) => "down",
             (true, true) => "draining",
+            (true, false) if node.leaders_drained => "leaders-drained",
             (true, false) => "up",
         };
         let zone = or_dash(node.zone.as_ref());

@@ -14,7 +14,7 @@ const HEADINGS: &[(&str, &[&str])] = &[
     ("Diagnosis", &["status", "doctor", "top", "verify", "log-level", "debug"]),
     ("Maintenance", &["node", "shard", "upgrade", "clock"]),
     ("Backup and recovery", &["backup", "log"]),
-    ("Data", &["venue", "event", "order", "audit", "feed"]),
+    ("Data", &["venue", "event", "order", "booking", "audit", "feed"]),
     ("Load test", &["workload", "crowd", "sizing"]),
 ];
 const GLOBAL: &str = "Global options";

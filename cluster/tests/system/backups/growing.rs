@@ -3,32 +3,20 @@
 //! `ROWLOCK_GROW_BOOKINGS` sets the number of paid bookings from before the backup. With `--nocapture`, the test prints
 //! the pause.
 
-use crate::support::beside;
-use crate::support::http_client;
-use crate::support::playground::Playground;
-use crate::support::shop::Shop;
-use crate::support::shop::signed_in;
-use crate::support::shop::text;
-use crate::support::shop::venue;
-use crate::support::start_node;
-use crate::support::tls_flags;
+use std::cell::{Cell, RefCell};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
 use futures_util::future::join_all;
 use reqwest::Method;
-use rowlock_testing::Deadline;
-use rowlock_testing::Output;
-use rowlock_testing::Process;
-use rowlock_testing::ports;
-use rowlock_testing::until;
-use serde_json::Value;
-use serde_json::json;
-use std::cell::Cell;
-use std::cell::RefCell;
-use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
-use std::process::Command;
-use std::time::Duration;
-use std::time::Instant;
+use rowlock_testing::{Deadline, Output, Process, ports, until};
+use serde_json::{Value, json};
+
+use crate::support::playground::Playground;
+use crate::support::shop::{Shop, signed_in, text, venue};
+use crate::support::{beside, http_client, start_node, tls_flags};
 
 const MANUAL: &str = include_str!("../../../../docs/operate/sizing.md");
 const POLL: Duration = Duration::from_millis(50);
@@ -351,11 +339,13 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
         // The operator seals, and goes back.
         old.run("backup seal --no-standby $LOCATION").await.exits(0);
         old_shop.post("/shifts/close", &organiser, count.clone(), 503).await;
+        old.run("status").await.exits(1).says("the cluster is sealed");
         old.by_the_manual("backup seal --undo $LOCATION").await;
         buyers.await_sales(2).await;
 
         let (new, nodes, api) = start_new(dir, http + 1).await;
         drop(new.standby().await);
+        new.run("doctor").await.exits(1).says("take-over-unfinished");
         let standby = new.standby().await;
         // P1: both clusters would sell.
         let backup = fs::read_dir(dir.join("backups")).unwrap().map(|it| it.unwrap().path());

@@ -158,6 +158,7 @@ impl Report {
             checks.overloaded_shards();
             checks.zone_majorities();
             checks.nodes_without_zone();
+            checks.drained_leaders();
             checks.archives();
             checks.processes();
             checks.versions();

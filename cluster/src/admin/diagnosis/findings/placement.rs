@@ -1,4 +1,4 @@
-//! Checks of the placement: zones, and the number of shards. Moves towards it are checked with the shards.
+//! Checks of the placement: zones, leaders, and the number of shards. Moves towards it are checked with the shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -90,6 +90,19 @@ impl<'a> Checks<'a> {
             &self.rowctl("cluster rebalance"),
         );
         self.findings.push(finding.nodes(nodes));
+    }
+
+    pub(super) fn drained_leaders(&mut self) {
+        for &node in &self.facts.view.leaders_drained {
+            let what = format!("the leaders of {} are drained", self.node(node));
+            let why = "The other nodes lead its shards, and carry more load.";
+            let undo = self.rowctl(&format!("node drain {node} --leaders-only --undo"));
+            let finding =
+                Finding::new("leaders-drained", "operate/cluster.md#maintenance", &what, why)
+                    .severity(Severity::Advice)
+                    .step("When its maintenance is over", &undo);
+            self.findings.push(finding.nodes([node]));
+        }
     }
 
     pub(super) fn too_few_shards(&mut self) {

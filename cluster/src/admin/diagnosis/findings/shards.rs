@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rowlock_proto::backup::REVISIONS_SKIPPED;
+use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity, span};
-use crate::admin::diagnosis::facts::Round;
+use crate::admin::diagnosis::facts::{Round, quoted};
 use crate::admin::diagnosis::load::Load;
 use crate::admin::majority::{self, named};
 use crate::admin::members::Standing;
@@ -179,7 +180,11 @@ impl Checks<'_> {
             return;
         }
         let (shards, restore) = (named("shard", &unbegun), self.rowctl("backup restore BACKUP"));
-        let finding = if begun.iter().any(|replica| replica.revision >= REVISIONS_SKIPPED) {
+        let take_over =
+            self.facts.later.readings().find_map(|(_, it)| it.status.take_over.as_ref());
+        let finding = if let Some(take_over) = take_over {
+            self.unfinished_take_over(take_over, &shards, !begun.is_empty())
+        } else if begun.iter().any(|replica| replica.revision >= REVISIONS_SKIPPED) {
             let why =
                 format!("The backup has not been restored to {shards}, so nothing is sold there.");
             Finding::new(
@@ -191,7 +196,7 @@ impl Checks<'_> {
             .step("If it is no longer running, run it again with the same backup", &restore)
         } else {
             let why = "A shard begins once all its nodes are up and were started with --bootstrap, or with a restore. \
-                       If `rowctl backup restore --take-over` is running, take neither step: it begins the shards after \
+                       If `rowctl backup restore --take-over` was started, take neither step: keep it running until \
                        `rowctl backup seal` at the old cluster.";
             let what = format!("the cluster has not initialised {shards}");
             Finding::new("not-begun", "operate/cluster.md#starting-a-cluster", &what, why)
@@ -203,6 +208,43 @@ impl Checks<'_> {
         };
         self.findings.push(finding.shards(unbegun.iter().copied()));
         self.explained_shards.extend(unbegun);
+    }
+
+    fn unfinished_take_over(
+        &self,
+        take_over: &v1::TakeOver,
+        shards: &str,
+        has_begun: bool,
+    ) -> Finding {
+        let (old, location) = (hex::encode(&take_over.cluster), quoted(&take_over.location));
+        let what = format!("the take-over from cluster {old} is not finished");
+        let why = format!(
+            "It has not initialised {shards}. That is normal until the old cluster is sealed; from then on, neither \
+             cluster sells until it finishes."
+        );
+        let restore = |flag| self.rowctl(&format!("backup restore {flag} {location}"));
+        let finding = Finding::new(
+            "take-over-unfinished",
+            "operate/sizing.md#if-something-goes-wrong",
+            &what,
+            &why,
+        )
+        .step(
+            "If it is no longer running, run it again, with --identity if it had that",
+            &restore("--take-over"),
+        );
+        if has_begun {
+            return finding;
+        }
+        finding
+            .step(
+                "If the old cluster still sells, seal it once the take-over is ready",
+                &format!("rowctl backup seal {location} --endpoints OLD_NODE:PORT"),
+            )
+            .step(
+                "Only if the old cluster was permanently lost before its seal",
+                &restore("--abandon-take-over"),
+            )
     }
 
     pub(super) fn leaderless_shards(&mut self) {

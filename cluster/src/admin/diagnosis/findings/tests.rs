@@ -242,6 +242,27 @@ fn shards_without_data_mean_a_restore_or_a_new_cluster() {
 }
 
 #[test]
+fn take_over_is_named_until_every_shard_has_begun() {
+    let with_begun = |shards: usize| {
+        move |facts: &mut Facts| {
+            all(facts, |node| node.status.replicas[shards..].iter_mut().for_each(wipe));
+            let take_over = v1::TakeOver { cluster: vec![7; 16].into(), location: "s3://b".into() };
+            both(facts, 2, |node| node.status.take_over = Some(take_over.clone()));
+        }
+    };
+    for shards in [0, 1] {
+        check(with_begun(shards), &["take-over-unfinished"], "backup restore --take-over s3://b");
+    }
+    check(with_begun(2), &[], "healthy");
+}
+
+#[test]
+fn drained_leaders_are_advice() {
+    let drained = |facts: &mut Facts| facts.view.leaders_drained = [3].into();
+    check(drained, &["?leaders-drained 3"], "rowctl node drain 3 --leaders-only --undo");
+}
+
+#[test]
 fn partition_shows_as_no_leader_or_as_a_replica_that_is_cut_off() {
     check(|facts| all(facts, isolate), &["no-leader 1 2 3"], "rowctl node list");
     let cut = |facts: &mut Facts| {
