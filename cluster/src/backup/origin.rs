@@ -4,6 +4,7 @@
 //! their ids before it sends anything, so of two restores that run at once, the second loses at the first node.
 
 use anyhow::{Context as _, bail};
+use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_proto::v1;
 use sha2::{Digest as _, Sha256};
@@ -11,6 +12,7 @@ use tonic::Code;
 
 use super::Manifest;
 use crate::admin;
+use crate::admin::diagnosis::facts;
 
 /// Bytes of a backup's id that messages show.
 const SHOWN_ID_BYTES: usize = 6;
@@ -62,6 +64,20 @@ pub(super) async fn check_unclaimed(map: &v1::ClusterMap) -> anyhow::Result<()> 
 pub(super) async fn claim(map: &v1::ClusterMap, backup: &v1::BackupOrigin) -> anyhow::Result<()> {
     ask_all(map, Some(backup), &v1::ClaimRestoreRequest { backup: Some(backup.clone()) }).await?;
     Ok(())
+}
+
+/// Tells the nodes of a take-over, or that there is none any more. Only `doctor` and `status` read it, so a failure stops
+/// nothing, and earlier versions need not know the call.
+pub(super) async fn record_take_over(map: &v1::ClusterMap, take_over: Option<v1::TakeOver>) {
+    let request = v1::SetTakeOverRequest { take_over };
+    let told = map.nodes.iter().map(async |node| {
+        let call =
+            async { Ok(admin::node(&node.addr).await?.set_take_over(request.clone()).await?) };
+        if let Err(error) = facts::ask(call).await {
+            tracing::debug!(node = node.node, %error, "record the take-over");
+        }
+    });
+    join_all(told).await;
 }
 
 async fn ask_all(

@@ -89,6 +89,7 @@ pub async fn begin(
     let left = unrestored(&begins, &nodes, origin::check(&map, &backup).await?)?;
     if !left.is_empty() {
         origin::claim(&map, &backup).await?;
+        origin::record_take_over(&map, None).await;
     }
     let moments = manifest.shards.iter().map(|shard| manifest.moment_of(shard.shard));
     let moment = moments.min().unwrap_or(manifest.began);

@@ -458,8 +458,15 @@ pub(crate) async fn seal(
     location: &Path,
     recipients: &RecipientArgs,
     args: &Args,
+    yes: bool,
 ) -> anyhow::Result<Sealed> {
     let sealer = sealer(context, location).await?;
+    let warning = format!(
+        "cluster {} at {} will stop selling, and once its successor has begun, that is permanent",
+        hex::encode(&sealer.map.cluster),
+        sealer.endpoints.join(",")
+    );
+    context.reporter.confirm(&warning, "Seal it?", yes)?;
     let recipients = Recipients::read(recipients)?;
     sealer.seal(&context.connect().await?, recipients, args).await
 }

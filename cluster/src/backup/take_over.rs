@@ -270,6 +270,9 @@ impl TakeOver<'_> {
     /// Does the first round: the backup, and the archive as it was at the start.
     async fn stage(&self, left: &[u32]) -> anyhow::Result<(Division, Vec<Position>)> {
         let (old, new) = (&self.base.manifest, self.map.shards.len());
+        let (cluster, location) =
+            (hex::decode(&old.cluster)?.into(), self.catalog.location.to_string());
+        origin::record_take_over(&self.map, Some(v1::TakeOver { cluster, location })).await;
         let reach = self.catalog.reach(self.base);
         if let Some(gap) = reach.gaps().next() {
             bail!("{gap}. {AFTER_A_GAP}");

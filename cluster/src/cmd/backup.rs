@@ -69,6 +69,7 @@ enum Action {
     /// Check a backup or a whole location, without a cluster: the files, and every invariant of the state in them.
     Verify {
         /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
         location: PathBuf,
         #[command(flatten)]
         source: source::Args,
@@ -82,6 +83,7 @@ enum Action {
     /// shards as the backup has (--shards). With more, the data is divided among them. Any number of nodes will do.
     Restore {
         /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
         location: PathBuf,
         #[command(flatten)]
         source: source::Args,

@@ -13,6 +13,7 @@ use crate::context::Context;
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
     /// The location of the backups: a directory or s3://bucket/prefix.
+    #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
     location: PathBuf,
     #[command(flatten)]
     recipients: RecipientArgs,

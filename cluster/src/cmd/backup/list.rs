@@ -12,6 +12,7 @@ use crate::table::{row, table};
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
     /// A directory or s3://bucket/prefix.
+    #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
     location: PathBuf,
 }
 

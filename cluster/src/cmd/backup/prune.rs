@@ -4,23 +4,43 @@ use std::path::PathBuf;
 
 use crate::backup::mib;
 use crate::backup::prune::{Policy, Pruned, Summary, prune};
-use crate::cmd::output::Output;
+use crate::cmd::output::{Output, REPORTER};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
     /// A directory or s3://bucket/prefix.
+    #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
     location: PathBuf,
     #[command(flatten)]
     policy: Policy,
     /// Only show what would be deleted.
     #[arg(long)]
     dry_run: bool,
+    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    #[arg(long, short)]
+    yes: bool,
 }
 
 pub(super) async fn run(args: &Args, output: Output) -> anyhow::Result<bool> {
+    if !args.dry_run && !args.yes {
+        confirm(args, &prune(&args.location, args.policy, true).await?.summary)?;
+    }
     let pruned = prune(&args.location, args.policy, args.dry_run).await?;
     output.show(&pruned, text)?;
     Ok(pruned.problems.is_empty())
+}
+
+fn confirm(args: &Args, planned: &Summary) -> anyhow::Result<()> {
+    let (backups, segments) = (planned.deleted.len(), planned.segments_deleted);
+    if backups == 0 && segments == 0 {
+        return Ok(());
+    }
+    let warning = format!(
+        "this deletes {backups} of {} backups and {segments} log segments in {}; --dry-run lists the backups",
+        backups + planned.kept.len(),
+        args.location.display()
+    );
+    REPORTER.confirm(&warning, "Delete them?", args.yes)
 }
 
 fn text(pruned: &Pruned) -> String {

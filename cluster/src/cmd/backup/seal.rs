@@ -12,6 +12,7 @@ use crate::table::{row, table};
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
     /// The location of the backups and the log archive: a directory or s3://bucket/prefix.
+    #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
     location: PathBuf,
     #[command(flatten)]
     recipients: RecipientArgs,
@@ -23,9 +24,16 @@ pub(super) struct Args {
     /// With --undo: give up the successor with this id, and lose all that it has sold. Its nodes must be stopped.
     #[arg(long, value_name = "CLUSTER", requires = "undo")]
     discard: Option<String>,
+    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    #[arg(long, short)]
+    yes: bool,
 }
 
 pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+    if let Some(successor) = &args.discard {
+        let warning = format!("everything that cluster {successor} has sold will be lost");
+        context.reporter.confirm(&warning, "Discard it?", args.yes)?;
+    }
     if args.undo {
         let opened = seal::undo(context, &args.location, args.discard.as_deref()).await?;
         let text = match opened.is_empty() {
@@ -35,7 +43,8 @@ pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyho
         output.show(&serde_json::json!({ "unsealed_nodes": opened }), |_| text.to_owned())?;
         return Ok(true);
     }
-    let sealed = seal::seal(context, &args.location, &args.recipients, &args.sealing).await?;
+    let sealed =
+        seal::seal(context, &args.location, &args.recipients, &args.sealing, args.yes).await?;
     output.show(&sealed, |sealed| text(sealed, args))?;
     Ok(true)
 }

@@ -215,7 +215,7 @@ impl Checks<'_> {
                 Finding::new(kind, "operate/sizing.md#if-something-goes-wrong", &format!("a seal is set on {who}"), &why)
                     .step("If the successor serves, switch the API servers to it, and stop these nodes", "systemctl disable --now rowlock-node")
                     .step("If sealing was interrupted, finish it", &self.rowctl("backup seal LOCATION"))
-                    .step("If the successor does not serve, run its take-over again", "rowctl backup restore --take-over LOCATION --endpoints NEW_NODE:PORT")
+                    .step("If the successor does not serve, run its take-over again", "rowctl backup restore --take-over LOCATION --context NEW")
                     .step("Or let this cluster sell again", &self.rowctl("backup seal --undo LOCATION"))
             }
             "replicas-differ" => new(

@@ -239,7 +239,7 @@ impl Checks<'_> {
         finding
             .step(
                 "If the old cluster still sells, seal it once the take-over is ready",
-                &format!("rowctl backup seal {location} --endpoints OLD_NODE:PORT"),
+                &format!("rowctl backup seal {location} --context OLD"),
             )
             .step(
                 "Only if the old cluster was permanently lost before its seal",
