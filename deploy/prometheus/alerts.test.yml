@@ -274,7 +274,16 @@ tests:
         values: "0x20 2x20 50x20"
       - series: 'rowlock_emails_queued{instance="b"}'
         values: "2x30 0x30"
+      - series: 'rowlock_keys_missing{instance="b"}'
+        values: "1x60"
     alert_rule_test:
+      - eval_time: 8m
+        alertname: ApiKeysMissing
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations:
+              summary: "The keys of b don't fit the cluster"
+              runbook: docs/operate/security.md#missing-keys
       - eval_time: 8m
         alertname: EmailsNotAccepted
       - eval_time: 20m

@@ -438,6 +438,16 @@ groups:
           summary: "The mail server does not accept the emails of {{ $labels.instance }}"
           runbook: docs/operate/api-servers.md#when-the-mail-server-fails
 
+      - alert: ApiKeysMissing
+        expr: |
+          rowlock_keys_missing > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The keys of {{ $labels.instance }} don't fit the cluster"
+          runbook: docs/operate/security.md#missing-keys
+
       - alert: EmailsOnOneServer
         expr: |
           rowlock_emails_queued > 0

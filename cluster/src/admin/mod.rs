@@ -7,6 +7,7 @@ pub mod certs;
 pub(crate) mod clock;
 pub(crate) mod diagnosis;
 pub mod integrity;
+pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod log_level;
 pub(crate) mod maintenance;
@@ -38,6 +39,7 @@ use rowlock_proto::v1::diagnosis_client::DiagnosisClient;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::v1::log_archive_client::LogArchiveClient;
 use rowlock_proto::v1::members_client::MembersClient;
+use rowlock_proto::v1::presence_client::PresenceClient;
 use rowlock_proto::v1::repair_client::RepairClient;
 use rowlock_tls::Tls;
 use tonic::transport::{Channel, Endpoint};
@@ -96,6 +98,12 @@ pub async fn node(addr: &str) -> anyhow::Result<ClusterClient<Channel>> {
 pub async fn diagnosis(addr: &str) -> anyhow::Result<DiagnosisClient<Channel>> {
     let client = DiagnosisClient::new(channel(addr, WORK_TIMEOUT).await?);
     Ok(client.max_decoding_message_size(CHUNK_BYTES_MAX))
+}
+
+/// Returns the API servers that have announced themselves to a node.
+pub async fn api_servers(addr: &str) -> anyhow::Result<v1::ApiServers> {
+    let mut client = PresenceClient::new(channel(addr, ASK_TIMEOUT).await?);
+    Ok(client.list_api_servers(v1::ListApiServersRequest {}).await?.into_inner())
 }
 
 /// Client for saving and restoring shards. Each client has a connection of its own.

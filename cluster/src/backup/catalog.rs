@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, stream};
-use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 use rowlock_location::Location;
 use serde::Serialize;
 
@@ -24,6 +24,8 @@ use super::{MANIFEST, Manifest, SUMS, time};
 
 /// Ending of the name of a directory while its backup is written.
 pub(super) const PARTIAL: &str = ".partial";
+/// Age at which an unfinished backup is taken to have broken off.
+pub(super) const UNFINISHED_AGE: SignedDuration = SignedDuration::from_hours(48);
 const NAME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 const READS_IN_FLIGHT: usize = 16;
 

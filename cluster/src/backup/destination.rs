@@ -19,7 +19,7 @@ use tokio::io::AsyncWriteExt as _;
 
 use super::catalog::{self, Catalog};
 use super::keys::{Encoder, RecipientArgs, Recipients};
-use super::{MANIFEST, Manifest, SUMS, Shard, log_archive, stored_file_of};
+use super::{MANIFEST, Manifest, SUMS, Shard, api_files, log_archive, stored_file_of};
 
 const COPY_BYTES: usize = 1 << 20;
 
@@ -47,6 +47,7 @@ pub struct Destination {
     all: Option<Location>,
     partial: Option<Partial>,
     recipients: Recipients,
+    api_files: api_files::Source,
 }
 
 /// A file as it is stored.
@@ -58,7 +59,7 @@ pub struct Stored {
 }
 
 impl Destination {
-    pub async fn open(args: &Args) -> anyhow::Result<Self> {
+    pub async fn open(args: &Args, api_files: api_files::Source) -> anyhow::Result<Self> {
         let recipients = Recipients::read(&args.recipients)?;
         let mut name = args.location.clone();
         let is_added = args.add || rowlock_location::url(&name).is_some() || holds_many(&name);
@@ -70,7 +71,7 @@ impl Destination {
         let partial =
             rowlock_location::url(&name).is_none().then(|| Partial::make(&name)).transpose()?;
         let files = Location::open(partial.as_ref().map_or(&name, |partial| &partial.0))?;
-        Ok(Self { name, files, all, partial, recipients })
+        Ok(Self { name, files, all, partial, recipients, api_files })
     }
 
     pub fn name(&self) -> &Path {
@@ -110,7 +111,9 @@ impl Destination {
 
     /// Completes the backup. Returns the manifest as it is stored.
     pub async fn finish(self, manifest: Manifest) -> anyhow::Result<Manifest> {
-        let manifest = manifest.encrypted_for(self.recipients.names());
+        let api_files =
+            Box::pin(self.api_files.save(&self.files, &manifest, &self.recipients)).await?;
+        let manifest = Manifest { api_files, ..manifest }.encrypted_for(self.recipients.names());
         let (text, sums) = manifest.texts()?;
         self.files.put(SUMS, sums.into_bytes()).await?;
         self.files.put(MANIFEST, text).await?;

@@ -54,6 +54,9 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
           revoked API keys and sessions are valid again.", "Delete, remove and revoke them again."),
         ("emails, SMS and webhooks", "Those that were sent may describe lost changes. None is sent again, and those \
           about the last moments may be missing.", "Tell the receivers of webhooks and broker messages."),
+        ("keys of API servers", "With new keys, guests' links end and webhook signatures change. Tickets are admitted if \
+          their key was recorded, even if it was dropped later.",
+         "Use the old keys. Check `rowctl keys list`, and drop or retire stolen ones again."),
         ("idempotency keys", "Later requests are forgotten, so a repeat of one is carried out anew.", ""),
         ("change feeds and audits", "Feeds begin at the restore, and named consumers read the whole state again.",
          "Keep the old feed archive for `rowctl audit --from`, and start a new one."),

@@ -21,7 +21,7 @@ pub struct RecipientArgs {
     /// Encrypt for this age public key, or for those in this file, as `rowctl backup keygen` makes it. May be
     /// repeated: any one of the secret keys can decrypt.
     #[arg(long, env = "ROWLOCK_BACKUP_RECIPIENT", value_name = "KEY|FILE")]
-    recipient: Vec<String>,
+    pub(super) recipient: Vec<String>,
 }
 
 /// The public keys to encrypt for, each with its short form. Without any, files are written as they are.

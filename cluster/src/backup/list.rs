@@ -8,9 +8,9 @@ use serde::Serialize;
 
 use crate::backup::catalog::{Catalog, Window};
 use crate::backup::keys::Identities;
-use crate::backup::lineage;
 use crate::backup::log_archive::Gap;
 use crate::backup::source::{Choice, ShardEnd};
+use crate::backup::{api_files, lineage};
 
 #[derive(Serialize)]
 pub(crate) struct Listed {
@@ -44,6 +44,7 @@ pub(crate) struct ListedBackup {
     pub(crate) version: String,
     pub(crate) commit: String,
     pub(crate) cluster_version: u32,
+    pub(crate) api_files: Option<api_files::Summary>,
 }
 
 #[derive(Serialize)]
@@ -68,6 +69,7 @@ pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
         version: backup.manifest.version.clone(),
         commit: backup.manifest.commit.clone(),
         cluster_version: backup.manifest.cluster_version().number(),
+        api_files: backup.manifest.api_files.clone(),
     });
     let baseless = catalog.archives.keys().filter(|it| catalog.bases(it).next().is_none());
     Ok(Listed {

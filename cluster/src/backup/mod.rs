@@ -3,7 +3,8 @@
 //! ```text
 //!   DIR/manifest.json          what cluster it is of, and each shard's moment, file and hash
 //!   DIR/shard-0003.snapshot    the state of a shard: see `rowlock_proto::backup`; with `.age`, encrypted
-//!   DIR/SHA256SUMS             of all files, for `sha256sum -c`
+//!   DIR/SHA256SUMS             of these files, for `sha256sum -c`
+//!   DIR/api-files/             the API servers' keys and pictures: see `api_files`
 //! ```
 //!
 //! Owns: the files ([`create`], [`destination`], [`keys`], [`check`]), locations with many backups ([`catalog`],
@@ -14,6 +15,7 @@
 //! - A directory with the name of a backup is a backup, complete and on disk.
 //! - Nothing is overwritten: neither a backup, nor a cluster that has ever begun.
 
+pub mod api_files;
 pub mod catalog;
 pub mod check;
 pub mod create;
@@ -78,6 +80,9 @@ pub struct Manifest {
     /// The history that the backup belongs to. Earlier programs don't write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<lineage::Identity>,
+    /// `None` if no API server was known, as in the backups of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_files: Option<api_files::Summary>,
     /// By number.
     pub shards: Vec<Shard>,
     /// Set only in the temporary backup that a restore builds.
@@ -118,6 +123,7 @@ impl Manifest {
             began,
             recipients: Vec::new(),
             survivor: None,
+            api_files: None,
             ends: Vec::new(),
             lineage: None,
             shards,

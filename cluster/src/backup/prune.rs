@@ -15,13 +15,11 @@ use jiff::{SignedDuration, Timestamp};
 use rowlock_location::Location;
 use serde::Serialize;
 
-use super::catalog::{self, Backup, Catalog};
+use super::api_files::Pruning;
+use super::catalog::{self, Backup, Catalog, UNFINISHED_AGE};
 use super::lineage::{State, cluster_of};
 use super::log_archive::{Archive, Segment};
 use super::{MANIFEST, SUMS, time};
-
-/// Age at which an unfinished backup is taken to have broken off.
-const UNFINISHED_AGE: SignedDuration = SignedDuration::from_hours(48);
 
 /// A backup stays if either rule keeps it.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -187,8 +185,12 @@ pub(crate) async fn prune(
 ) -> anyhow::Result<Pruned> {
     let catalog = Catalog::read(&Location::open(location)?).await?;
     let plan = Plan::of(&catalog, policy, Timestamp::now());
+    let mut summary = plan.summary();
+    let api_files = Pruning::of(&catalog, &summary.deleted, Timestamp::now()).await?;
+    summary.bytes_deleted += api_files.bytes;
     if !dry_run {
+        api_files.carry_out().await?;
         plan.carry_out().await?;
     }
-    Ok(Pruned { dry_run, summary: plan.summary(), problems: catalog.unreadable.clone() })
+    Ok(Pruned { dry_run, summary, problems: catalog.unreadable.clone() })
 }

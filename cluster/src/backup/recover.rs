@@ -4,6 +4,7 @@ pub(crate) mod preview;
 
 use std::path::Path;
 
+use crate::backup::api_files::{self, Targets};
 use crate::backup::restore::{self, Restored};
 use crate::backup::{Manifest, lineage, source, take_over};
 use crate::context::Context;
@@ -11,10 +12,12 @@ use crate::context::Context;
 pub(crate) async fn restore(
     location: &Path,
     source: &source::Args,
+    targets: &Targets,
     abandon_take_over: bool,
     context: &Context,
 ) -> anyhow::Result<Restored> {
     let endpoints = context.endpoints()?;
+    targets.check()?;
     context.reporter.note(
         "WARNING: the old cluster and the new one can sell the same seats. Before the new one serves, stop the old \
          API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes. \
@@ -40,8 +43,11 @@ pub(crate) async fn restore(
     }
     let restored =
         restore::begin(&endpoints, plain.dir(), &source.scratch(), context.reporter).await?;
+    let mut api_files = None;
     if let Some((manifest, map)) = &chosen {
         lineage::record_restore(location, manifest, map, context.reporter).await;
+        api_files =
+            Some(api_files::restore(location, manifest, source, targets, context.reporter).await);
     }
-    Ok(Restored { ends, ..restored })
+    Ok(Restored { ends, api_files, ..restored })
 }

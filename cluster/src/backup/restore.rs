@@ -26,6 +26,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{backup, v1};
 use serde::Serialize;
 
+use super::api_files::Unpacked;
 use super::differences::{self, Difference};
 use super::divide::Division;
 use super::source::ShardEnd;
@@ -51,6 +52,8 @@ pub struct Restored {
     /// By old shard. Empty after a take-over, which loses nothing.
     pub ends: Vec<ShardEnd>,
     pub reconciled: Vec<reconcile::Finding>,
+    /// `None` after a take-over.
+    pub api_files: Option<Unpacked>,
 }
 
 impl Restored {
@@ -126,6 +129,7 @@ pub async fn begin(
         shards,
         moment,
         differences,
+        api_files: None,
         ends,
         reconciled,
     })

@@ -9,13 +9,15 @@ use serde::Serialize;
 use crate::admin;
 use crate::backup::create::{Plan, create};
 use crate::backup::destination::{self, Destination};
-use crate::backup::{Manifest, survivor};
+use crate::backup::{Manifest, api_files, survivor};
 use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct CreateArgs {
     #[command(flatten)]
     pub(crate) destination: destination::Args,
+    #[command(flatten)]
+    pub(crate) api_files: api_files::Args,
     /// Maximum rate at which the cluster is read, in MiB per second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "from_survivor")]
     pub(crate) mib_per_second: Option<u32>,
@@ -39,7 +41,9 @@ pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result
     let began = Instant::now();
     let plan =
         Plan { mib_per_second: args.mib_per_second, reporter: context.reporter, yes: args.yes };
-    let destination = Destination::open(&args.destination).await?;
+    let destination =
+        Destination::open(&args.destination, api_files::Source::new(context, &args.api_files))
+            .await?;
     let dir = destination.name().to_owned();
     let manifest = if args.survivor.from_survivor {
         // A stopped node's directory needs no cluster, and the default playground is not meant.

@@ -171,6 +171,7 @@ impl TakeOver<'_> {
             shards,
             moment,
             differences,
+            api_files: None,
             ends: Vec::new(),
             reconciled: Vec::new(),
         };

@@ -5,6 +5,7 @@ use std::path::Path;
 use rowlock_location::Location;
 use serde::Serialize;
 
+use crate::backup::api_files::{self, Saved};
 use crate::backup::catalog::Catalog;
 use crate::backup::check::{self, FileReport};
 use crate::backup::{Manifest, source};
@@ -44,13 +45,25 @@ pub(crate) async fn verify(
     source::sweep(&source.scratch(), reporter);
     let check = async {
         if source::is_single(location, source) {
-            verify_plain(location, (!files_only).then(|| source.scratch()).as_deref(), reporter)
+            verify_single(location, (!files_only).then(|| source.scratch()).as_deref(), reporter)
                 .await
         } else {
             verify_location(location, source, files_only, reporter).await
         }
     };
     until_signal(check, "the check is incomplete").await
+}
+
+async fn verify_single(
+    dir: &Path,
+    scratch: Option<&Path>,
+    reporter: Reporter,
+) -> anyhow::Result<Verified> {
+    let mut verified = verify_plain(dir, scratch, reporter).await?;
+    let catalog = Catalog::of_backups(&Location::open(dir)?).await?;
+    verified.problems.extend(api_files::damaged_files(&catalog).await?);
+    reporter.note(&api_files::describe(&Manifest::read(dir)?));
+    Ok(Verified { ok: verified.problems.is_empty(), ..verified })
 }
 
 /// Without a time, checks all files of a location, and the latest state. With one, checks what its restore needs.
@@ -65,6 +78,7 @@ async fn verify_location(
     if args.at.is_none() || files_only {
         problems = [catalog.problems(), source::damaged_files(&catalog, reporter).await].concat();
     }
+    let mut api_problems = api_files::damaged_files(&catalog).await?;
     let manifest = match catalog
         .choose_history(args.from_cluster.as_deref())
         .ok()
@@ -74,13 +88,23 @@ async fn verify_location(
         Some(_) | None => {
             let choice = source::choose(&catalog, args)?;
             args.confirm(&catalog, choice.reach.backup, reporter)?;
+            reporter.note(&api_files::describe(&choice.reach.backup.manifest));
             if !files_only {
                 let plain = source::build(&catalog, &choice, args, reporter).await?;
-                return verify_plain(plain.dir(), Some(&args.scratch()), reporter).await;
+                let mut verified =
+                    verify_plain(plain.dir(), Some(&args.scratch()), reporter).await?;
+                if api_problems.is_empty() {
+                    let saved =
+                        Saved::of_restore(place, &choice.reach.backup.manifest, args).await?;
+                    api_problems.extend(saved.keys().await.err().map(|error| format!("{error:#}")));
+                }
+                verified.problems.extend(api_problems);
+                return Ok(Verified { ok: verified.problems.is_empty(), ..verified });
             }
             &choice.reach.backup.manifest
         }
     };
+    problems.extend(api_problems);
     let shards = manifest.shards.iter().map(|it| VerifiedShard {
         shard: it.shard,
         revision: it.revision,

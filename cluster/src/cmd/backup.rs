@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use crate::backup::api_files::{self, Targets};
 use crate::backup::recover::preview::{self, Preview};
 use crate::backup::restore::Restored;
 use crate::backup::save::{self, CreateArgs, Created};
@@ -87,9 +88,11 @@ enum Action {
         location: PathBuf,
         #[command(flatten)]
         source: source::Args,
+        #[command(flatten)]
+        targets: Targets,
         /// Replace a cluster that still sells, with a short pause and no loss: follow its log archive, and begin as
         /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/operate/sizing.md#more-shards.
-        #[arg(long, conflicts_with_all = ["at", "allow_partial"])]
+        #[arg(long, conflicts_with_all = ["at", "allow_partial", "keys_to", "pictures_to"])]
         take_over: bool,
         /// Restore although a take-over into this cluster has started. Only if the old cluster is permanently lost.
         #[arg(long, conflicts_with = "take_over")]
@@ -101,6 +104,18 @@ enum Action {
         /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
         #[arg(long, short)]
         yes: bool,
+    },
+    /// Get the API servers' keys and the uploaded pictures out of a backup, without a cluster.
+    ///
+    /// Only encrypted backups have keys. Without --keys-to and --pictures-to, shows what there is.
+    Unpack {
+        /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
+        location: PathBuf,
+        #[command(flatten)]
+        source: source::Args,
+        #[command(flatten)]
+        targets: Targets,
     },
     /// Permanently stop a cluster's writes, so that a new one can take over, such as one with more shards.
     ///
@@ -115,6 +130,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         Action::Create(args) => {
             let created = until_signal(save::save(&args, context), "no backup was made").await?;
             output.show(&created, text_of_created)?;
+            output.note(&api_files::describe(&created.manifest));
             if let Some(report) = &created.manifest.survivor {
                 output.note(&report.to_string());
             }
@@ -137,14 +153,22 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&preview, text_of_preview)?;
             Ok(preview.problems.is_empty())
         }
-        Action::Restore { location, source, take_over: false, abandon_take_over, yes, .. } => {
+        Action::Restore {
+            location,
+            source,
+            targets,
+            take_over: false,
+            abandon_take_over,
+            yes,
+            ..
+        } => {
             let source = source::Args { asks: !yes, ..source };
-            let restored = recover::restore(&location, &source, abandon_take_over, context);
-            output.show(
-                &until_signal(restored, "run the same command again").await?,
-                text_of_restored,
-            )?;
-            Ok(true)
+            let restored =
+                recover::restore(&location, &source, &targets, abandon_take_over, context);
+            let restored = until_signal(restored, "run the same command again").await?;
+            output.show(&restored, text_of_restored)?;
+            restored.api_files.iter().for_each(|it| output.note(&it.to_string()));
+            Ok(targets.is_empty() || restored.api_files.is_none_or(|it| it.problems.is_empty()))
         }
         Action::Restore { location, source, take_over: true, yes, .. } => {
             let source = source::Args { asks: !yes, ..source };
@@ -152,6 +176,12 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             let taken = until_signal(taken, "run the same command again").await?;
             output.show(&taken, text_of_taken_over)?;
             Ok(true)
+        }
+        Action::Unpack { location, source, targets } => {
+            let unpacked =
+                Box::pin(api_files::unpack(&location, &source, &targets, context.reporter)).await?;
+            output.show(&unpacked, ToString::to_string)?;
+            Ok(unpacked.problems.is_empty() && unpacked.keys_to == targets.keys_to)
         }
         Action::Seal(args) => {
             let outcome = "sales may be stopped: run the same command again, or with --undo";

@@ -13,7 +13,8 @@ pub mod diagnosis;
 pub mod event;
 pub mod feed;
 pub mod help;
-pub mod log;
+pub mod keys;
+mod log;
 pub mod node;
 pub mod order;
 pub mod output;
@@ -77,6 +78,8 @@ pub enum Command {
     Playground(playground::Args),
     /// Make a bearer token for API servers.
     Token(token::Args),
+    /// List the API servers' keys, and retire lost ones.
+    Keys(keys::Args),
     /// Make, renew and revoke certificates for TLS between nodes, API servers and operators.
     ///
     /// Each process gets ca.crt and its own two files: --tls-ca ca.crt --tls-cert node-1.crt --tls-key node-1.key. Keep
@@ -213,6 +216,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
 async fn run(command: Command, context: &Context, output: Output) -> anyhow::Result<bool> {
     match command {
         Command::Playground(args) => playground::run(args, context, output).await,
+        Command::Keys(args) => keys::run(&args, context, output).await,
         Command::Token(args) => token::run(&args, context, output),
         Command::Cert(args) => cert::run(args, context, output),
         Command::Status => status::run(context, output).await,

@@ -1,8 +1,6 @@
-//! Copies into a restored playground what no backup contains: the API servers' keys, uploaded pictures, and the sandbox
-//! provider's ledger.
+//! Gives a restored playground the API servers' keys and pictures, and the sandbox provider's ledger.
 //!
-//! A real cluster keeps all three across a restore. Without the keys no old ticket code can be read, and without the
-//! ledger later refunds are unknown.
+//! The old playground supplies what the backup lacks. No backup has the ledger, without which later refunds are unknown.
 
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
@@ -10,7 +8,10 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 
+use crate::backup::api_files::{self, Targets};
+use crate::backup::{Manifest, source};
 use crate::context::{Directory, state};
+use crate::reporter::Reporter;
 
 /// Returns the playground that `cluster` ran in, if it belongs to the same user and lies beside `new` or the backup.
 fn find(new: &Directory, backup: &Path, cluster: &str) -> Option<Directory> {
@@ -66,22 +67,34 @@ fn copy_folder(from: &Path, to: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Gives a playground that begins with a backup of `cluster` the old keys, pictures and ledger. Returns a note for the user.
-pub(super) fn from_old_playground(
+/// Fills the directory of a playground that begins with the plain `backup`, which was built from `location`.
+pub(super) async fn all(
     new: &Directory,
     named: Option<&Path>,
     backup: &Path,
-    cluster: &str,
-) -> anyhow::Result<Option<String>> {
-    let Some(old) = named.map(Directory::new).or_else(|| find(new, backup, cluster)) else {
-        let note = "the playground of this backup was not found (--old-data): without its keys old ticket codes are \
-                    refused, without its sandbox ledger tickets that were refunded since stay valid, and uploaded \
-                    pictures are missing";
-        return Ok((!new.ledger().exists()).then(|| note.to_owned()));
+    location: &Path,
+    source: &source::Args,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let manifest = Manifest::read(backup)?;
+    let targets = Targets {
+        keys_to: named.is_none().then(|| new.secrets()),
+        pictures_to: Some(new.pictures()),
     };
-    copy(&old, new)?;
-    Ok(Some(format!(
-        "using copies of the keys, the pictures and the sandbox ledger of {}",
-        old.root().display()
-    )))
+    reporter.note(
+        &api_files::restore(location, &manifest, source, &targets, reporter).await.to_string(),
+    );
+    if let Some(old) = named.map(Directory::new).or_else(|| find(new, backup, &manifest.cluster)) {
+        copy(&old, new)?;
+        reporter.note(&format!(
+            "using copies of the sandbox ledger, and of any further keys and pictures, of {}",
+            old.root().display()
+        ));
+    } else if !new.ledger().exists() {
+        reporter.note(
+            "the playground of this backup was not found (--old-data): without its sandbox ledger, tickets that were \
+             refunded since stay valid",
+        );
+    }
+    Ok(())
 }

@@ -155,7 +155,8 @@ pub(crate) async fn run(
         payment: args.payment,
         rate_limit_store: args.rate_limit_store,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
-        scratch: args.source.scratch(),
+        location: args.restore.clone(),
+        source: args.source.clone(),
         tls: !args.without_tls,
     };
     context.reporter.note("starting the cluster");

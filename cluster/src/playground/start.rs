@@ -10,7 +10,7 @@ use rowlock_tls::{Role, Tls};
 use tokio::net::TcpStream;
 
 use super::{certs, ports, secrets, stop};
-use crate::backup::{Manifest, restore};
+use crate::backup::{Manifest, restore, source};
 use crate::context::state::{self, ApiProcess, NodeProcess, Plan, Running};
 use crate::context::{Context, Directory};
 use crate::error::{Usage, usage};
@@ -49,8 +49,9 @@ pub struct Request {
     pub rate_limit_store: Option<String>,
     /// The backup that a new cluster begins with.
     pub restore: Option<PathBuf>,
-    /// Directory in which that backup is divided.
-    pub scratch: PathBuf,
+    /// The place that this backup was built from, which has the keys and pictures.
+    pub location: Option<PathBuf>,
+    pub source: source::Args,
     /// The playground that the backup is of; `None`: look for it.
     pub old_data: Option<PathBuf>,
     pub tls: bool,
@@ -78,12 +79,19 @@ pub async fn start(
         process::beside("rowlock-api")?;
     }
     std::fs::create_dir_all(root).with_context(|| format!("make {}", root.display()))?;
-    if let Some(backup) = &request.restore
+    if let (Some(backup), Some(location)) = (&request.restore, &request.location)
         && state::read_plan(directory)?.is_none()
     {
-        let (named, cluster) = (request.old_data.as_deref(), Manifest::read(backup)?.cluster);
-        let note = super::inherit::from_old_playground(directory, named, backup, &cluster)?;
-        note.iter().for_each(|note| reporter.note(note));
+        let named = request.old_data.as_deref();
+        Box::pin(super::inherit::all(
+            directory,
+            named,
+            backup,
+            location,
+            &request.source,
+            reporter,
+        ))
+        .await?;
     }
     secrets::ensure(directory)?;
     let mut plan = plan(directory, request)?;
@@ -179,7 +187,7 @@ async fn start_all(
     if let Some(dir) = &request.restore {
         let endpoints = plan.endpoints();
         let restored =
-            Box::pin(restore::begin(&endpoints, dir, &request.scratch, reporter)).await?;
+            Box::pin(restore::begin(&endpoints, dir, &request.source.scratch(), reporter)).await?;
         reporter.note(&restored.effects());
         plan.restoring = false;
         state::write_plan(directory, plan)?;

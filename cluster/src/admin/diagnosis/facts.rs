@@ -10,6 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use jiff::Timestamp;
 use rowlock_proto::v1;
+use rowlock_registry::presence;
 use rowlock_tls::Expiry;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -240,6 +241,7 @@ pub(crate) struct Facts {
     pub(crate) earlier: Round,
     /// Asked a second after the last answer of `earlier`.
     pub(crate) later: Round,
+    pub(crate) api_servers: Vec<v1::ApiServer>,
 }
 
 impl Facts {
@@ -253,9 +255,11 @@ impl Facts {
         let earlier = Round::ask(&map).await;
         tokio::join!(tokio::time::sleep(ROUND_PAUSE), check_small_stores(&map, &earlier));
         let looks = join_all(map.nodes.iter().map(|node| ask(admin::look(&node.addr))));
-        let (later, looks) = tokio::join!(Round::ask(&map), looks);
+        let servers = join_all(map.nodes.iter().map(|node| ask(admin::api_servers(&node.addr))));
+        let (later, looks, servers) = tokio::join!(Round::ask(&map), looks, servers);
+        let api_servers = presence::merge(servers.into_iter().flatten());
         let view = View::of(&map, looks.into_iter().flatten().collect());
-        Ok(Self { now, target, silent: Vec::new(), map, view, earlier, later })
+        Ok(Self { now, target, silent: Vec::new(), map, view, api_servers, earlier, later })
     }
 
     /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.

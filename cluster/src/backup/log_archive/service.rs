@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use rowlock_location::Location;
 
+use crate::backup::api_files::{self, Follower};
 use crate::backup::keys::{RecipientArgs, Recipients};
 use crate::backup::log_archive::follow::{self, Archiver, Summary};
 use crate::context::Context;
@@ -24,23 +25,32 @@ pub(crate) async fn run(
     context: &Context,
     location: &Path,
     recipients: &RecipientArgs,
+    api_files: &api_files::Args,
     interval: Option<Duration>,
 ) -> anyhow::Result<Archived> {
     let endpoints = context.endpoints()?;
     let recipients = Recipients::read(recipients)?;
-    let archiver = Archiver::open(Location::create(location)?, recipients, endpoints).await?;
+    let files = Location::create(location)?;
+    let follower = Follower::new(context, files.clone(), recipients.clone(), api_files);
+    let archiver = Archiver::open(files, recipients, endpoints).await?;
     if let Some(interval) = interval {
         let mut signals = Signals::catch()?;
         context
             .reporter
             .note(&format!("archiving to {}; press Ctrl-C to stop", location.display()));
-        signals.cancel(archiver.follow(interval)).await.transpose()?;
+        signals
+            .cancel(follower.beside(interval, Box::pin(archiver.follow(interval))))
+            .await
+            .transpose()?;
         let last = tokio::time::timeout(STOP_WAIT_MAX, archiver.catch_up()).await;
         if let Err(error) = last.context("the cluster or the location does not answer").flatten() {
             tracing::warn!(error = format!("{error:#}"), "could not archive the last log entries");
         }
+        tokio::time::timeout(STOP_WAIT_MAX, follower.catch_up()).await.ok();
     } else {
-        archiver.catch_up().await?;
+        let archived = archiver.catch_up().await;
+        follower.catch_up().await;
+        archived?;
     }
 
     Ok(Archived { summary: archiver.summary(), has_gap: archiver.has_gap() })

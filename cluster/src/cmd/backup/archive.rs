@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::backup::api_files;
 use crate::backup::keys::RecipientArgs;
 use crate::backup::log_archive::follow::Summary;
 use crate::backup::log_archive::service;
@@ -17,6 +18,8 @@ pub(super) struct Args {
     location: PathBuf,
     #[command(flatten)]
     recipients: RecipientArgs,
+    #[command(flatten)]
+    api_files: api_files::Args,
     /// Interval at which a busy shard writes a file, in seconds. Losing the cluster loses up to twice this.
     #[arg(long, value_name = "SECONDS", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=120))]
     every: u64,
@@ -37,7 +40,8 @@ pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyho
         return Ok(true);
     }
     let interval = (!args.once).then(|| Duration::from_secs(args.every));
-    let archived = service::run(context, &args.location, &args.recipients, interval).await?;
+    let archived =
+        service::run(context, &args.location, &args.recipients, &args.api_files, interval).await?;
     output.show(&archived.summary, text)?;
     Ok(!archived.has_gap)
 }

@@ -7,7 +7,7 @@ use crate::backup::source::ShardEnd;
 use crate::backup::time::shown;
 use crate::backup::{lineage, mib};
 use crate::cmd::output::Output;
-use crate::table::{row, table};
+use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
@@ -31,10 +31,22 @@ fn text(listed: &Listed) -> String {
             it.shards,
             mib(it.bytes),
             if it.encrypted { "yes" } else { "no" },
-            it.version
+            it.version,
+            if it.api_files.as_ref().is_some_and(|it| it.has_keys) { "yes" } else { "no" },
+            or_dash(it.api_files.as_ref().map(|it| it.pictures))
         ]
     });
-    let head = ["BACKUP", "BEGAN", "CLUSTER", "SHARDS", "SIZE", "ENCRYPTED", "VERSION"];
+    let head = [
+        "BACKUP",
+        "BEGAN",
+        "CLUSTER",
+        "SHARDS",
+        "SIZE",
+        "ENCRYPTED",
+        "VERSION",
+        "KEYS",
+        "PICTURES",
+    ];
     let mut parts = vec![match listed.backups.is_empty() {
         true => format!("{} holds no backup.", listed.location),
         false => table(&head, backups),
@@ -50,6 +62,13 @@ fn text(listed: &Listed) -> String {
     }
     parts.extend((!listed.histories.is_empty()).then(|| lineage::text(&listed.histories)));
     parts.extend(listed.lineage_warning.iter().map(|warning| format!("Warning: {warning}.")));
+    let newest = listed.backups.last().and_then(|it| it.api_files.as_ref());
+    parts.extend(
+        newest
+            .iter()
+            .flat_map(|it| &it.missing)
+            .map(|it| format!("Warning: in the newest backup, {it}.")),
+    );
     let baseless = listed.without_backup.iter();
     let baseless = baseless.map(|it| format!("Cluster {it} has a log archive, but no backup."));
     let healed = listed.gaps.iter().filter(|it| it.healed);

@@ -10,7 +10,7 @@ use super::Cli;
 
 /// The top-level commands, in the order of the help.
 const HEADINGS: &[(&str, &[&str])] = &[
-    ("Set-up", &["playground", "cluster", "context", "cert", "token", "completion"]),
+    ("Set-up", &["playground", "cluster", "context", "cert", "keys", "token", "completion"]),
     ("Diagnosis", &["status", "doctor", "top", "verify", "log-level", "debug"]),
     ("Maintenance", &["node", "shard", "upgrade", "clock"]),
     ("Backup and recovery", &["backup", "log"]),

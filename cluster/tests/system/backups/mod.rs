@@ -1,5 +1,6 @@
 //! Backups, restores, and the hand-over to a new cluster.
 
+mod api_files;
 mod backup;
 mod growing;
 mod lineage;

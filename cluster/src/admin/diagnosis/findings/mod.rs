@@ -5,6 +5,7 @@
 //! [`nodes`] and [`shards`] have the faults that stop or endanger sales, [`placement`] and [`upkeep`] what
 //! lies ahead.
 
+mod api_servers;
 mod nodes;
 mod placement;
 mod shards;
@@ -27,6 +28,7 @@ pub(crate) struct Report {
     pub(crate) healthy: bool,
     /// Faults before advice, and causes before their effects.
     findings: Vec<Finding>,
+    api_servers: Vec<api_servers::ApiServer>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -162,13 +164,18 @@ impl Report {
             checks.archives();
             checks.processes();
             checks.versions();
+            checks.api_servers();
             checks.consumers();
             checks.backup();
             checks.too_few_shards();
         }
         let mut findings = checks.findings;
         findings.sort_by_key(|finding| finding.severity);
-        Self { healthy: findings.iter().all(|it| it.severity == Severity::Advice), findings }
+        Self {
+            healthy: findings.iter().all(|it| it.severity == Severity::Advice),
+            findings,
+            api_servers: api_servers::list(facts),
+        }
     }
 
     pub(crate) fn text(&self) -> String {
@@ -184,6 +191,7 @@ impl Report {
             }
             text += &format!("  see   {manual}\n\n");
         }
+        text += &api_servers::text(&self.api_servers);
         text + &match self.findings.iter().filter(|it| it.severity == Severity::Fault).count() {
             0 => "The cluster is healthy.".to_owned(),
             1 => "1 fault.".to_owned(),

@@ -142,6 +142,29 @@ fn check(change: impl FnOnce(&mut Facts), expected: &[&str], command: &str) {
 }
 
 #[test]
+fn api_servers_are_listed_with_their_versions_silence_and_keys() {
+    let second = |change: fn(&mut v1::ApiServer)| {
+        move |facts: &mut Facts| {
+            let server = |name: &str| v1::ApiServer {
+                name: name.into(),
+                build: "0.2.0".into(),
+                ..Default::default()
+            };
+            facts.api_servers = vec![server("a/8080"), server("b\u{1b}")];
+            change(&mut facts.api_servers[1]);
+        }
+    };
+    check(second(|_| ()), &[], "a/8080");
+    check(second(|it| it.age_ms = 11_000), &["?api-server-silent"], "11 seconds");
+    check(second(|it| it.build = "0.3.0".into()), &["?mixed-api-versions"], "0.2.0 and 0.3.0");
+    check(second(|it| it.restored_keys.push("ab".into())), &["?restored-ticket-keys"], "retire ab");
+    let lacking = second(|it| {
+        it.missing_keys.push(v1::ApiServerKey { kind: "ticket".into(), id: "ab".into() })
+    });
+    check(lacking, &["api-keys-differ"], "ticket key ab, sold tickets are refused");
+}
+
+#[test]
 fn healthy_cluster_has_no_findings_even_during_an_election() {
     check(|_| (), &[], "The cluster is healthy.");
     check(|facts| isolate(reading(&mut facts.later, 1)), &[], "healthy");

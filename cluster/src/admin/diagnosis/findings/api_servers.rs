@@ -1,0 +1,140 @@
+//! The API servers that have announced themselves to the nodes, and findings about them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_registry::Kind;
+use rowlock_registry::presence::is_running;
+use serde::Serialize;
+
+use super::{Checks, Finding, Severity};
+use crate::admin::diagnosis::facts::{Facts, quoted};
+use crate::admin::diagnosis::printable;
+use crate::admin::upgrade::earlier_api_servers;
+use crate::table::{or_dash, row, table};
+
+const KEYS_MANUAL: &str = "operate/security.md#missing-keys";
+
+/// Servers of earlier releases tell neither their version nor their keys.
+#[derive(Debug, Serialize)]
+pub(super) struct ApiServer {
+    name: String,
+    version: Option<String>,
+    running: bool,
+    keys_fit: Option<bool>,
+}
+
+pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
+    let announced = facts.api_servers.iter().map(|it| ApiServer {
+        name: printable(&it.name),
+        version: Some(printable(&it.build)),
+        running: is_running(it),
+        keys_fit: Some(it.missing_keys.is_empty()),
+    });
+    let earlier = earlier_api_servers(facts.later.readings().map(|(_, it)| &it.status)).into_iter();
+    let earlier = earlier.map(|name| ApiServer {
+        name: printable(&name),
+        version: None,
+        running: true,
+        keys_fit: None,
+    });
+    announced.chain(earlier).collect()
+}
+
+pub(super) fn text(servers: &[ApiServer]) -> String {
+    if servers.is_empty() {
+        return String::new();
+    }
+    let rows = servers.iter().map(|it| {
+        let keys = it.keys_fit.map(|fit| if fit { "fit" } else { "differ" });
+        let state = if it.running { "running" } else { "silent" };
+        row![it.name, it.version.as_deref().unwrap_or("an earlier release"), state, or_dash(keys)]
+    });
+    table(&["API SERVER", "VERSION", "STATE", "KEYS"], rows) + "\n\n"
+}
+
+fn retire<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
+    ids.into_iter().fold("keys retire".to_owned(), |line, id| format!("{line} {}", quoted(id)))
+}
+
+impl Checks<'_> {
+    pub(super) fn api_servers(&mut self) {
+        let (running, silent): (Vec<_>, Vec<_>) =
+            self.facts.api_servers.iter().partition(|it| is_running(it));
+
+        let differing = || running.iter().filter(|it| !it.missing_keys.is_empty());
+        let missing: BTreeMap<_, _> =
+            differing().flat_map(|it| &it.missing_keys).map(|it| (&it.kind, &it.id)).collect();
+        if !missing.is_empty() {
+            let names: Vec<_> = differing().map(|it| it.name.as_str()).collect();
+            let what = format!("the keys of API server {} don't fit the cluster", names.join(", "));
+            let why = Kind::ALL.into_iter().filter_map(|kind| {
+                Some(format!(
+                    "Without {kind} key {}, {}.",
+                    missing.get(&kind.to_string())?,
+                    kind.loss()
+                ))
+            });
+            let unpack = "rowctl backup unpack LOCATION --identity backup.key --keys-to keys";
+            let finding = Finding::new(
+                "api-keys-differ",
+                KEYS_MANUAL,
+                &what,
+                &Vec::from_iter(why).join(" "),
+            )
+            .step(
+                "Restart it with the keys of another server, or those of an encrypted backup",
+                unpack,
+            )
+            .step(
+                "If they are lost, or were replaced on purpose",
+                &self.rowctl(&retire(missing.into_values())),
+            );
+            self.findings.push(finding);
+        }
+
+        let restored: BTreeSet<_> = running.iter().flat_map(|it| &it.restored_keys).collect();
+        if !restored.is_empty() {
+            let what = "no API server has a ticket key of before the restore";
+            let why = "Its tickets are admitted by its public half. Whoever has its secret can still sign codes.";
+            let finding = Finding::new("restored-ticket-keys", KEYS_MANUAL, what, why).step(
+                "Once their events are over, or if it was stolen",
+                &self.rowctl(&retire(restored)),
+            );
+            self.findings.push(finding.severity(Severity::Advice));
+        }
+
+        for server in silent {
+            let what = format!(
+                "API server {} has been silent for {} seconds",
+                server.name,
+                server.age_ms / 1_000
+            );
+            let why = "It crashed, hangs, or reaches no node. It is forgotten after ten minutes.";
+            let log = match &self.facts.target.playground {
+                Some(dir) => format!("tail -n 30 {dir}/api-*.log"),
+                None => "journalctl -u rowlock-api -n 30".to_owned(),
+            };
+            let finding = Finding::new("api-server-silent", "operate/api-servers.md", &what, why);
+            self.findings.push(finding.step("Read its log", &log).severity(Severity::Advice));
+        }
+
+        let builds: BTreeSet<_> = running.iter().map(|it| it.build.as_str()).collect();
+        if builds.len() > 1 {
+            let why = format!(
+                "They run {}. This is normal only during an upgrade.",
+                Vec::from_iter(builds).join(" and ")
+            );
+            let finding = Finding::new(
+                "mixed-api-versions",
+                "operate/upgrades.md",
+                "the API servers run different versions",
+                &why,
+            )
+            .step(
+                "Install the same release on each, and restart it",
+                "systemctl restart rowlock-api",
+            );
+            self.findings.push(finding.severity(Severity::Advice));
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Continues the newest backup's keys and pictures, as the log archive continues its shards.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use indicatif::ProgressBar;
+use rowlock_client::Client;
+use rowlock_location::Location;
+use rowlock_registry::{Record, Stored};
+use tokio::time::Instant;
+
+use super::collect::{Found, Source};
+use super::set::{Folder, Sets, new_addition};
+use super::{Args, Missing};
+use crate::admin;
+use crate::backup::catalog::Catalog;
+use crate::backup::keys::Recipients;
+use crate::backup::lineage;
+use crate::context::Context;
+
+/// The stores are also listed without a change of the record: a server may have died before it recorded an upload.
+const LIST_INTERVAL: Duration = Duration::from_secs(600);
+/// Pause after a failure, and while there is no backup to continue.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// Writes additions. Its failures are only logged, since they must not stop the log archive.
+#[derive(Debug)]
+pub struct Follower {
+    source: Source,
+    location: Location,
+    recipients: Recipients,
+}
+
+#[derive(Default)]
+struct Progress {
+    client: Option<Client>,
+    /// The record that was compared with the location, and the time of the next comparison.
+    compared: Option<(Record, Instant)>,
+    warnings: Vec<String>,
+}
+
+impl Follower {
+    pub fn new(context: &Context, location: Location, recipients: Recipients, args: &Args) -> Self {
+        Self { source: Source::new(context, args), location, recipients }
+    }
+
+    /// Looks for changes every `interval`, until `work` ends.
+    pub async fn beside<T>(&self, interval: Duration, work: impl Future<Output = T>) -> T {
+        tokio::select! {
+            result = work => result,
+            never = self.follow(interval) => match never {},
+        }
+    }
+
+    async fn follow(&self, interval: Duration) -> Infallible {
+        let mut progress = Progress::default();
+        loop {
+            self.round(&mut progress).await;
+            tokio::time::sleep(if progress.client.is_some() { interval } else { RETRY_PAUSE })
+                .await;
+        }
+    }
+
+    pub async fn catch_up(&self) {
+        self.round(&mut Progress::default()).await;
+    }
+
+    async fn round(&self, progress: &mut Progress) {
+        let warnings = Box::pin(self.compare(progress)).await.unwrap_or_else(|error| {
+            (progress.client, progress.compared) = (None, None);
+            vec![format!("{error:#}")]
+        });
+        for error in warnings.iter().filter(|it| !progress.warnings.contains(it)) {
+            tracing::warn!(error, "could not archive the API servers' keys or pictures");
+        }
+        progress.warnings = warnings;
+    }
+
+    /// Returns warnings.
+    async fn compare(&self, progress: &mut Progress) -> anyhow::Result<Vec<String>> {
+        let context = &self.source.context;
+        let client = match &progress.client {
+            Some(client) => client,
+            None => &*progress.client.insert(context.connect().await?),
+        };
+        let record = Stored::read(client).await?.record;
+        let record = self.source.or_playground(record, &hex::encode(client.map().cluster));
+        if progress
+            .compared
+            .as_ref()
+            .is_some_and(|(last, next)| *last == record && Instant::now() < *next)
+        {
+            return Ok(progress.warnings.clone());
+        }
+        let map = admin::map(&context.endpoints()?).await?;
+        let history = lineage::history_of(&self.location, &map).await?;
+        let found =
+            Found::search(&record, self.source.pictures.as_deref(), &self.recipients).await?;
+        let missing = add(&self.location, &history, found, &self.recipients).await?;
+        let pause = if missing.is_some() { LIST_INTERVAL } else { RETRY_PAUSE };
+        progress.compared = Some((record, Instant::now() + pause));
+        Ok(missing.iter().flatten().map(ToString::to_string).collect())
+    }
+}
+
+/// Stores what the newest backup and its additions lack. Returns `None` if there is no backup yet.
+pub(super) async fn add(
+    location: &Location,
+    history: &str,
+    mut found: Found,
+    recipients: &Recipients,
+) -> anyhow::Result<Option<Vec<Missing>>> {
+    let catalog = Catalog::of_backups(location).await?;
+    let Some(base) = catalog.bases(history).next_back() else { return Ok(None) };
+    catalog.check_encryption(recipients)?;
+    let mut folders = Folder::all(&catalog).await?;
+    folders.retain(|it| it.history == history && it.began >= base.manifest.began);
+    let sets = Sets::read(folders).await?.intact;
+    for name in sets.iter().flat_map(|set| set.index.picture_names()) {
+        found.pictures.remove(&name);
+    }
+    let public = found.keys.as_ref().map(|it| &it.public);
+    if sets.iter().any(|set| set.index.saved_keys() == public) {
+        found.encrypted_keys = None;
+    }
+    let has_new_keys =
+        public.is_some() && sets.iter().find_map(|set| set.index.public_keys()) != public;
+    if !has_new_keys && found.encrypted_keys.is_none() && found.pictures.is_empty() {
+        return Ok(Some(found.missing));
+    }
+    let to = new_addition(location, history, found.time)?;
+    Ok(Some(found.write(to, recipients, &ProgressBar::hidden()).await?.missing))
+}

@@ -1,0 +1,331 @@
+//! Gets keys and pictures out of a location, and checks them. Writes nothing to it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs};
+
+use anyhow::{Context as _, ensure};
+use futures_util::TryStreamExt as _;
+use jiff::Timestamp;
+use rowlock_location::{Location, url};
+use rowlock_registry::{PublicKeys, Secrets};
+use serde::Serialize;
+
+use super::set::{Folder, KEYS, PICTURES, Set, Sets};
+use crate::backup::catalog::{Backup, Catalog};
+use crate::backup::keys::Identities;
+use crate::backup::time::At;
+use crate::backup::{Manifest, source};
+use crate::reporter::Reporter;
+
+#[derive(Clone, Debug, Default, clap::Args)]
+#[group(id = "targets")]
+pub struct Targets {
+    /// Write the API servers' token.key, ticket.key and webhook.key into this directory. No key is overwritten.
+    #[arg(long, value_name = "DIR")]
+    pub keys_to: Option<PathBuf>,
+    /// Copy the pictures to this directory or s3://bucket/prefix: the new API servers' --pictures.
+    #[arg(long, value_name = "PLACE")]
+    pub pictures_to: Option<PathBuf>,
+}
+
+impl Targets {
+    pub const fn is_empty(&self) -> bool {
+        self.keys_to.is_none() && self.pictures_to.is_none()
+    }
+
+    /// Refuses places that can never be written, before anything has changed.
+    pub fn check(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.keys_to.as_deref().and_then(url).is_none(),
+            "--keys-to must be a directory of this machine"
+        );
+        for place in self.keys_to.iter().chain(&self.pictures_to) {
+            ensure!(!place.is_file(), "{} is a file: name a directory", place.display());
+            if url(place).is_some() {
+                Location::open(place)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Unpacked {
+    /// True if the location has the keys that were in use.
+    pub has_keys: bool,
+    /// The directory that has them now.
+    pub keys_to: Option<PathBuf>,
+    /// Number of picture files in the location.
+    pub pictures: usize,
+    pub pictures_to: Option<PathBuf>,
+    pub problems: Vec<String>,
+}
+
+impl fmt::Display for Unpacked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let unpack = "if they are lost, run `rowctl backup unpack` with";
+        match (&self.keys_to, self.has_keys) {
+            (Some(dir), _) => writeln!(f, "The API servers' keys are in {}.", dir.display())?,
+            (None, true) => {
+                writeln!(f, "The backup has the API servers' keys: {unpack} --keys-to.")?
+            }
+            (None, false) => writeln!(f, "The API servers' keys were not found in the backup.")?,
+        }
+        match (&self.pictures_to, self.pictures) {
+            (_, 0) => write!(f, "No pictures were found in the backup.")?,
+            (Some(place), _) => write!(f, "The pictures are in {}.", place.display())?,
+            (None, count) => {
+                write!(f, "The backup has {count} picture files: {unpack} --pictures-to.")?
+            }
+        }
+        self.problems.iter().try_for_each(|it| write!(f, "\nwarning: {it}"))
+    }
+}
+
+/// The keys and pictures that belong to a restored state.
+#[derive(Debug)]
+pub struct Saved {
+    /// All of the location. Pictures never change, so any copy fits.
+    sets: Sets,
+    /// The keys in use at the restored time.
+    wanted: Option<PublicKeys>,
+    identity: Option<PathBuf>,
+}
+
+impl Saved {
+    /// Finds those of a backup's history at a time, or at its end.
+    pub async fn read(
+        catalog: &Catalog,
+        backup: &Backup,
+        identity: Option<&Path>,
+        at: Option<Timestamp>,
+    ) -> anyhow::Result<Self> {
+        let sets = Sets::read(Folder::all(catalog).await?).await?;
+        let own = sets.intact.iter().filter(|it| it.folder.history == backup.history);
+        let known: Vec<_> = own.filter_map(|it| it.index.keys.as_ref()).collect();
+        let wanted = known.iter().find(|it| at.is_none_or(|at| it.since <= at)).or(known.last());
+        Ok(Self {
+            wanted: wanted.map(|it| it.public.clone()),
+            sets,
+            identity: identity.map(Path::to_owned),
+        })
+    }
+
+    /// Finds those for a restore that has chosen this manifest.
+    pub async fn of_restore(
+        place: &Path,
+        chosen: &Manifest,
+        args: &source::Args,
+    ) -> anyhow::Result<Self> {
+        let catalog = Catalog::of_backups(&Location::open(place)?).await?;
+        // A survivor's backup may come from another place.
+        let related = catalog.backups.iter().filter(|it| it.manifest.cluster == chosen.cluster);
+        match related.max_by_key(|it| it.history == chosen.history()) {
+            Some(backup) => {
+                Self::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await
+            }
+            None => Ok(Self { sets: Sets::default(), wanted: None, identity: None }),
+        }
+    }
+
+    fn sets_with_keys(&self) -> impl Iterator<Item = &Set> {
+        self.sets
+            .intact
+            .iter()
+            .filter(|it| self.wanted.is_some() && it.index.saved_keys() == self.wanted.as_ref())
+    }
+
+    /// Returns `None` if the keys were not saved, and fails if no copy can be read.
+    pub async fn keys(&self) -> anyhow::Result<Option<Secrets>> {
+        let mut result = Ok(None);
+        for set in self.sets_with_keys() {
+            match self.keys_in(set).await {
+                Ok(secrets) => return Ok(Some(secrets)),
+                Err(error) => result = result.and(Err(error)),
+            }
+        }
+        result
+    }
+
+    async fn keys_in(&self, set: &Set) -> anyhow::Result<Secrets> {
+        let (name, mut plain) = (set.path(KEYS), Vec::new());
+        let stored =
+            set.secrets().await?.with_context(|| format!("{name} is damaged or missing"))?;
+        Identities::read(self.identity.as_deref())?.decrypt(
+            &name,
+            stored.as_slice(),
+            &mut plain,
+        )?;
+        let secrets = Secrets::decode(&plain).with_context(|| format!("read {name}"))?;
+        ensure!(
+            Some(secrets.public()) == self.wanted,
+            "{name} has other keys than its index names"
+        );
+        Ok(secrets)
+    }
+
+    /// Writes what can be read. A failure of one part is a problem in the result, and does not stop the other.
+    pub async fn unpack(&self, targets: &Targets, reporter: Reporter) -> Unpacked {
+        let names: BTreeSet<_> =
+            self.sets.intact.iter().flat_map(|it| it.index.picture_names()).collect();
+        let mut done = Unpacked {
+            has_keys: self.sets_with_keys().next().is_some(),
+            pictures: names.len(),
+            problems: self.sets.problems(),
+            ..Unpacked::default()
+        };
+        if let Some(dir) = &targets.keys_to {
+            match self.keys().await.and_then(|it| it.map(|it| write_keys(&it, dir)).transpose()) {
+                Ok(written) => done.keys_to = written.map(|()| dir.clone()),
+                Err(error) => done.problems.push(format!("the keys were not restored: {error:#}")),
+            }
+        }
+        if let Some(place) = targets.pictures_to.as_ref().filter(|_| !names.is_empty()) {
+            match Box::pin(self.copy_pictures(names, place, reporter)).await {
+                Ok(()) => done.pictures_to = Some(place.clone()),
+                Err(error) => {
+                    done.problems.push(format!("not all pictures were restored: {error:#}"))
+                }
+            }
+        }
+        done
+    }
+
+    async fn copy_pictures(
+        &self,
+        mut left: BTreeSet<String>,
+        place: &Path,
+        reporter: Reporter,
+    ) -> anyhow::Result<()> {
+        let (to, keys) = (Location::create(place)?, Identities::read(self.identity.as_deref())?);
+        let mut present = to.files();
+        while let Some((name, _)) = present.try_next().await? {
+            left.remove(&name);
+        }
+        let (progress, mut failures) = (reporter.progress("pictures"), BTreeMap::new());
+        progress.set_length(left.len() as u64);
+        for set in &self.sets.intact {
+            if !set.index.pictures.iter().any(|it| left.contains(&it.name)) {
+                continue;
+            }
+            let mut pictures = set.pictures().await?;
+            while let Some((name, stored)) = pictures.read().await? {
+                match left.contains(name).then(|| decode_picture(set, stored.as_deref(), &keys)) {
+                    Some(Ok(file)) => {
+                        to.put(name, file).await?;
+                        left.remove(name);
+                        failures.remove(name);
+                        progress.inc(1);
+                    }
+                    Some(Err(error)) => drop(failures.insert(name, error)),
+                    None => {}
+                }
+            }
+        }
+        progress.finish_and_clear();
+        match failures.pop_first() {
+            Some((name, error)) => {
+                Err(error.context(format!("read {name} and {} more", failures.len())))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+const fn time_of(args: &source::Args) -> Option<Timestamp> {
+    match args.at {
+        Some(At::Time(at)) => Some(at),
+        Some(At::Latest) | None => None,
+    }
+}
+
+fn decode_picture(set: &Set, stored: Option<&[u8]>, keys: &Identities) -> anyhow::Result<Vec<u8>> {
+    let (name, mut plain) = (set.path(PICTURES), Vec::new());
+    let stored = stored.with_context(|| format!("{name} is damaged or missing"))?;
+    if set.index.recipients.is_empty() {
+        return Ok(stored.to_vec());
+    }
+    keys.decrypt(&name, stored, &mut plain)?;
+    Ok(plain)
+}
+
+fn write_keys(secrets: &Secrets, dir: &Path) -> anyhow::Result<()> {
+    let mut files: Vec<_> =
+        secrets.files().into_iter().map(|(name, text)| (dir.join(name), text)).collect();
+    files.retain(|(path, text)| !fs::read_to_string(path).is_ok_and(|it| it.trim() == text.trim()));
+    for (path, _) in &files {
+        ensure!(
+            !path.exists(),
+            "{} has other keys, and is not overwritten: move it away",
+            path.display()
+        );
+    }
+    rowlock_location::make_private(dir)?;
+    for (path, text) in files {
+        // Only its owner can read a temporary file.
+        let written = tempfile::NamedTempFile::new_in(dir).and_then(|mut file| {
+            file.write_all(text.as_bytes())?;
+            file.as_file().sync_all()?;
+            Ok(file.persist_noclobber(&path)?)
+        });
+        written.with_context(|| format!("write {}", path.display()))?;
+    }
+    Ok(())
+}
+
+/// Unpacks for a restore that has chosen this manifest. Never fails, since the sales matter more.
+pub async fn restore(
+    place: &Path,
+    chosen: &Manifest,
+    args: &source::Args,
+    targets: &Targets,
+    reporter: Reporter,
+) -> Unpacked {
+    match Box::pin(Saved::of_restore(place, chosen, args)).await {
+        Ok(saved) => saved.unpack(targets, reporter).await,
+        Err(error) => Unpacked {
+            problems: vec![format!("{error:#}; try `rowctl backup unpack`")],
+            ..Unpacked::default()
+        },
+    }
+}
+
+/// Unpacks the keys and pictures of the state that `args` choose, without a cluster.
+pub async fn unpack(
+    place: &Path,
+    args: &source::Args,
+    targets: &Targets,
+    reporter: Reporter,
+) -> anyhow::Result<Unpacked> {
+    targets.check()?;
+    let catalog = Catalog::read(&Location::open(place)?).await?;
+    // A gap in the log is no reason to withhold the newest keys.
+    let backup = match time_of(args).is_some() || catalog.backups.is_empty() {
+        true => source::choose(&catalog, args)?.reach.backup,
+        false => catalog.choose_history(args.from_cluster.as_deref())?,
+    };
+    let saved = Saved::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await?;
+    Ok(saved.unpack(targets, reporter).await)
+}
+
+/// Compares all keys and pictures of a location with their hashes, which needs no secret key.
+pub async fn damaged_files(catalog: &Catalog) -> anyhow::Result<Vec<String>> {
+    let sets = Sets::read(Folder::all(catalog).await?).await?;
+    let mut problems = sets.problems();
+    for set in &sets.intact {
+        if set.index.secrets.is_some() && set.secrets().await?.is_none() {
+            problems.push(format!("{} is damaged or missing", set.path(KEYS)));
+        }
+        let mut pictures = set.pictures().await?;
+        while let Some((name, stored)) = pictures.read().await? {
+            if stored.is_none() {
+                problems
+                    .push(format!("{} is damaged or missing, first at {name}", set.path(PICTURES)));
+                break;
+            }
+        }
+    }
+    Ok(problems)
+}

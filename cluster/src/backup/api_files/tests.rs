@@ -1,0 +1,257 @@
+//! One test for each failure in the module's header. Times are in days.
+
+use std::fs;
+use std::path::PathBuf;
+
+use indicatif::ProgressBar;
+use jiff::Timestamp;
+use rowlock_location::Location;
+use rowlock_registry::{KeyFiles, Kind, Record, Secrets, Setup, recipients};
+use tempfile::TempDir;
+
+use super::collect::Found;
+use super::*;
+use crate::backup::catalog::{Catalog, name_at};
+use crate::backup::keys::{self, Recipients};
+use crate::backup::prune::{Policy, prune};
+use crate::backup::{MANIFEST, Manifest, SUMS, Shard, stored_file_of, time};
+use crate::reporter::Reporter;
+
+const CLUSTER: &str = "aa";
+
+fn day(number: u64) -> Timestamp {
+    time::from_ms(number * 86_400_000)
+}
+
+/// An API server's files, and a location.
+struct Site {
+    dir: TempDir,
+    record: Record,
+    recipients: Recipients,
+}
+
+impl Site {
+    /// Has the ticket key `a` and the picture `1`.
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let (_, public) = keys::generate(&dir.path().join("key")).unwrap();
+        let recipients =
+            Recipients::read(&keys::RecipientArgs { recipient: vec![public] }).unwrap();
+        let mut site = Self { dir, record: Record::default(), recipients };
+        site.start("a", 0, &[]);
+        site.upload("1");
+        site
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    fn start(&mut self, key: &str, since: u64, recipients: &[String]) {
+        fs::write(self.path("ticket.key"), key.repeat(64)).unwrap();
+        let files = KeyFiles::from([(Kind::Ticket, vec![self.path("ticket.key")])]);
+        let (secrets, pictures) =
+            (Secrets::read(&files).unwrap(), self.path("pictures").display().to_string());
+        let recipients = recipients::read("", recipients).unwrap();
+        self.record.setups = vec![
+            Setup::new(&secrets, files, Some(pictures), &recipients, time::to_ms(day(since)))
+                .unwrap(),
+        ];
+    }
+
+    fn upload(&mut self, digit: &str) {
+        let name = format!("{}-4x3.jpg", digit.repeat(32));
+        fs::create_dir_all(self.path("pictures")).unwrap();
+        fs::write(self.path("pictures").join(&name), digit).unwrap();
+        self.record.setups[0].latest_picture = Some(name);
+    }
+
+    /// Leaves what another machine might have under the same names.
+    fn move_away(&self) {
+        fs::write(self.path("ticket.key"), "f".repeat(64)).unwrap();
+        fs::remove_dir_all(self.path("pictures")).unwrap();
+        fs::create_dir(self.path("pictures")).unwrap();
+    }
+
+    fn location(&self) -> Location {
+        Location::create(&self.path("all")).unwrap()
+    }
+
+    fn file(&self, on: u64, name: &str) -> PathBuf {
+        self.path("all").join(name_at(day(on))).join(FOLDER).join(name)
+    }
+
+    async fn found(&self, on: u64) -> Found {
+        Found {
+            time: day(on),
+            ..Found::search(&self.record, None, &self.recipients).await.unwrap()
+        }
+    }
+
+    /// Returns what the backup lacks.
+    async fn backup(&self, on: u64) -> Vec<Part> {
+        let (files, progress) =
+            (self.location().folder(&name_at(day(on))).unwrap(), ProgressBar::hidden());
+        let summary = self
+            .found(on)
+            .await
+            .write(files.folder(FOLDER).unwrap(), &self.recipients, &progress)
+            .await
+            .unwrap();
+        let missing = summary.missing.iter().map(|it| it.what).collect();
+        let file = stored_file_of(0, !self.recipients.is_empty());
+        let shard = Shard {
+            shard: 0,
+            term: 1,
+            index: on,
+            revision: on,
+            clock: day(on),
+            cluster_version: 2,
+            file,
+            bytes: 0,
+            sha256: String::new(),
+        };
+        let manifest = Manifest {
+            api_files: Some(summary),
+            ..Manifest::new(CLUSTER.to_owned(), day(on), vec![shard])
+        };
+        let (text, sums) = manifest.encrypted_for(self.recipients.names()).texts().unwrap();
+        files.put(SUMS, sums.into_bytes()).await.unwrap();
+        files.put(MANIFEST, text).await.unwrap();
+        missing
+    }
+
+    async fn archive(&self, on: u64) {
+        follow::add(&self.location(), CLUSTER, self.found(on).await, &self.recipients)
+            .await
+            .unwrap();
+    }
+
+    fn additions(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.path("all").join(FOLDER).join(CLUSTER));
+        entries.into_iter().flatten().map(|it| it.unwrap().path()).collect()
+    }
+
+    async fn prune(&self) {
+        prune(&self.path("all"), Policy { keep_days: None, keep_last: Some(1) }, false)
+            .await
+            .unwrap();
+    }
+
+    async fn damage(&self) -> String {
+        damaged_files(&Catalog::read(&self.location()).await.unwrap()).await.unwrap().join("\n")
+    }
+
+    async fn unpack(&self, at: Option<u64>, to: PathBuf) -> Unpacked {
+        let (catalog, key) = (Catalog::read(&self.location()).await.unwrap(), self.path("key"));
+        let saved =
+            Saved::read(&catalog, &catalog.backups[0], Some(&key), at.map(day)).await.unwrap();
+        saved
+            .unpack(&Targets { keys_to: Some(to.clone()), pictures_to: Some(to) }, Reporter::SILENT)
+            .await
+    }
+
+    /// Returns the digits of the restored pictures and key, and `!` for each problem.
+    async fn restored(&self, at: Option<u64>) -> String {
+        let to = tempfile::tempdir().unwrap();
+        let done = self.unpack(at, to.path().to_owned()).await;
+        let mut digits: Vec<_> = fs::read_dir(to.path())
+            .unwrap()
+            .map(|it| fs::read(it.unwrap().path()).unwrap()[0])
+            .collect();
+        digits.sort_unstable();
+        String::from_utf8(digits).unwrap() + &"!".repeat(done.problems.len())
+    }
+}
+
+#[tokio::test]
+async fn changes_after_a_backup_are_added_once_and_keys_are_those_of_the_restored_time() {
+    let mut site = Site::new();
+    assert_eq!(site.backup(1).await, []);
+    site.archive(2).await;
+    site.start("b", 3, &[]);
+    site.upload("2");
+    site.archive(5).await;
+    site.archive(6).await;
+    assert_eq!(site.additions().len(), 1);
+    for (at, expected) in [(Some(2), "12a"), (Some(4), "12b"), (None, "12b")] {
+        assert_eq!(site.restored(at).await, expected);
+    }
+    site.backup(7).await;
+    site.prune().await;
+    assert_eq!(fs::read_dir(site.path("all")).unwrap().count(), 1);
+    assert_eq!(site.restored(None).await, "12b");
+}
+
+#[tokio::test]
+async fn plain_backup_has_pictures_and_no_secret() {
+    let site = Site { recipients: Recipients::default(), ..Site::new() };
+    assert_eq!(site.backup(1).await, []);
+    assert!(!site.file(1, set::KEYS).exists());
+    assert_eq!(site.restored(None).await, "1");
+}
+
+#[tokio::test]
+async fn backup_says_what_was_out_of_reach_and_prune_keeps_the_last_copies() {
+    let site = Site::new();
+    site.backup(1).await;
+    site.move_away();
+    assert_eq!(site.backup(2).await, [Part::Keys, Part::Pictures]);
+    for _ in 0..2 {
+        site.prune().await;
+        assert!(!site.file(1, "").exists());
+        assert_eq!((&*site.restored(None).await, site.additions().len()), ("1a", 1));
+    }
+}
+
+#[tokio::test]
+async fn keys_for_another_recipient_are_missing_and_older_ones_do_not_stand_in() {
+    let mut site = Site::new();
+    site.backup(1).await;
+    site.start("b", 2, &[keys::generate(&site.path("other")).unwrap().1]);
+    site.move_away();
+    assert_eq!(site.backup(3).await, [Part::Keys]);
+    assert_eq!(site.restored(None).await, "1");
+}
+
+#[tokio::test]
+async fn damage_is_found_and_other_copies_and_pictures_are_restored() {
+    let mut site = Site::new();
+    site.upload("2");
+    site.backup(1).await;
+    site.backup(2).await;
+    assert_eq!(site.damage().await, "");
+    for (on, expected) in [(2, "12a"), (1, "2!!")] {
+        for file in [set::KEYS, set::PICTURES].map(|name| site.file(on, name)) {
+            let mut bytes = fs::read(&file).unwrap();
+            bytes[100] ^= 1;
+            fs::write(&file, bytes).unwrap();
+            assert!(site.damage().await.contains(file.to_str().unwrap()));
+        }
+        assert_eq!(site.restored(None).await, expected);
+    }
+    fs::remove_dir_all(site.file(2, "")).unwrap();
+    assert!(site.damage().await.contains("index.json is damaged or missing"));
+}
+
+#[tokio::test]
+async fn addition_that_broke_off_is_written_again_and_pruned() {
+    let mut site = Site::new();
+    site.backup(1).await;
+    site.upload("2");
+    site.archive(2).await;
+    fs::remove_file(site.additions()[0].join("index.json")).unwrap();
+    site.archive(3).await;
+    site.prune().await;
+    assert_eq!((&*site.restored(None).await, site.additions().len()), ("12a", 1));
+}
+
+#[tokio::test]
+async fn unpacking_can_be_repeated_but_overwrites_no_key() {
+    let site = Site::new();
+    site.backup(1).await;
+    assert!(site.unpack(None, site.path("")).await.problems.is_empty());
+    site.move_away();
+    assert!(site.unpack(None, site.path("")).await.problems[0].contains("not overwritten"));
+    assert_eq!(fs::read_to_string(site.path("ticket.key")).unwrap(), "f".repeat(64));
+}
