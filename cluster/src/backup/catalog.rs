@@ -141,8 +141,7 @@ impl Catalog {
         history: &str,
         at: Option<Timestamp>,
     ) -> anyhow::Result<()> {
-        let base = self.bases(history).rfind(|it| at.is_none_or(|at| it.earliest() <= at));
-        let base = base.or_else(|| self.bases(history).next_back());
+        let base = self.base_at(history, at).or_else(|| self.base_at(history, None));
         let archive = match base.filter(|_| self.sharing(history).is_empty()) {
             Some(base) => {
                 let passed: Vec<_> = base.manifest.shards.iter().map(|it| it.index).collect();
@@ -215,6 +214,11 @@ impl Catalog {
     pub fn bases<'a>(&'a self, history: &str) -> impl DoubleEndedIterator<Item = &'a Backup> {
         let is_base = move |it: &&Backup| it.history == history && it.manifest.is_committed();
         self.backups.iter().filter(is_base)
+    }
+
+    /// Returns the newest backup of a history that can be replayed to `at`, or to the end.
+    pub fn base_at(&self, history: &str, at: Option<Timestamp>) -> Option<&Backup> {
+        self.bases(history).rfind(|it| at.is_none_or(|at| it.earliest() <= at))
     }
 
     pub fn reach<'a>(&'a self, backup: &'a Backup) -> Reach<'a> {

@@ -138,11 +138,24 @@ pub async fn prepare_if(
 /// Lists what a restore with `args` may need.
 pub(super) async fn read_catalog(
     place: &Path,
-    _args: &Args,
+    args: &Args,
     reporter: Reporter,
 ) -> anyhow::Result<Catalog> {
     let _listing = reporter.spinner("listing the location");
-    Catalog::read(&Location::open(place)?).await
+    let location = Location::open(place)?;
+    let at = match args.at {
+        Some(At::Time(at)) => Some(at),
+        Some(At::Latest) | None => None,
+    };
+    let recent = Catalog::read_from(&location, at).await?;
+    let chosen = choose(&recent, args).ok().map(|choice| choice.reach.backup);
+    // A refusal names all times that can be restored, and an earlier backup needs more of the log.
+    match chosen
+        .is_some_and(|it| recent.base_at(&it.history, at).is_none_or(|base| base.name == it.name))
+    {
+        true => Ok(recent),
+        false => Catalog::read(&location).await,
+    }
 }
 
 pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a>> {
@@ -183,6 +196,9 @@ pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a
         Some(base) => {
             let reach = catalog.reach(base);
             reasons.extend(reach.gaps().map(ToString::to_string));
+            let archive =
+                catalog.archives.get(&base.history).filter(|_| reach.gaps().next().is_none());
+            reasons.extend(archive.and_then(|it| it.idle_note(time::to_ms(at))));
             let partly =
                 "only some shards reach it, and --allow-partial takes the others as far as they go";
             reasons.extend(covers_a_shard(&reach).then(|| partly.to_owned()));

@@ -1,5 +1,7 @@
 //! Locations with made-up backups and segments: what they can restore, and what retention leaves.
 
+mod merging;
+
 use std::fs;
 use std::path::PathBuf;
 

@@ -73,9 +73,13 @@ async fn verify_location(
     files_only: bool,
     reporter: Reporter,
 ) -> anyhow::Result<Verified> {
-    let catalog = Catalog::read(&Location::open(place)?).await?;
+    let checks_all = args.at.is_none() || files_only;
+    let catalog = match checks_all {
+        true => Catalog::read(&Location::open(place)?).await?,
+        false => source::read_catalog(place, args, reporter).await?,
+    };
     let mut problems = Vec::new();
-    if args.at.is_none() || files_only {
+    if checks_all {
         problems = [catalog.problems(), source::damaged_files(&catalog, reporter).await].concat();
     }
     let mut api_problems = api_files::damaged_files(&catalog).await?;

@@ -9,3 +9,4 @@ mod point_in_time;
 mod restore;
 mod restored;
 mod shard_ends;
+mod unreliable_store;

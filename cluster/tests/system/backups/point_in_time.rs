@@ -27,10 +27,10 @@ const POLL: Duration = Duration::from_millis(100);
 
 /// Runs rowctl with the variables of an S3 server, or without any.
 #[derive(Default)]
-struct Operator(BTreeMap<String, String>);
+pub(super) struct Operator(pub(super) BTreeMap<String, String>);
 
 impl Operator {
-    fn with_s3_server(dir: &Path) -> (Self, Process) {
+    pub(super) fn with_s3_server(dir: &Path) -> (Self, Process) {
         let mut command = Command::new("../.ci/s3-server");
         let mut server = Process::start(command.arg(dir).arg(ports::reserve(2).to_string()));
         let printed = server.ready(|it| it.stdout.ends_with("\n\n")).stdout;
@@ -52,28 +52,28 @@ impl Operator {
         builder.build().unwrap()
     }
 
-    fn command(&self, args: &[&str]) -> Command {
+    pub(super) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rowctl"));
         command.env_remove("AWS_ENDPOINT_URL_S3").env_remove("AWS_SESSION_TOKEN");
         command.envs(&self.0).args(args).args(["--output", "json"]);
         command
     }
 
-    fn spawn(&self, args: &[&str]) -> Process {
+    pub(super) fn spawn(&self, args: &[&str]) -> Process {
         Process::start(&mut self.command(args))
     }
 
-    fn json(&self, args: &[&str]) -> Value {
+    pub(super) fn json(&self, args: &[&str]) -> Value {
         run(&mut self.command(args)).exits(0).json()
     }
 
     /// Expects a failure that mentions all of `words`.
-    fn refused(&self, args: &[&str], words: &[&str]) {
+    pub(super) fn refused(&self, args: &[&str], words: &[&str]) {
         let said = run(&mut self.command(args)).exits(1).text();
         assert!(words.iter().all(|word| said.contains(word)), "{words:?}: {said}");
     }
 
-    fn await_covered(&self, location: &str, time: Timestamp) {
+    pub(super) fn await_covered(&self, location: &str, time: Timestamp) {
         let covers = |listed: &Value| {
             let until = listed["restorable"][0]["until"].as_str();
             until.is_some_and(|until| until.parse::<Timestamp>().unwrap() >= time)
@@ -83,7 +83,7 @@ impl Operator {
 }
 
 /// Returns a time that is after all that was acknowledged, and before all that follows, even if stamps are a little off.
-async fn quiet_moment() -> Timestamp {
+pub(super) async fn quiet_moment() -> Timestamp {
     tokio::time::sleep(POLL).await;
     let moment = Timestamp::now();
     tokio::time::sleep(POLL).await;
