@@ -101,9 +101,9 @@ enum Action {
     Repair(repair::Args),
     /// Compact a node's store, which frees the disk space of deleted and overwritten data.
     ///
-    /// Nodes do this gradually by themselves; run it to get the space back at once, as after moving replicas away. Sales
-    /// go on, and no history is lost. It needs free space of the store's size, and keeps the disk busy, so drain the
-    /// node's leaders first. If you interrupt this command, the compaction goes on.
+    /// Nodes do this gradually by themselves; run it to get the space back at once. A replica that has moved away is
+    /// deleted some seconds later. Sales go on, and no history is lost. It needs free space of the store's size, and keeps
+    /// the disk busy, so drain the node's leaders first. If you interrupt this command, the compaction goes on.
     Compact {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
