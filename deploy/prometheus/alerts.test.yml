@@ -137,14 +137,43 @@ tests:
           - exp_labels: { severity: warning, location: x }
             exp_annotations:
               summary: "The log archive in x is more than five minutes behind"
-              runbook: docs/operate/backups.md#the-log-archive
+              runbook: docs/operate/backups.md#what-a-restore-would-lose
       - eval_time: 25m
         alertname: LogArchiveBroken
         exp_alerts:
           - exp_labels: { severity: warning, location: "y" }
             exp_annotations:
               summary: "Recent times can't be restored from y until a new backup is made"
-              runbook: docs/operate/backups.md#the-log-archive
+              runbook: docs/operate/backups.md#what-a-restore-would-lose
+
+  - name: the last location that can be restored stops at minute 20
+    interval: 1m
+    input_series:
+      - series: 'rowlock_backup_restorable_timestamp_seconds{instance="a",location="x"}'
+        values: "0+60x20 1200x20"
+      - series: 'rowlock_backup_restorable_timestamp_seconds{instance="a",location="y"}'
+        values: "0x40"
+      - series: 'rowlock_backup_task_failing{instance="a",location="y",task="backup"}'
+        values: "1x40"
+      - series: 'rowlock_backup_task_failing{instance="a",location="y",task="prune"}'
+        values: "1x10 0x30"
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RestoreWouldLoseData
+      - eval_time: 40m
+        alertname: RestoreWouldLoseData
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "A restore would now lose the last 20m 0s"
+              runbook: docs/operate/backups.md#what-a-restore-would-lose
+      - eval_time: 40m
+        alertname: BackupTaskFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, location: "y", task: backup }
+            exp_annotations:
+              summary: "The backup service's task backup keeps failing in y"
+              runbook: docs/operate/backups.md#what-a-restore-would-lose
 
   - name: finalising that was interrupted
     interval: 1m

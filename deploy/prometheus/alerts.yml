@@ -259,7 +259,7 @@ groups:
           severity: warning
         annotations:
           summary: "The log archive in {{ $labels.location }} is more than five minutes behind"
-          runbook: docs/operate/backups.md#the-log-archive
+          runbook: docs/operate/backups.md#what-a-restore-would-lose
 
       - alert: LogArchiveBroken
         expr: |
@@ -269,7 +269,29 @@ groups:
           severity: warning
         annotations:
           summary: "Recent times can't be restored from {{ $labels.location }} until a new backup is made"
-          runbook: docs/operate/backups.md#the-log-archive
+          runbook: docs/operate/backups.md#what-a-restore-would-lose
+
+      # The best location counts. A time of 0 means that nothing can be restored.
+      - alert: RestoreWouldLoseData
+        expr: |
+          time() - max(rowlock_backup_restorable_timestamp_seconds) > 300
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A restore would now lose {{ if gt $value 1e9 }}everything{{ else }}the last {{ $value | humanizeDuration }}{{ end }}"
+          runbook: docs/operate/backups.md#what-a-restore-would-lose
+
+      # Two services report in turn, so a failure of one need not be in every sample.
+      - alert: BackupTaskFailing
+        expr: |
+          max by (location, task) (max_over_time(rowlock_backup_task_failing[5m])) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup service's task {{ $labels.task }} keeps failing in {{ $labels.location }}"
+          runbook: docs/operate/backups.md#what-a-restore-would-lose
 
       # Nodes of ea85dc10 have no rowlock_build_info.
       - alert: MixedVersions

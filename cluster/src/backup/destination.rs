@@ -29,12 +29,12 @@ pub struct Args {
     /// A new directory, which becomes the backup. Or a location for many backups, in which this one is named by its
     /// time: s3://bucket/prefix, or a directory that has such backups or a log archive.
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    location: PathBuf,
+    pub(super) location: PathBuf,
     /// Treat the directory as a location with many backups, even if it has none yet.
     #[arg(long)]
-    add: bool,
+    pub(super) add: bool,
     #[command(flatten)]
-    recipients: RecipientArgs,
+    pub(super) recipients: RecipientArgs,
 }
 
 /// A backup that is being written.

@@ -32,6 +32,7 @@ pub(crate) mod recover;
 pub mod restore;
 pub(crate) mod save;
 pub mod seal;
+pub(crate) mod service;
 pub mod source;
 pub mod survivor;
 pub mod switch;

@@ -17,7 +17,7 @@ use crate::backup::restore::Restored;
 use crate::backup::save::{self, CreateArgs, Created};
 use crate::backup::take_over::{self, TakenOver};
 use crate::backup::verify::{self, Verified};
-use crate::backup::{keys, mib, recover, source};
+use crate::backup::{keys, mib, recover, service, source};
 use crate::cmd::output::Output;
 use crate::context::Context;
 use crate::signals::until_signal;
@@ -38,6 +38,11 @@ impl Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Action {
+    /// Run the backup service: archive the log, back up on a schedule, verify and prune.
+    ///
+    /// Runs until Ctrl-C, and needs only the public key. It makes a backup at once if the location has none, or if files
+    /// are lost. It keeps no state, and two may run at once. `rowctl doctor` says how much a restore would lose.
+    Run(service::Args),
     /// Save the state of a running cluster.
     ///
     /// Sales continue meanwhile. Everything that was acknowledged before is in the backup. It contains names,
@@ -127,6 +132,11 @@ enum Action {
 
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     match args.action {
+        Action::Run(args) => {
+            let location = Box::pin(service::run(&args, context)).await?;
+            output.show(&serde_json::json!({ "stopped": location }), |_| "stopped".to_owned())?;
+            Ok(true)
+        }
         Action::Create(args) => {
             let created = until_signal(save::save(&args, context), "no backup was made").await?;
             output.show(&created, text_of_created)?;

@@ -90,7 +90,7 @@ pub enum Command {
     /// Diagnose a cluster, and suggest commands that fix its faults.
     ///
     /// Causes come before their effects. Exit code 0: the cluster is healthy. Advice does not change the exit code.
-    Doctor,
+    Doctor(doctor::Args),
     /// Show the load of nodes, shards and events, live.
     Top(top::Args),
     /// Collect data for a bug report.
@@ -220,7 +220,7 @@ async fn run(command: Command, context: &Context, output: Output) -> anyhow::Res
         Command::Token(args) => token::run(&args, context, output),
         Command::Cert(args) => cert::run(args, context, output),
         Command::Status => status::run(context, output).await,
-        Command::Doctor => doctor::run(context, output).await,
+        Command::Doctor(args) => doctor::run(&args, context, output).await,
         Command::Top(args) => top::run(&args, context, output).await,
         Command::Debug(args) => debug::run(args, context, output).await,
         Command::LogLevel(args) => log_level::run(&args, context, output).await,

@@ -229,6 +229,17 @@ pub(crate) fn quoted(word: &str) -> String {
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
+/// The result of reading a location of backups.
+#[derive(Clone, Debug)]
+pub(crate) struct Restorable {
+    pub(crate) location: String,
+    /// Its files restore every shard up to this time; 0 if they restore nothing.
+    pub(crate) until_ms: u64,
+    /// Idle time after that which an archiver may not have recorded yet.
+    pub(crate) idle_ms_max: u64,
+    pub(crate) is_broken: bool,
+}
+
 /// Everything that findings are made of.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
@@ -242,6 +253,8 @@ pub(crate) struct Facts {
     /// Asked a second after the last answer of `earlier`.
     pub(crate) later: Round,
     pub(crate) api_servers: Vec<v1::ApiServer>,
+    /// Set by a caller that has read a location, or tried to.
+    pub(crate) restorable: Option<Result<Restorable, String>>,
 }
 
 impl Facts {
@@ -259,7 +272,7 @@ impl Facts {
         let (later, looks, servers) = tokio::join!(Round::ask(&map), looks, servers);
         let api_servers = presence::merge(servers.into_iter().flatten());
         let view = View::of(&map, looks.into_iter().flatten().collect());
-        Ok(Self { now, target, silent: Vec::new(), map, view, api_servers, earlier, later })
+        Ok(Self { now, target, silent: Vec::new(), map, view, api_servers, earlier, later, restorable: None })
     }
 
     /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.

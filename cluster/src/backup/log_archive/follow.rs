@@ -8,7 +8,10 @@
 //! - A replica has purged the next entry: another may have it. If none has, the archive goes on after a gap, which is
 //!   logged and reported to the nodes until a backup is newer than it.
 //! - Segments after the newest backup were lost: they are copied again at the next start, if the nodes have them.
+//! - Files disappear from the location: a regular inspection finds that, and the nodes are told.
 //! - Another cluster answers at the endpoints, or has taken over the id: the archiver stops, and mixes nothing.
+
+mod health;
 
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
@@ -40,8 +43,6 @@ const GAP_WAIT: Duration = Duration::from_secs(10);
 /// Time without progress after which catching up fails.
 const STUCK_MAX: Duration = Duration::from_secs(15);
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
-/// Interval of the search for a backup that heals the archive.
-const HEALED_INTERVAL: Duration = Duration::from_secs(15);
 /// Interval at which a lasting failure is logged again.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -106,8 +107,7 @@ pub struct Archiver {
     member: Member,
     map: RefCell<v1::ClusterMap>,
     shards: RefCell<Vec<Progress>>,
-    /// Indexes of the cluster's newest backup, by shard.
-    backup: RefCell<Option<Vec<u64>>>,
+    health: health::Health,
     /// Time up to which a restore would lack nothing of any shard but housekeeping.
     covered_ms: Cell<u64>,
 }
@@ -148,38 +148,39 @@ impl Archiver {
             }
         });
         let covered_ms = archive.covered.iter().map(|it| it.until_ms).min().unwrap_or(0);
-        Ok(Self {
+        let archiver = Self {
             covered_ms: Cell::new(covered_ms),
             files: archive.files.clone(),
             shards: RefCell::new(shards.collect()),
-            backup: RefCell::new(newest_indexes(&catalog, &cluster)),
+            health: health::Health::default(),
             location,
             recipients,
             endpoints,
             member,
             cluster: map.cluster.clone(),
             map: RefCell::new(map),
-        })
+        };
+        archiver.inspect().await?;
+        Ok(archiver)
     }
 
     /// Archives until it is dropped. Returns only if it must not go on.
     pub async fn follow(&self, every: Duration) -> anyhow::Result<()> {
         let reporting = async {
-            // The time in the archive of an idle cluster is old, and would raise an alarm.
+            // The time in the archive of an idle cluster is old, and a new one has none. Both would raise an alarm.
             let (found_ms, began) = (self.covered_ms.get(), Instant::now());
-            while found_ms > 0
-                && self.covered_ms.get() == found_ms
-                && began.elapsed() < ANSWER_WAIT_MAX
-            {
+            while self.covered_ms.get() == found_ms && began.elapsed() < ANSWER_WAIT_MAX {
                 sleep(RETRY_PAUSE).await;
             }
             self.keep_reporting().await;
         };
+        let merged = |has_failed| self.set_task("merge", has_failed);
         tokio::select! {
             result = self.all_shards(Some(every)) => result,
             () = self.keep_covered(every) => Ok(()),
             () = reporting => Ok(()),
-            () = Box::pin(merge::keep_merging(&self.location, self.member.name())) => Ok(()),
+            () = self.keep_inspecting() => Ok(()),
+            () = Box::pin(merge::keep_merging(&self.location, self.history(), merged)) => Ok(()),
         }
     }
 
@@ -189,7 +190,7 @@ impl Archiver {
         // Even if one shard is stuck, the others have advanced.
         let written = self.write_covered().await;
         if self.problem().is_some() {
-            self.look_for_backup().await?;
+            self.inspect().await?;
         }
         self.report().await;
         result.and(written)
@@ -203,27 +204,6 @@ impl Archiver {
             problem: self.problem(),
             shards: self.shards.borrow().clone(),
         }
-    }
-
-    /// Returns true if entries are lost that no backup makes up for.
-    pub fn has_gap(&self) -> bool {
-        self.backup.borrow().is_some() && self.problem().is_some()
-    }
-
-    fn problem(&self) -> Option<String> {
-        let (backup, shards) = (self.backup.borrow(), self.shards.borrow());
-        let fault = match &*backup {
-            None => "there is no backup of this cluster to replay the log on".to_owned(),
-            Some(indexes) => {
-                let (shard, _) =
-                    shards.iter().zip(indexes).find(|(it, index)| it.purged > **index)?;
-                format!(
-                    "the log archive of shard {} has a gap after the newest backup",
-                    shard.shard
-                )
-            }
-        };
-        Some(format!("{fault}: run `rowctl backup create {}`", self.location))
     }
 
     fn progress<T>(&self, shard: u32, with: impl FnOnce(&mut Progress) -> T) -> T {
@@ -408,13 +388,6 @@ impl Archiver {
         Ok(())
     }
 
-    /// Returns the time up to which a shard's log up to `index` lacks nothing but housekeeping, if that is known. While
-    /// the cluster is idle, it is later than the time in the location.
-    pub fn complete_until_ms(&self, shard: u32, index: u64) -> Option<u64> {
-        let Progress { covered, .. } = *self.shards.borrow().get(shard as usize)?;
-        (covered.index <= index).then_some(covered.until_ms)
-    }
-
     async fn write_covered(&self) -> anyhow::Result<()> {
         let covered: Vec<_> = self.shards.borrow().iter().map(|shard| shard.covered).collect();
         Archive::write_covered(&self.files, &covered).await?;
@@ -455,22 +428,17 @@ impl Archiver {
     }
 
     async fn keep_reporting(&self) {
-        let (mut looked, mut warned) = (Instant::now(), None::<Instant>);
+        let mut warned = None::<Instant>;
         loop {
             self.report().await;
             if let Some(problem) = self.problem()
+                && !self.makes_backups()
                 && warned.is_none_or(|at| at.elapsed() > WARN_INTERVAL)
             {
                 tracing::error!("{problem}");
                 warned = Some(Instant::now());
             }
-            sleep(REPORT_INTERVAL).await;
-            if self.problem().is_some() && looked.elapsed() >= HEALED_INTERVAL {
-                looked = Instant::now();
-                if let Err(error) = self.look_for_backup().await {
-                    tracing::warn!(error = format!("{error:#}"), "look for a new backup");
-                }
-            }
+            timeout(REPORT_INTERVAL, self.health.changed.notified()).await.ok();
             // Nodes that were added must pin their logs too. The shards notice another cluster themselves.
             self.refresh_map().await.ok();
             let map = self.map.borrow().clone();
@@ -478,21 +446,9 @@ impl Archiver {
         }
     }
 
-    async fn look_for_backup(&self) -> anyhow::Result<()> {
-        let catalog = Catalog::of_backups(&self.location).await?;
-        self.backup.replace(newest_indexes(&catalog, self.member.name()));
-        Ok(())
-    }
-
     /// Tells all nodes how far the archive is. One that is down learns it from a later report.
     async fn report(&self) {
-        let report = v1::ArchiveReport {
-            location: self.location.to_string(),
-            archived: self.shards.borrow().iter().map(|shard| shard.next - 1).collect(),
-            covered_unix_ms: self.covered_ms.get(),
-            is_broken: self.problem().is_some(),
-            ..v1::ArchiveReport::default()
-        };
+        let report = self.current_report();
         let nodes = self.map.borrow().nodes.clone();
         let report = &report;
         let told = nodes.iter().map(|node| {
@@ -507,11 +463,6 @@ impl Archiver {
         });
         join_all(told).await;
     }
-}
-
-fn newest_indexes(catalog: &Catalog, cluster: &str) -> Option<Vec<u64>> {
-    let newest = catalog.bases(cluster).next_back()?;
-    Some(newest.manifest.shards.iter().map(|shard| shard.index).collect())
 }
 
 fn refused(status: Status) -> Ended {

@@ -59,10 +59,12 @@ pub(crate) async fn merge(
 }
 
 /// Merges one archive now and every hour.
-pub(super) async fn keep_merging(location: &Location, history: &str) {
+pub(super) async fn keep_merging(location: &Location, history: &str, has_failed: impl Fn(bool)) {
     loop {
         let merged = merge_past_hours(location, history, time::to_ms(Timestamp::now())).await;
-        for problem in merged.map_or_else(|error| [format!("{error:#}")].into(), |it| it.problems) {
+        let problems = merged.map_or_else(|error| [format!("{error:#}")].into(), |it| it.problems);
+        has_failed(!problems.is_empty());
+        for problem in problems {
             tracing::warn!(problem, "could not merge old log segments; retrying in an hour");
         }
         tokio::time::sleep(Duration::from_millis(HOUR_MS)).await;

@@ -15,6 +15,7 @@
 
 mod contents;
 pub mod follow;
+pub(crate) mod inspect;
 pub(crate) mod merge;
 mod merged;
 mod pending;

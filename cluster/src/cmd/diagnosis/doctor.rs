@@ -1,12 +1,27 @@
 //! `rowctl doctor`: what is wrong, why, and what to run.
 
+use std::path::PathBuf;
+
 use crate::admin::diagnosis::facts::Facts;
 use crate::admin::diagnosis::findings::Report;
+use crate::backup::log_archive::inspect;
 use crate::cmd::output::Output;
 use crate::context::Context;
 
-pub async fn run(context: &Context, output: Output) -> anyhow::Result<bool> {
-    let report = Report::of(&Facts::collect(context).await?);
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// Also read this location of backups, instead of relying on its archiver's last look. Needs no key.
+    #[arg(long, value_name = "LOCATION")]
+    backup_location: Option<PathBuf>,
+}
+
+pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+    let mut facts = Facts::collect(context).await?;
+    if let Some(location) = args.backup_location.as_ref().filter(|_| facts.silent.is_empty()) {
+        let found = inspect::restorable(location, &facts.map).await;
+        facts.restorable = Some(found.map_err(|error| format!("{error:#}")));
+    }
+    let report = Report::of(&facts);
     output.show(&report, Report::text)?;
     Ok(report.healthy)
 }

@@ -10,3 +10,4 @@ mod restore;
 mod restored;
 mod shard_ends;
 mod unreliable_store;
+mod service;

@@ -6,6 +6,7 @@
 //! lies ahead.
 
 mod api_servers;
+mod backups;
 mod nodes;
 mod placement;
 mod shards;
@@ -29,6 +30,7 @@ pub(crate) struct Report {
     /// Faults before advice, and causes before their effects.
     findings: Vec<Finding>,
     api_servers: Vec<api_servers::ApiServer>,
+    backups: Vec<backups::Loss>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -169,12 +171,13 @@ impl Report {
             checks.backup();
             checks.too_few_shards();
         }
-        let mut findings = checks.findings;
+        let (backups, mut findings) = (checks.losses(), checks.findings);
         findings.sort_by_key(|finding| finding.severity);
         Self {
             healthy: findings.iter().all(|it| it.severity == Severity::Advice),
             findings,
             api_servers: api_servers::list(facts),
+            backups,
         }
     }
 
@@ -192,6 +195,7 @@ impl Report {
             text += &format!("  see   {manual}\n\n");
         }
         text += &api_servers::text(&self.api_servers);
+        text.extend(self.backups.iter().map(backups::Loss::line));
         text + &match self.findings.iter().filter(|it| it.severity == Severity::Fault).count() {
             0 => "The cluster is healthy.".to_owned(),
             1 => "1 fault.".to_owned(),

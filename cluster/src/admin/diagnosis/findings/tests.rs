@@ -6,7 +6,7 @@ use rowlock_proto::v1;
 use rowlock_tls::Expiry;
 
 use super::{Report, Severity};
-use crate::admin::diagnosis::facts::{Facts, Reading, Round, Silence};
+use crate::admin::diagnosis::facts::{Facts, Reading, Restorable, Round, Silence};
 use crate::admin::diagnosis::metrics::Metrics;
 use crate::admin::members::View;
 
@@ -437,6 +437,55 @@ fn archive_is_judged_by_its_newest_report() {
         metrics(facts, 2, &report(1, 0));
     };
     check(mended, &[], "healthy");
+}
+
+/// Gives node 1 a report on `/a` from `age_s` ago.
+fn archived(facts: &mut Facts, age_s: u32, restorable_s: u32, failing: &str) {
+    let text = format!(
+        "rowlock_log_archive_covered_timestamp_seconds{{location=\"/a\"}} {}\n\
+         rowlock_backup_restorable_timestamp_seconds{{location=\"/a\"}} {restorable_s}\n\
+         rowlock_log_archive_broken{{location=\"/a\"}} {}\n\
+         rowlock_backup_task_failing{{location=\"/a\",task=\"{failing}\"}} {}",
+        NOW_S - age_s,
+        u8::from(restorable_s < NOW_S - age_s),
+        u8::from(!failing.is_empty())
+    );
+    metrics(facts, 1, &text);
+}
+
+#[test]
+fn loss_of_a_restore_is_always_named() {
+    check(|it| archived(it, 2, NOW_S - 2, ""), &[], "/a would lose at most the last 3 seconds");
+    check(|it| archived(it, NOW_S, NOW_S - 2, ""), &[], "the last 3 seconds");
+    check(|it| archived(it, 600, NOW_S - 600, ""), &["archive-lagging"], "the last 10 minutes");
+    check(|it| archived(it, 2, NOW_S - 7_200, ""), &["archive-broken"], "the last 2 hours");
+    check(
+        |it| archived(it, 2, 0, "backup"),
+        &["archive-broken", "backup-task-failing"],
+        "lose everything",
+    );
+    check(|it| archived(it, 0, NOW_S, "prune"), &["?backup-task-failing"], "fails at: prune");
+    let backup = format!("rowlock_last_backup_timestamp_seconds {}", NOW_S - DAY_S);
+    check(|it| metrics(it, 1, &backup), &["?no-log-archive"], "lose the 24 hours");
+}
+
+#[test]
+fn location_that_was_read_overrules_a_report_except_for_idle_time() {
+    let read = |idle_ms_max, is_broken| {
+        move |facts: &mut Facts| {
+            archived(facts, 2, NOW_S - 2, "");
+            let (location, until_ms) = ("/a".to_owned(), u64::from(NOW_S - 600) * 1_000);
+            facts.restorable = Some(Ok(Restorable { location, until_ms, idle_ms_max, is_broken }));
+        }
+    };
+    check(read(0, true), &["archive-broken"], "the last 10 minutes");
+    check(read(0, false), &["archive-lagging"], "the last 10 minutes");
+    check(read(1_800_000, false), &[], "the last 3 seconds");
+    check(
+        |it| it.restorable = Some(Err("denied".into())),
+        &["backup-location-unreadable"],
+        "denied",
+    );
 }
 
 #[test]

@@ -1,10 +1,9 @@
-//! Checks of what will hurt later: certificates, versions, backups, archives, consumers and limits.
+//! Checks of what will hurt later: certificates, versions, consumers and limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Checks, Finding, Severity, span};
-use crate::admin::diagnosis::facts::quoted;
 use crate::admin::diagnosis::metrics::Series;
 use crate::admin::majority::named;
 use crate::admin::upgrade::{Stage, Survey, earlier_api_servers};
@@ -13,8 +12,6 @@ const DAY_S: f64 = 86_400.0;
 // These are the thresholds of the alerts on the same subjects.
 const CERTIFICATE_ADVICE_S: f64 = 30.0 * DAY_S;
 const CERTIFICATE_FAULT_S: f64 = 3.0 * DAY_S;
-const BACKUP_AGE_S_MAX: f64 = 2.0 * DAY_S;
-const ARCHIVE_LAG_S_MAX: f64 = 300.0;
 const CONSUMER_LAG_S_MAX: f64 = 300.0;
 const OPEN_FILES_SHARE_MAX: f64 = 0.8;
 /// These consumers wait on purpose.
@@ -22,14 +19,17 @@ const PATIENT_CONSUMERS: [&str; 2] = ["webhook-retries", "user-lists.reading"];
 
 impl<'a> Checks<'a> {
     /// Returns the series of a metric on all nodes.
-    fn series(&self, name: &'static str) -> impl Iterator<Item = (u64, &'a Series)> + use<'a> {
+    pub(super) fn series(
+        &self,
+        name: &'static str,
+    ) -> impl Iterator<Item = (u64, &'a Series)> + use<'a> {
         let readings = self.facts.later.readings();
         readings
             .flat_map(move |(node, it)| it.metrics.series(name).iter().map(move |it| (node, it)))
     }
 
     /// Returns the seconds since a time, which are negative if it is still to come.
-    fn since(&self, unix_s: f64) -> f64 {
+    pub(super) fn since(&self, unix_s: f64) -> f64 {
         self.facts.now.as_duration().as_secs_f64() - unix_s
     }
 
@@ -90,50 +90,6 @@ impl<'a> Checks<'a> {
             found.extend(finding.map(|it| it.step(renew, &cert(&format!("renew {name}")))));
         }
         self.findings.extend(found);
-    }
-
-    pub(super) fn archives(&mut self) {
-        // A node that was down has an old report, so the newest counts.
-        let mut newest = BTreeMap::<&str, (f64, u64)>::new();
-        for (node, series) in self.series("rowlock_log_archive_covered_timestamp_seconds") {
-            let known = newest.entry(series.label("location")).or_insert((series.value, node));
-            if series.value > known.0 {
-                *known = (series.value, node);
-            }
-        }
-        let manual = "operate/backups.md#the-log-archive";
-        for (location, (covered, node)) in newest {
-            let mut broken = self.series("rowlock_log_archive_broken");
-            let is_broken = broken
-                .any(|(of, it)| of == node && it.label("location") == location && it.value > 0.0);
-            let (lag, place) = (self.since(covered), quoted(location));
-            let archive = self.rowctl(&format!("backup archive {place}"));
-            let finding = if is_broken {
-                let why = "It has a gap after the newest backup, or there is no backup. Recent times can't be restored.";
-                Finding::new(
-                    "archive-broken",
-                    manual,
-                    &format!("the log archive in {location} is broken"),
-                    why,
-                )
-                .step(
-                    "Make a new backup there",
-                    &self.rowctl(&format!("backup create --add {place}")),
-                )
-            } else if lag > ARCHIVE_LAG_S_MAX {
-                let what = format!("the log archive in {location} is {} behind", span(lag));
-                let why = "Its archiver has stopped, or can't write. Later moments can't be restored, and the nodes keep \
-                           their logs for it.";
-                Finding::new("archive-lagging", manual, &what, why).step(
-                    "Read the archiver's log, and start it again with its usual flags",
-                    &archive,
-                )
-            } else {
-                continue;
-            };
-            let forget = self.rowctl(&format!("backup archive {place} --forget"));
-            self.findings.push(finding.step("If the archive is no longer wanted", &forget));
-        }
     }
 
     pub(super) fn processes(&mut self) {
@@ -236,26 +192,6 @@ impl<'a> Checks<'a> {
             why,
         )
         .step("Find its process, and read that log", &self.rowctl("feed consumers"));
-        self.findings.push(finding.severity(Severity::Advice));
-    }
-
-    pub(super) fn backup(&mut self) {
-        let last = self.series("rowlock_last_backup_timestamp_seconds").map(|(_, it)| it.value);
-        // A backup can't be made while a shard is down.
-        let Some(last) = last.reduce(f64::max).filter(|_| self.explained_shards.is_empty()) else {
-            return;
-        };
-        let what = match self.since(last) {
-            age if age <= BACKUP_AGE_S_MAX => return,
-            age if last > 0.0 => format!("the last backup is {} old", span(age)),
-            _ => "the cluster has no backup".to_owned(),
-        };
-        let why = "Replicas don't protect against a wrong command, or the loss of all machines.";
-        let name = self.facts.now.strftime("backup-%F");
-        let finding = Finding::new("no-recent-backup", "operate/backups.md", &what, why).step(
-            "Make one, and schedule the next",
-            &self.rowctl(&format!("backup create {name}")),
-        );
         self.findings.push(finding.severity(Severity::Advice));
     }
 }

@@ -1,0 +1,243 @@
+//! The loops beside the archiver: backup, verification and retention.
+
+use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
+use std::time::Duration;
+
+use anyhow::ensure;
+use jiff::Timestamp;
+use rowlock_location::Location;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::schedule::backoff;
+use super::{Args, checks};
+use crate::backup::log_archive::follow::Archiver;
+use crate::backup::log_archive::inspect::{Inspection, Names};
+use crate::backup::prune::{Policy, prune};
+use crate::backup::save::{CreateArgs, save};
+use crate::backup::{destination, mib, survivor};
+use crate::context::Context;
+
+const KEEP_DAYS: u16 = 14;
+/// Interval at which the schedule is compared with the archiver's last inspection, which is in memory.
+const TICK: Duration = Duration::from_millis(250);
+const HOUR: Duration = Duration::from_hours(1);
+const RETRY_PAUSE_MAX: Duration = Duration::from_mins(2);
+const JITTER_MAX: Duration = Duration::from_mins(1);
+
+pub(super) struct Tasks<'a> {
+    args: &'a Args,
+    context: &'a Context,
+    location: &'a Location,
+    archiver: &'a Archiver,
+    /// True if verification goes beyond checksums.
+    reads_state: bool,
+    /// Start of the newest backup that has passed verification.
+    verified: Cell<Option<Timestamp>>,
+    /// Name of the newest backup that verification was told of.
+    newest: RefCell<Option<String>>,
+    verify_now: Notify,
+    prune_now: Notify,
+}
+
+impl<'a> Tasks<'a> {
+    pub(super) fn new(
+        args: &'a Args,
+        context: &'a Context,
+        location: &'a Location,
+        archiver: &'a Archiver,
+        reads_state: bool,
+    ) -> Self {
+        archiver.set_task("backup", false);
+        Self {
+            args,
+            context,
+            location,
+            archiver,
+            reads_state,
+            verified: Cell::default(),
+            newest: RefCell::new(archiver.inspection().backups.pop().map(|(name, _)| name)),
+            verify_now: Notify::new(),
+            prune_now: Notify::new(),
+        }
+    }
+
+    pub(super) async fn run(&self) -> Infallible {
+        tokio::select! {
+            never = Box::pin(self.keep_backing_up()) => never,
+            never = Box::pin(self.keep_verifying()) => never,
+            never = Box::pin(self.repeat("prune", &self.prune_now, HOUR, async || self.prune().await)) => never,
+        }
+    }
+
+    /// Repeats `attempt` after the pause that it returns, or when woken.
+    async fn repeat(
+        &self,
+        task: &'static str,
+        wake: &Notify,
+        retry_max: Duration,
+        mut attempt: impl AsyncFnMut() -> anyhow::Result<Duration>,
+    ) -> Infallible {
+        let mut failures = 0;
+        loop {
+            let result = Box::pin(attempt()).await;
+            failures = if result.is_ok() { 0 } else { failures + 1 };
+            // An election, or another service's pruning, can fail one attempt.
+            self.archiver.set_task(task, failures > 1);
+            let pause = result.unwrap_or_else(|error| {
+                let pause = backoff(failures, retry_max);
+                tracing::warn!(task, error = format!("{error:#}"), retry_in = ?pause, "a task failed");
+                pause
+            });
+            timeout(pause, wake.notified()).await.ok();
+        }
+    }
+
+    /// Returns the reason for a backup now.
+    fn reason(&self, found: Inspection, jitter: Duration) -> Option<String> {
+        let now = Timestamp::now();
+        let began = found.backups.iter().map(|(_, began)| *began);
+        let is_due = self.args.schedule.next(began, found.unfinished, now) + jitter <= now;
+        found.fault.map(|it| it.to_string()).or_else(|| is_due.then(|| "it is due".to_owned()))
+    }
+
+    /// Has a new backup verified, whichever process made it.
+    fn notice(&self, found: &Inspection) {
+        let newest = found.backups.last().map(|(name, _)| name.clone());
+        if self.newest.replace(newest.clone()) != newest {
+            self.verify_now.notify_one();
+        }
+    }
+
+    async fn keep_backing_up(&self) -> Infallible {
+        let every = self.args.schedule.backup_every;
+        // Lets one of two services go first.
+        let jitter = (every / 20).min(JITTER_MAX).mul_f64(rand::random());
+        let (mut repairs, mut repaired) = (0, Instant::now());
+        let attempt = async || {
+            let known = self.archiver.inspection();
+            self.notice(&known);
+            if self.reason(known, jitter).is_none() {
+                return Ok(TICK);
+            }
+            // Backups are named by their millisecond, and two services may have started together.
+            sleep(TICK.mul_f64(rand::random())).await;
+            let found = self.archiver.inspect().await?;
+            let is_repair = found.fault.is_some();
+            let Some(reason) = self.reason(found, jitter) else { return Ok(TICK) };
+            self.context.reporter.note(&format!("making a backup, since {reason}"));
+            self.back_up().await?;
+            self.notice(&self.archiver.inspect().await?);
+            if !is_repair {
+                return Ok(TICK);
+            }
+            // A store that loses all it gets must not be sent one backup after another.
+            repairs = if repaired.elapsed() > 2 * HOUR { 1 } else { repairs + 1 };
+            repaired = Instant::now();
+            Ok(backoff(repairs, every.min(HOUR)))
+        };
+        self.repeat("backup", &Notify::new(), every.min(RETRY_PAUSE_MAX), attempt).await
+    }
+
+    async fn back_up(&self) -> anyhow::Result<()> {
+        let Args { location, recipients, mib_per_second, .. } = self.args.clone();
+        let create = CreateArgs {
+            destination: destination::Args { location, add: true, recipients },
+            mib_per_second,
+            yes: false,
+            survivor: survivor::Args::default(),
+        };
+        let made = Box::pin(save(&create, self.context)).await?;
+        let (name, size) = (made.dir.display(), mib(made.bytes));
+        self.context
+            .reporter
+            .note(&format!("made a backup: {name} ({size}, {:.1} s)", made.seconds));
+        Ok(())
+    }
+
+    async fn keep_verifying(&self) -> Infallible {
+        let every = self.args.verify_every;
+        let (mut intact, mut since) = (Names::new(), Instant::now());
+        let attempt = async || {
+            if since.elapsed() >= every {
+                (intact, since) = (Names::new(), Instant::now());
+                self.verified.set(None);
+            }
+            self.verify(&mut intact).await?;
+            Ok(every.saturating_sub(since.elapsed()))
+        };
+        self.repeat("verify", &self.verify_now, every.min(HOUR), attempt).await
+    }
+
+    async fn verify(&self, intact: &mut Names) -> anyhow::Result<()> {
+        let before = intact.len();
+        let checks::Faults { damaged, problems } = checks::files(self.location, intact).await?;
+        problems.iter().for_each(|problem| tracing::error!("{problem}"));
+        self.archiver.set_damaged(damaged);
+        let found = self.archiver.inspect().await?;
+        let newest = found.backups.iter().rfind(|(name, _)| intact.contains(name));
+        if let Some(&(_, began)) = newest.filter(|_| found.fault.is_none())
+            && self.verified.get() != Some(began)
+        {
+            if self.reads_state {
+                checks::state(self.args, self.archiver.history()).await?;
+                self.context.reporter.note("verified the latest state: every invariant holds");
+            }
+            self.verified.set(Some(began));
+            self.prune_now.notify_one();
+        }
+        ensure!(
+            problems.is_empty(),
+            "{} has damaged files: move them away once a newer backup exists",
+            self.location
+        );
+        if intact.len() > before {
+            self.context.reporter.note("verified the checksums: the files are intact");
+        }
+        Ok(())
+    }
+
+    async fn prune(&self) -> anyhow::Result<Duration> {
+        let Some(verified) = self.verified.get() else { return Ok(HOUR) };
+        let began: Vec<_> =
+            self.archiver.inspect().await?.backups.into_iter().map(|it| it.1).collect();
+        let wanted = Policy { keep_days: self.args.keep_days, keep_last: self.args.keep_last };
+        let Some(policy) = protecting(wanted, verified, &began) else { return Ok(HOUR) };
+        let pruned = prune(&self.args.location, policy, false).await?;
+        for name in &pruned.summary.deleted {
+            self.context.reporter.note(&format!("pruned {name}"));
+        }
+        ensure!(pruned.problems.is_empty(), pruned.problems.join("; "));
+        Ok(HOUR)
+    }
+}
+
+/// Widens a policy so that it keeps the verified backup, among those that began at these times. Returns `None` if
+/// that one is gone.
+fn protecting(wanted: Policy, verified: Timestamp, began: &[Timestamp]) -> Option<Policy> {
+    let needed = began.iter().rev().position(|&it| it == verified)? + 1;
+    Some(Policy {
+        keep_days: wanted.keep_days.or(wanted.keep_last.is_none().then_some(KEEP_DAYS)),
+        keep_last: wanted.keep_last.max(u32::try_from(needed).ok()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::time::from_ms;
+
+    #[test]
+    fn unverified_backups_never_displace_the_verified_one() {
+        let kept = |keep_last, verified| {
+            let wanted = Policy { keep_days: None, keep_last };
+            let policy = protecting(wanted, from_ms(verified), &[1, 2, 3].map(from_ms))?;
+            Some((policy.keep_days, policy.keep_last?))
+        };
+        assert_eq!(kept(None, 3), Some((Some(14), 1)));
+        assert_eq!(kept(Some(2), 3), Some((None, 2)));
+        assert_eq!(kept(Some(1), 1), Some((None, 3)));
+        assert_eq!(kept(Some(1), 9), None);
+    }
+}
