@@ -6,7 +6,7 @@ COPY rowlock_*.deb /tmp/
 RUN apt-get update \
     && apt-get install -y --no-install-recommends /tmp/rowlock_*.deb \
     && rm -rf /var/lib/apt/lists/* /tmp/rowlock_*.deb \
-    && install -d -o rowlock -g rowlock -m 0700 /var/lib/rowlock/certs
+    && install -d -o rowlock -g rowlock -m 0700 /var/lib/rowlock/certs /var/backups/rowlock
 USER rowlock
 WORKDIR /var/lib/rowlock
 VOLUME /var/lib/rowlock

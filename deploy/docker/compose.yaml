@@ -1,4 +1,4 @@
-# Three nodes and two API servers on one machine, with payments in test mode:
+# Three nodes, two API servers and their backups on one machine, with payments in test mode:
 #   make package
 #   docker build -f deploy/docker/Dockerfile -t rowlock target/package
 #   docker compose -f deploy/docker/compose.yaml up
@@ -7,6 +7,9 @@
 # Nodes answer only to those who have a certificate. All certificates, and the CA's key, are in the volume `certs` here;
 # on several machines give each its own files only (docs/operate/install.md). To look at the cluster:
 #   docker compose -f deploy/docker/compose.yaml exec node1 rowctl --endpoints node1:6800 status
+#
+# Encrypted backups go to the volume `backups`. Keep a copy of it, and of their secret key, on another machine:
+#   docker compose -f deploy/docker/compose.yaml cp node1:/var/lib/rowlock/certs/backup.key .
 name: rowlock
 
 x-program: &program
@@ -29,7 +32,8 @@ services:
     command: >-
       sh -c 'umask 077; for key in token ticket webhook; do
       test -s /var/lib/rowlock/$$key.key || openssl rand -hex 32 > /var/lib/rowlock/$$key.key; done;
-      set -e; cert="rowctl cert --dir /var/lib/rowlock/certs";
+      set -e; test -s /var/lib/rowlock/certs/backup.key || rowctl backup keygen /var/lib/rowlock/certs/backup.key;
+      cert="rowctl cert --dir /var/lib/rowlock/certs";
       $$cert create-ca --cluster 5eed0000000000000000000000000001;
       for node in 1 2 3; do $$cert issue node $$node --days 3650; done;
       $$cert issue api shop --days 3650; $$cert issue operator compose --days 3650'
@@ -106,7 +110,18 @@ services:
     depends_on:
       keys: {condition: service_completed_successfully}
 
+  backup:
+    <<: *program
+    command: >-
+      rowctl backup run /var/backups/rowlock --recipient /var/lib/rowlock/certs/backup.key.pub
+      --endpoints node1:6800,node2:6800,node3:6800
+    volumes: ["shop:/var/lib/rowlock", "certs:/var/lib/rowlock/certs", "backups:/var/backups/rowlock"]
+    networks: [cluster]
+    depends_on:
+      keys: {condition: service_completed_successfully}
+
 volumes:
+  backups:
   certs:
   shop:
   node1:

@@ -28,3 +28,9 @@ api:
     proof-of-work-from: 1000
   ingress: {enabled: true, tlsSecretName: tickets-tls}
   autoscaling: {enabled: true}
+# Add --set-file backup.recipient=backup.key.pub.
+backup:
+  enabled: true
+  bucket: s3://tickets-backups/shop
+  bucketSecretName: rowlock-backups
+  settings: {backup-at: "03:00"}

@@ -47,7 +47,7 @@ node:
   # A pod's zone is that of its Kubernetes node. Before Kubernetes 1.35 pods don't learn it, so name it here:
   # {"1": zone-a, "2": zone-b}. Changing this restarts nothing.
   zones: {}
-  # Secret with ca.crt, and with node-ID.crt and node-ID.key for each node.
+  # Secret with ca.crt, and with node-ID.crt and node-ID.key for each node. A node's container gets only its own key.
   secretName: rowlock-node
   # Further flags of rowlock-node, without the dashes: {event-cache-mib: 8192}.
   settings: {}
@@ -56,13 +56,14 @@ node:
     size: 100Gi
     # By default the default class. It should bind volumes late (WaitForFirstConsumer), or it chooses the zones.
     className: ""
-  # `required` leaves a pod pending rather than put it beside another, or on a machine without a zone label.
+  # `required` leaves a pod pending rather than put it beside another, or on a machine without a zone label. It needs
+  # three zones, or one for each replica of a shard if those are fewer.
   spread:
     zones: required
     machines: required
   # With OnDelete, a pod gets new settings or a new image only when you delete it.
   updateStrategy: RollingUpdate
-  # Time for a restarted node to catch up, before the next one is restarted.
+  # Pause after a restarted node has caught up, before the next one is restarted. Kubernetes before 1.34 ignores it.
   minReadySeconds: 30
   # There is no CPU limit, because a throttled leader delays its shards.
   resources:
@@ -160,4 +161,31 @@ rowctl:
   nodeSelector: {}
   tolerations: []
   # For example the credentials of the bucket with backups.
+  env: []
+
+# `rowctl backup run`: archives the log, and makes, verifies and prunes backups.
+backup:
+  enabled: false
+  # The location: s3://BUCKET/PREFIX, or else an existing PersistentVolumeClaim.
+  bucket: ""
+  claimName: ""
+  # Secret with the AWS_ variables, as for api.pictures. They must also allow reading api.pictures.bucket.
+  bucketSecretName: ""
+  # The public keys to encrypt for: --set-file backup.recipient=backup.key.pub. Without one, backups are not encrypted,
+  # and lack the API servers' keys.
+  recipient: ""
+  keepDays: 14
+  # Further flags, without the dashes: {backup-every: 6h, backup-at: "03:00"}.
+  settings: {}
+  # Secret with ca.crt, operator.crt and operator.key. By default rowctl.secretName.
+  secretName: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+  imageTag: ""
+  serviceAccountName: ""
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  tolerations: []
   env: []

@@ -43,6 +43,7 @@ fn here(service: &Service<'_>, dir: &Path, grpc: u16, http: u16) -> Command {
     }
     for (from, to) in [
         ("/var/lib/rowlock/certs", dir.join("certs").to_str().unwrap()),
+        ("/var/backups/rowlock", dir.join("backups").to_str().unwrap()),
         ("/var/lib/rowlock", volume.to_str().unwrap()),
         ("0.0.0.0:6800", &format!("127.0.0.1:{}", grpc + number - 1)),
         ("0.0.0.0:6900", "127.0.0.1:0"),
@@ -66,10 +67,12 @@ async fn the_services_of_the_compose_file_sell_tickets_together() {
     let compose = std::fs::read_to_string("../deploy/docker/compose.yaml").unwrap();
     let services = services(&compose);
     let names: Vec<_> = services.iter().map(|service| service.name).collect();
-    assert_eq!(names, ["keys", "node1", "node2", "node3", "api1", "api2"]);
+    assert_eq!(names, ["keys", "node1", "node2", "node3", "api1", "api2", "backup"]);
     let mut running = Vec::new();
     for service in &services {
         let mut command = here(service, dir.path(), grpc, http);
+        let variables = compose.lines().filter_map(|it| it.split_once(": /var/lib/rowlock/"));
+        command.envs(variables.map(|(name, file)| (name.trim(), dir.path().join(file))));
         if service.name == "keys" {
             run(&mut command).exits(0);
         } else {
@@ -77,11 +80,12 @@ async fn the_services_of_the_compose_file_sell_tickets_together() {
         }
     }
 
-    for (api, port) in running[3..].iter_mut().zip(http..) {
+    for (api, port) in running[3..5].iter_mut().zip(http..) {
         api.until(async |_| is_ready(port).await).await;
     }
     let key = dir.path().join("shop/token.key");
     let sign = ["token", "--role", "organiser", "--subject", "o", "--key", key.to_str().unwrap()];
     let organiser = rowctl(&sign).stdout;
     buy_two(&Shop::at([http, http + 1]), organiser.trim()).await;
+    running[5].until(async |it| it.stderr.contains("made a backup")).await;
 }

@@ -7,9 +7,10 @@ use std::fs;
 use self::kubelet::Kubelet;
 use crate::support::playground::free_ports;
 use crate::support::shop::{Shop, buy_two, text};
-use crate::support::{require_servers, rowctl};
+use crate::support::{require_servers, rowctl, scrape};
 
 const CLUSTER: &str = "5eed0000000000000000000000000001";
+const BACKUP: &str = "rowlock-backup-1";
 const API: &str = "rowlock-api-1";
 /// The founders, with the zones of their machines.
 const FOUNDERS: [(&str, &str); 3] =
@@ -37,10 +38,10 @@ fn issue(kubelet: &Kubelet, role: &str, name: &str) {
 }
 
 /// Returns a machine with the secrets of a new installation.
-fn with_secrets() -> Kubelet {
+fn with_secrets(cluster: &str) -> Kubelet {
     require_servers();
     let kubelet = Kubelet::new();
-    cert(&kubelet, &["create-ca", "--cluster", CLUSTER]);
+    cert(&kubelet, &["create-ca", "--cluster", cluster]);
     for node in ["1", "2", "3"] {
         issue(&kubelet, "node", node);
     }
@@ -70,7 +71,7 @@ async fn restart_without_volume(kubelet: &mut Kubelet, pod: &str, zone: &str) {
 
 #[tokio::test]
 async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
-    let mut kubelet = with_secrets();
+    let mut kubelet = with_secrets(CLUSTER);
     let values = format!("cluster.id={CLUSTER}");
     kubelet.apply("trial", &values);
     let [(first, _), (second, _), (third, _)] = FOUNDERS;
@@ -81,6 +82,7 @@ async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
     }
     // The first pod is not ready alone, so the others must not wait for it.
     assert_eq!(kubelet.owner(first)["spec"]["podManagementPolicy"], "Parallel");
+    assert_eq!(kubelet.readable_keys(second), ["node-2.key"]);
     kubelet.start(API, "a");
     for pod in [first, second, third, API] {
         kubelet.wait_until_ready(pod).await;
@@ -106,6 +108,10 @@ async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
     kubelet.rowctl("group list --wait");
     assert_eq!(members(&kubelet), ["1 in a", "2 in b", "3 in c", "4 in a"]);
 
+    // A changed secret reaches a running node.
+    let ca = fs::read_to_string(kubelet.dir().join("certs/ca.crt")).unwrap();
+    kubelet.put_secret("rowlock-node", "ca.crt", &format!("{ca}\n"));
+
     // A founder restarts with the flags of its first start, as in an upgrade.
     kubelet.stop(second).await;
     kubelet.start(second, "b");
@@ -126,6 +132,9 @@ async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
     kubelet.wait_until_ready(third).await;
     kubelet.rowctl("group list --wait");
 
+    assert_eq!(kubelet.readable_keys(third), ["node-5.key"]);
+    kubelet.wait(first, async |it| it.log(first).contains("certificates were read again")).await;
+
     kubelet.rowctl("node drain 4");
     kubelet.rowctl("node remove 4");
     kubelet.stop(fourth).await;
@@ -135,7 +144,7 @@ async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
 
 #[tokio::test]
 async fn pods_with_the_settings_for_production_pass_their_probes() {
-    let mut kubelet = with_secrets();
+    let mut kubelet = with_secrets(CLUSTER);
     // Nothing listens there: no outside service is needed for a start.
     let nobody = format!("127.0.0.1:{}", free_ports());
     for (secret, key, content) in [
@@ -161,4 +170,68 @@ async fn pods_with_the_settings_for_production_pass_their_probes() {
         kubelet.start(pod, "");
         kubelet.wait_until_ready(pod).await;
     }
+}
+
+/// Returns the applied index of a pod's only replica.
+async fn applied(kubelet: &Kubelet, pod: &str) -> u64 {
+    let metrics = scrape(&format!("127.0.0.1:{}", kubelet.port(pod, "metrics"))).await;
+    let line = metrics.lines().find(|line| line.starts_with("rowlock_applied_index{"));
+    line.unwrap().rsplit(' ').next().unwrap().parse().unwrap()
+}
+
+async fn await_founders(kubelet: &mut Kubelet) {
+    for (pod, _) in FOUNDERS {
+        kubelet.wait_until_ready(pod).await;
+    }
+}
+
+#[tokio::test]
+async fn pods_get_ready_only_with_their_data_after_a_restart_a_cold_start_and_a_restore() {
+    let mut old = with_secrets(CLUSTER);
+    old.apply("trial", &format!("cluster.id={CLUSTER},cluster.shards=1"));
+    FOUNDERS.iter().for_each(|(pod, zone)| old.start(pod, zone));
+    await_founders(&mut old).await;
+
+    let [(first, _), _, (third, zone)] = FOUNDERS;
+    old.stop(third).await;
+    old.rowctl("workload hotseats --release --clients 4 --seconds 2");
+    let missed = applied(&old, first).await;
+    old.start(third, zone);
+    old.wait_until_ready(third).await;
+    assert!(applied(&old, third).await >= missed, "ready before it has caught up");
+
+    for (pod, _) in FOUNDERS {
+        old.stop(pod).await;
+    }
+    let backups = "backup.enabled=true,backup.claimName=backups";
+    old.apply("trial", &format!("cluster.id={CLUSTER},cluster.shards=1,{backups}"));
+    old.start(BACKUP, "");
+    FOUNDERS.iter().for_each(|(pod, zone)| old.start(pod, zone));
+    for (pod, _) in FOUNDERS {
+        old.wait_until_ready(pod).await;
+        assert!(applied(&old, pod).await >= missed);
+    }
+    old.wait(BACKUP, async |it| it.log(BACKUP).contains("made a backup")).await;
+    old.stop(BACKUP).await;
+    for (pod, _) in FOUNDERS {
+        old.stop(pod).await;
+    }
+
+    let id = "5eed0000000000000000000000000002";
+    let mut new = with_secrets(id);
+    new.apply(
+        "trial",
+        &format!("cluster.id={id},cluster.shards=1,cluster.bootstrap=false,{backups}"),
+    );
+    new.start(BACKUP, "");
+    FOUNDERS.iter().for_each(|(pod, zone)| new.start(pod, zone));
+    for (pod, _) in FOUNDERS {
+        new.wait(pod, async |it| it.log(pod).contains("serving")).await;
+        assert!(new.probe(pod, "livenessProbe").await && !new.probe(pod, "readinessProbe").await);
+    }
+    let location = |it: &Kubelet| it.dir().join(BACKUP).join("backups/rowlock");
+    assert_eq!(fs::read_dir(location(&new)).unwrap().count(), 0);
+    new.rowctl(&format!("backup restore {}", location(&old).display()));
+    await_founders(&mut new).await;
+    new.wait(BACKUP, async |it| it.log(BACKUP).contains("made a backup")).await;
 }

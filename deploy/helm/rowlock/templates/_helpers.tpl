@@ -104,3 +104,17 @@ securityContext:
 resources:
   {{- toYaml $own.resources | nindent 2 }}
 {{- end -}}
+
+{{/* The variables by which rowctl finds the cluster. */}}
+{{- define "rowlock.operatorEnv" -}}
+- {name: ROWLOCK_ENDPOINTS, value: {{ include "rowlock.endpoints" . | quote }}}
+- {name: ROWLOCK_TLS_CA, value: /keys/ca.crt}
+- {name: ROWLOCK_TLS_CERT, value: /keys/operator.crt}
+- {name: ROWLOCK_TLS_KEY, value: /keys/operator.key}
+{{- end -}}
+
+{{/* The public keys in backup.recipient, as a JSON list. */}}
+{{- define "rowlock.recipients" -}}
+{{- $text := regexReplaceAll "#.*" ((.Values.backup).recipient | default "") "" -}}
+{{- regexFindAll "age1[0-9a-z]+" $text -1 | default list | toJson -}}
+{{- end -}}

@@ -56,6 +56,12 @@ spec:
         - name: api
           {{- include "rowlock.container" (list . $api) | nindent 10 }}
           command: [rowlock-api]
+          {{- with include "rowlock.recipients" . | fromJsonArray }}
+          args:
+            {{- range . }}
+            - --backup-recipient={{ . }}
+            {{- end }}
+          {{- end }}
           {{- with $api.pictures.secretName }}
           envFrom:
             - secretRef: {name: {{ quote . }}}

@@ -16,6 +16,7 @@
     "replicas" "cluster.replicasPerShard" "bootstrap" "cluster.bootstrap" "tls-ca" "node.secretName"
     "tls-cert" "node.secretName" "tls-key" "node.secretName" "data" "" "listen" "" "metrics-listen" "" "join" ""
     "join-token" "" "let-anybody-in" "")
+  "backup" (dict "keep-days" "backup.keepDays" "recipient" "backup.recipient")
   "api" (dict
     "cluster-endpoints" "cluster.endpoints" "payment" "api.payment" "public-url" "api.publicUrl" "pictures" "api.pictures"
     "trusted-proxies" "api.trustedProxies" "rate-limit-store" "api.rateLimitStore" "stop-delay" "api.stopDelaySeconds"
@@ -23,7 +24,7 @@
 -}}
 {{- range $component, $settings := $owned -}}
   {{- range $setting, $value := $settings -}}
-    {{- if hasKey (index $.Values $component).settings $setting -}}
+    {{- if hasKey ((index $.Values $component | default dict).settings | default dict) $setting -}}
       {{- $advice := empty $value | ternary "remove it" (printf "set %s instead" $value) -}}
       {{- $faults = append $faults (printf "%s.settings.%s belongs to the chart: %s" $component $setting $advice) -}}
     {{- end -}}
@@ -105,6 +106,17 @@
   {{- end -}}
   {{- if and $scaling.enabled (not (dig "requests" "cpu" "" $api.resources)) -}}
     {{- $faults = append $faults "api.autoscaling needs api.resources.requests.cpu" -}}
+  {{- end -}}
+{{- end -}}
+
+{{- with .Values.backup -}}
+  {{- if and .enabled (eq (empty .bucket) (empty .claimName)) -}}
+    {{- $faults = append $faults "backup needs either a bucket or a claimName" -}}
+  {{- end -}}
+  {{- if contains "AGE-SECRET-KEY" .recipient -}}
+    {{- $faults = append $faults "backup.recipient has a secret key: give the public one, backup.key.pub" -}}
+  {{- else if and .recipient (not (include "rowlock.recipients" $ | fromJsonArray)) -}}
+    {{- $faults = append $faults "backup.recipient has no public key (age1…): use --set-file backup.recipient=backup.key.pub" -}}
   {{- end -}}
 {{- end -}}
 

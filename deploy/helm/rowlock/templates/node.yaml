@@ -9,6 +9,7 @@ The nodes. Nothing here changes the cluster's members: only rowctl does.
 | a pod has lost its volume    | The others refuse its new store. It is not ready until `rowctl node repair`.        |
 | all founders have lost theirs| They would create an empty cluster, unless cluster.bootstrap is false.              |
 | first start, or all restart  | Readiness needs a majority, so pods start together and have addresses while unready.|
+| a pod restarts               | It is not ready until its replicas have caught up, so an update waits for that.     |
 | no majority                  | Liveness does not depend on other nodes, so nobody is restarted for it.             |
 */ -}}
 {{- if .Values.node.enabled -}}
@@ -83,6 +84,10 @@ spec:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: {{ eq $node.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          {{- if eq $node.spread.zones "required" }}
+          # The skew alone counts only zones that have machines. With three, none has a shard's majority.
+          minDomains: {{ min 3 (int $cluster.replicasPerShard) }}
+          {{- end }}
           labelSelector:
             matchLabels: {app: {{ $name }}}
       affinity:
@@ -100,6 +105,47 @@ spec:
                 labelSelector:
                   matchLabels: {app: {{ $name }}}
           {{- end }}
+      # All pods of a StatefulSet mount the same secrets. This sidecar, which has no port, passes on the pod's own key and
+      # no other. A subPath mount would do neither renewals nor node.ids.
+      initContainers:
+        - name: keys
+          restartPolicy: Always
+          {{- $small := dict "cpu" "50m" "memory" "32Mi" }}
+          {{- $sidecar := dict "imageTag" $node.imageTag "resources" (dict "requests" $small "limits" $small) }}
+          {{- include "rowlock.container" (list . $sidecar) | nindent 10 }}
+          command:
+            - sh
+            - -euc
+            - |
+              trap 'exit 0' TERM
+              pod=${POD_NAME##*-}
+              cd /run/all
+              while true; do
+                id=$pod
+                [ ! -e /etc/rowlock/pods/id-$pod ] || read -r id </etc/rowlock/pods/id-$pod
+                for file in *; do
+                  case $file in
+                    node-$id.*) ;;
+                    node-*) continue ;;
+                  esac
+                  cmp -s "$file" "/keys/$file" || { cp -f "$file" /keys/.new; mv -f /keys/.new "/keys/$file"; }
+                done
+                : >/keys/.copied
+                sleep 2 & wait
+              done
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          startupProbe:
+            exec: {command: [test, -e, /keys/.copied]}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 60
+          volumeMounts:
+            - {name: all-keys, mountPath: /run/all, readOnly: true}
+            - {name: keys, mountPath: /keys}
+            - {name: pods, mountPath: /etc/rowlock/pods, readOnly: true}
       containers:
         - name: node
           {{- include "rowlock.container" (list . $node) | nindent 10 }}
@@ -159,18 +205,18 @@ spec:
             failureThreshold: 6
           # No traffic depends on this. It paces updates and evictions, and outlasts an election.
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: "/readyz?caught-up", port: metrics}
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 3
           volumeMounts:
             - {name: data, mountPath: /var/lib/rowlock}
-            # Without subPath, so that renewed certificates reach a running node.
             - {name: keys, mountPath: /keys, readOnly: true}
             - {name: pods, mountPath: /etc/rowlock/pods, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
-        - name: keys
+        - {name: keys, emptyDir: {medium: Memory}}
+        - name: all-keys
           secret: {secretName: {{ quote $node.secretName }}, defaultMode: 0440}
         - name: pods
           configMap: {name: {{ $name }}}

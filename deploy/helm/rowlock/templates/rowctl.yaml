@@ -21,10 +21,7 @@ spec:
           {{- include "rowlock.container" (list . $rowctl) | nindent 10 }}
           command: [sleep, infinity]
           env:
-            - {name: ROWLOCK_ENDPOINTS, value: {{ include "rowlock.endpoints" . | quote }}}
-            - {name: ROWLOCK_TLS_CA, value: /keys/ca.crt}
-            - {name: ROWLOCK_TLS_CERT, value: /keys/operator.crt}
-            - {name: ROWLOCK_TLS_KEY, value: /keys/operator.key}
+            {{- include "rowlock.operatorEnv" . | nindent 12 }}
             {{- with $rowctl.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

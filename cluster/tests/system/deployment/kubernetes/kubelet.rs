@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rowlock_testing::{Deadline, PATIENCE, Process, Signal, ports, run};
+use rowlock_testing::{Deadline, PATIENCE, Process, Signal, eventually, ports, run};
 use serde_json::Value;
 
 use crate::support::shop::text;
@@ -24,6 +24,7 @@ pub(super) struct Kubelet {
     first_port: u16,
     objects: Vec<Value>,
     running: BTreeMap<String, Process>,
+    sidecars: BTreeMap<String, Process>,
     /// Last, so that it is removed after the pods have ended.
     dir: tempfile::TempDir,
 }
@@ -32,11 +33,22 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
+fn words(container: &Value) -> Vec<&str> {
+    let words = items(&container["command"]).chain(items(&container["args"]));
+    words.map(|word| word.as_str().unwrap()).collect()
+}
+
 impl Kubelet {
     pub(super) fn new() -> Self {
         let first_port = ports::reserve(2 * u16::try_from(PODS.len()).unwrap());
         let dir = tempfile::tempdir().unwrap();
-        Self { dir, first_port, objects: Vec::new(), running: BTreeMap::new() }
+        Self {
+            dir,
+            first_port,
+            objects: Vec::new(),
+            running: BTreeMap::new(),
+            sidecars: BTreeMap::new(),
+        }
     }
 
     pub(super) fn dir(&self) -> &Path {
@@ -80,9 +92,10 @@ impl Kubelet {
     pub(super) fn put_secret(&self, secret: &str, key: &str, content: &str) {
         let folder = self.dir().join("secrets").join(secret);
         fs::create_dir_all(&folder).unwrap();
-        fs::remove_file(folder.join(key)).ok();
-        fs::write(folder.join(key), content).unwrap();
-        fs::set_permissions(folder.join(key), fs::Permissions::from_mode(0o440)).unwrap();
+        let new = folder.join(".new");
+        fs::write(&new, content).unwrap();
+        fs::set_permissions(&new, fs::Permissions::from_mode(0o440)).unwrap();
+        fs::rename(new, folder.join(key)).unwrap();
     }
 
     /// Returns the folder of one of the pod's volumes, with the files that Kubernetes would put there.
@@ -98,7 +111,9 @@ impl Kubelet {
         };
         if let Some(map) = volume["configMap"]["name"].as_str() {
             for (key, content) in self.object(&["ConfigMap"], map)["data"].as_object().unwrap() {
-                fs::write(folder.join(key), content.as_str().unwrap()).unwrap();
+                // A sidecar may be reading the file.
+                fs::write(folder.join(".new"), content.as_str().unwrap()).unwrap();
+                fs::rename(folder.join(".new"), folder.join(key)).unwrap();
             }
         }
         if let Some(secret) = volume["secret"]["secretName"].as_str() {
@@ -114,9 +129,9 @@ impl Kubelet {
     }
 
     /// Maps the host names, ports and mount paths in an argument or a variable of the pod.
-    fn mapped(&self, pod: &str, original: &str) -> String {
+    fn mapped(&self, pod: &str, container: &Value, original: &str) -> String {
         let mut mapped = original.to_owned();
-        let mounts = items(&self.container(pod)["volumeMounts"]);
+        let mounts = items(&container["volumeMounts"]);
         // The folders that replace the other paths are in this machine's /tmp.
         for mount in mounts.filter(|mount| mount["mountPath"] != "/tmp") {
             let folder = self.volume(pod, text(mount, "/name"));
@@ -136,22 +151,22 @@ impl Kubelet {
         mapped
     }
 
-    /// Returns a command as the pod's container would run it, on a machine in `zone`.
-    fn command(&self, pod: &str, zone: &str, words: &[&str]) -> Command {
+    /// Returns a command as a container of the pod would run it, on a machine in `zone`.
+    fn command(&self, pod: &str, container: &Value, zone: &str, words: &[&str]) -> Command {
         let mut command = Command::new(words[0]);
-        command.args(words[1..].iter().map(|word| self.mapped(pod, word)));
+        command.args(words[1..].iter().map(|word| self.mapped(pod, container, word)));
         command.env_clear().env("PATH", format!("{}:/usr/bin:/bin", beside("").display()));
         command.envs(std::env::var("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)));
         command.current_dir(self.volume(pod, "data"));
-        for source in items(&self.container(pod)["envFrom"]) {
+        for source in items(&container["envFrom"]) {
             let secret = self.dir().join("secrets").join(text(source, "/secretRef/name"));
             for file in fs::read_dir(secret).unwrap().map(Result::unwrap) {
                 command.env(file.file_name(), fs::read_to_string(file.path()).unwrap());
             }
         }
-        for variable in items(&self.container(pod)["env"]) {
+        for variable in items(&container["env"]) {
             let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
-                None => self.mapped(pod, text(variable, "/value")),
+                None => self.mapped(pod, container, text(variable, "/value")),
                 Some("metadata.name") => pod.to_owned(),
                 Some("metadata.labels['topology.kubernetes.io/zone']") => zone.to_owned(),
                 Some(field) => panic!("unknown field {field}"),
@@ -163,12 +178,19 @@ impl Kubelet {
 
     /// Starts a pod on a machine in `zone`.
     pub(super) fn start(&mut self, pod: &str, zone: &str) {
+        if let Some(sidecar) = self.owner(pod).pointer("/spec/template/spec/initContainers/0") {
+            assert_eq!(sidecar["restartPolicy"], "Always");
+            let command = |of: &Value| self.command(pod, sidecar, zone, &words(of));
+            let process = Process::start(&mut command(sidecar));
+            let mut probe = command(&sidecar["startupProbe"]["exec"]);
+            eventually(|| run(&mut probe), rowlock_testing::Output::is_success);
+            self.sidecars.insert(pod.to_owned(), process);
+        }
         let container = self.container(pod);
-        let words = items(&container["command"]).chain(items(&container["args"]));
-        let words: Vec<&str> = words.map(|word| word.as_str().unwrap()).collect();
         let log = self.dir().join(format!("{pod}.log"));
         fs::write(&log, "").unwrap();
-        let process = Process::with_log(&mut self.command(pod, zone, &words), &log);
+        let process =
+            Process::with_log(&mut self.command(pod, container, zone, &words(container)), &log);
         assert!(self.running.insert(pod.to_owned(), process).is_none());
     }
 
@@ -177,8 +199,10 @@ impl Kubelet {
         let grace = &self.owner(pod)["spec"]["template"]["spec"]["terminationGracePeriodSeconds"];
         let deadline = Deadline::after(Duration::from_secs(grace.as_u64().unwrap()));
         let process = self.running.remove(pod).unwrap();
-        process.signal(Signal::SIGTERM);
-        process.finish_by(deadline).await.exits(0);
+        for process in std::iter::once(process).chain(self.sidecars.remove(pod)) {
+            process.signal(Signal::SIGTERM);
+            process.finish_by(deadline).await.exits(0);
+        }
     }
 
     /// Stops a pod, and deletes its volumes.
@@ -191,7 +215,17 @@ impl Kubelet {
     pub(super) fn rowctl(&self, arguments: &str) -> Value {
         let line = format!("rowctl --output json {arguments}");
         let words: Vec<&str> = line.split(' ').collect();
-        run(&mut self.command("rowlock-rowctl-1", "", &words)).exits(0).json()
+        let pod = "rowlock-rowctl-1";
+        run(&mut self.command(pod, self.container(pod), "", &words)).exits(0).json()
+    }
+
+    /// Returns the names of the key files in the volumes of the pod's main container.
+    pub(super) fn readable_keys(&self, pod: &str) -> Vec<String> {
+        let mounts = items(&self.container(pod)["volumeMounts"]);
+        let files =
+            mounts.flat_map(|it| fs::read_dir(self.volume(pod, text(it, "/name"))).unwrap());
+        let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
+        names.filter(|name| name.ends_with(".key")).collect()
     }
 
     pub(super) fn log(&self, pod: &str) -> String {
