@@ -32,9 +32,9 @@ services:
     command: >-
       sh -c 'umask 077; for key in token ticket webhook; do
       test -s /var/lib/rowlock/$$key.key || openssl rand -hex 32 > /var/lib/rowlock/$$key.key; done;
-      set -e; test -s /var/lib/rowlock/certs/backup.key || rowctl backup keygen /var/lib/rowlock/certs/backup.key;
-      cert="rowctl cert --dir /var/lib/rowlock/certs";
+      set -e; cert="rowctl cert --dir /var/lib/rowlock/certs";
       $$cert create-ca --cluster 5eed0000000000000000000000000001;
+      test -s /var/lib/rowlock/certs/backup.key || rowctl backup keygen /var/lib/rowlock/certs/backup.key;
       for node in 1 2 3; do $$cert issue node $$node --days 3650; done;
       $$cert issue api shop --days 3650; $$cert issue operator compose --days 3650'
     volumes: ["shop:/var/lib/rowlock", "certs:/var/lib/rowlock/certs"]
@@ -84,7 +84,7 @@ services:
       rowlock-api --listen 0.0.0.0:8080 --cluster-endpoints node1:6800,node2:6800,node3:6800
       --data /var/lib/rowlock/api1 --mail-dir /var/lib/rowlock/mail --pictures /var/lib/rowlock/pictures
       --token-key /var/lib/rowlock/token.key --ticket-key /var/lib/rowlock/ticket.key
-      --webhook-key /var/lib/rowlock/webhook.key
+      --webhook-key /var/lib/rowlock/webhook.key --backup-recipient /var/lib/rowlock/certs/backup.key.pub
       --payment sandbox --sandbox-ledger /var/lib/rowlock/sandbox-ledger.jsonl
       --tls-ca /var/lib/rowlock/certs/ca.crt --tls-cert /var/lib/rowlock/certs/api-shop.crt
       --tls-key /var/lib/rowlock/certs/api-shop.key
@@ -100,7 +100,7 @@ services:
       rowlock-api --listen 0.0.0.0:8080 --cluster-endpoints node1:6800,node2:6800,node3:6800
       --data /var/lib/rowlock/api2 --mail-dir /var/lib/rowlock/mail --pictures /var/lib/rowlock/pictures
       --token-key /var/lib/rowlock/token.key --ticket-key /var/lib/rowlock/ticket.key
-      --webhook-key /var/lib/rowlock/webhook.key
+      --webhook-key /var/lib/rowlock/webhook.key --backup-recipient /var/lib/rowlock/certs/backup.key.pub
       --payment sandbox --sandbox-ledger /var/lib/rowlock/sandbox-ledger.jsonl
       --tls-ca /var/lib/rowlock/certs/ca.crt --tls-cert /var/lib/rowlock/certs/api-shop.crt
       --tls-key /var/lib/rowlock/certs/api-shop.key

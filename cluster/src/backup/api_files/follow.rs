@@ -48,14 +48,16 @@ impl Follower {
     pub async fn beside<T>(&self, interval: Duration, work: impl Future<Output = T>) -> T {
         tokio::select! {
             result = work => result,
-            never = self.follow(interval) => match never {},
+            never = self.follow(interval, |_| ()) => match never {},
         }
     }
 
-    async fn follow(&self, interval: Duration) -> Infallible {
+    /// Looks for changes every `interval`, and says each time whether something could not be saved.
+    pub async fn follow(&self, interval: Duration, has_failed: impl Fn(bool)) -> Infallible {
         let mut progress = Progress::default();
         loop {
             self.round(&mut progress).await;
+            has_failed(!progress.warnings.is_empty());
             tokio::time::sleep(if progress.client.is_some() { interval } else { RETRY_PAUSE })
                 .await;
         }

@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 pub use self::collect::Source;
 pub use self::follow::Follower;
 pub use self::pruning::Pruning;
-pub use self::saved::{Saved, Targets, Unpacked, damaged_files, restore, unpack};
+pub use self::saved::{Saved, Targets, Unpacked, damaged_by_name, damaged_files, restore, unpack};
 
 pub const FOLDER: &str = "api-files";
 

@@ -312,7 +312,26 @@ pub async fn unpack(
 
 /// Compares all keys and pictures of a location with their hashes, which needs no secret key.
 pub async fn damaged_files(catalog: &Catalog) -> anyhow::Result<Vec<String>> {
-    let sets = Sets::read(Folder::all(catalog).await?).await?;
+    damaged_in(Folder::all(catalog).await?).await
+}
+
+/// Like [`damaged_files`], for each backup and addition whose name is wanted. Returns the faults by name.
+pub async fn damaged_by_name(
+    catalog: &Catalog,
+    is_wanted: impl Fn(&str) -> bool,
+) -> anyhow::Result<BTreeMap<String, Vec<String>>> {
+    let mut checked = BTreeMap::new();
+    for folder in Folder::all(catalog).await? {
+        let name = folder.backup.clone().unwrap_or_else(|| folder.files.to_string());
+        if is_wanted(&name) {
+            checked.insert(name, damaged_in(vec![folder]).await?);
+        }
+    }
+    Ok(checked)
+}
+
+async fn damaged_in(folders: Vec<Folder>) -> anyhow::Result<Vec<String>> {
+    let sets = Sets::read(folders).await?;
     let mut problems = sets.problems();
     for set in &sets.intact {
         if set.index.secrets.is_some() && set.secrets().await?.is_none() {

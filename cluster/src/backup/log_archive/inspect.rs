@@ -59,16 +59,29 @@ pub(crate) struct Inspection {
 
 impl Inspection {
     /// `stored` has the last index of each shard that was archived before the call, as far as the caller knows.
-    pub(crate) async fn of(location: &Location, history: &str, stored: &[u64], damaged: &Names) -> anyhow::Result<Self> {
+    pub(crate) async fn of(
+        location: &Location,
+        history: &str,
+        stored: &[u64],
+        damaged: &Names,
+    ) -> anyhow::Result<Self> {
         let look = || Box::pin(Self::look(location, history, stored, damaged));
         let first = look().await?;
         if first.fault.is_none() { Ok(first) } else { look().await }
     }
 
-    async fn look(location: &Location, history: &str, stored: &[u64], damaged: &Names) -> anyhow::Result<Self> {
+    async fn look(
+        location: &Location,
+        history: &str,
+        stored: &[u64],
+        damaged: &Names,
+    ) -> anyhow::Result<Self> {
         let catalog = Catalog::of_backups(location).await?;
         let mut found = Self {
-            backups: catalog.bases(history).map(|it| (it.name.clone(), it.manifest.began)).collect(),
+            backups: catalog
+                .bases(history)
+                .map(|it| (it.name.clone(), it.manifest.began))
+                .collect(),
             unfinished: catalog.unfinished.iter().filter_map(|it| catalog::time_of(it)).max(),
             ..Self::default()
         };
@@ -91,7 +104,8 @@ impl Inspection {
         self.has_archive = !archive.covered.is_empty();
         for (shard, &index) in (0..).zip(&self.indexes) {
             let chain = archive.chain(shard, index);
-            let damage = chain.segments.iter().position(|it| damaged.contains(&name_of(archive, it)));
+            let damage =
+                chain.segments.iter().position(|it| damaged.contains(&name_of(archive, it)));
             let before = |at: usize| chain.segments[..at].last().map_or(0, |it| it.until_ms);
             self.until_ms = self.until_ms.min(damage.map_or(chain.until_ms, before).max(began_ms));
             let is_short = stored.get(shard as usize).is_some_and(|&stored| chain.last < stored);
@@ -116,7 +130,8 @@ pub(crate) async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Re
         let history = lineage::history_of(&location, map).await?;
         Inspection::of(&location, &history, &[], &Names::new()).await
     });
-    let found = tokio::time::timeout(DOCTOR_WAIT_MAX, look).await.context("no answer came in time")??;
+    let found =
+        tokio::time::timeout(DOCTOR_WAIT_MAX, look).await.context("no answer came in time")??;
     let may_be_idle = found.is_continuous && found.has_archive && location.dir().is_none();
     Ok(Restorable {
         location: location.to_string(),
@@ -124,4 +139,45 @@ pub(crate) async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Re
         idle_ms_max: if may_be_idle { IDLE_INTERVAL_MS } else { 0 },
         is_broken: found.fault.is_some(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the restorable time after a backup at index 10 and time 100. An entry takes 10 ms.
+    async fn until(
+        segments: &[(u64, u64)],
+        stored: u64,
+        damaged: Option<usize>,
+    ) -> (u64, Option<Fault>) {
+        let mut archive = Archive::covered_only(&Location::in_memory(), "a").await.unwrap();
+        let segment = |&(first, last): &(u64, u64)| Segment {
+            shard: 0,
+            first,
+            last,
+            until_ms: last * 10,
+            hash: [0; 16],
+            is_encrypted: false,
+            bytes: 1,
+        };
+        archive.segments.insert(0, segments.iter().map(segment).collect());
+        let damaged = Names::from_iter(damaged.map(|at| name_of(&archive, &archive.of(0)[at])));
+        let mut found = Inspection { indexes: vec![10], ..Inspection::default() };
+        found.follow(&archive, 100, &[stored], &damaged);
+        assert_eq!(found.is_continuous, found.fault.is_none());
+        (found.until_ms, found.fault)
+    }
+
+    #[tokio::test]
+    async fn restorable_time_ends_before_the_first_missing_or_damaged_segment() {
+        let gap = |ms| (ms, Some(Fault::Gap(0)));
+        let all = [(1, 8), (9, 20), (21, 30)];
+        assert_eq!(until(&[], 7, None).await, (100, None));
+        assert_eq!(until(&all, 30, Some(0)).await, (300, None));
+        assert_eq!(until(&all, 30, Some(1)).await, gap(100));
+        assert_eq!(until(&all, 30, Some(2)).await, gap(200));
+        assert_eq!(until(&all[..2], 30, None).await, gap(200));
+        assert_eq!(until(&all[2..], 0, None).await, gap(100));
+    }
 }

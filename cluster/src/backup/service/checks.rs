@@ -12,7 +12,7 @@ use rowlock_location::Location;
 use super::Args;
 use crate::backup::catalog::Catalog;
 use crate::backup::log_archive::inspect::{Names, name_of};
-use crate::backup::source;
+use crate::backup::{api_files, source};
 use crate::process;
 use crate::reporter::Reporter;
 
@@ -36,14 +36,17 @@ pub(super) async fn files(location: &Location, intact: &mut Names) -> anyhow::Re
 
 async fn pass(location: &Location, intact: &mut Names) -> anyhow::Result<Faults> {
     let mut catalog = Catalog::read(location).await?;
+    let mut checked = api_files::damaged_by_name(&catalog, |name| !intact.contains(name)).await?;
     let (backups, archives) = (mem::take(&mut catalog.backups), mem::take(&mut catalog.archives));
     // Gaps are left out, since the inspection finds them.
     let mut faults = Faults { problems: catalog.problems(), ..Faults::default() };
-    let mut checked = Vec::new();
     for backup in backups.into_iter().filter(|it| !intact.contains(&it.name)) {
         let name = backup.name.clone();
         catalog.backups = vec![backup];
-        checked.push((name, source::damaged_files(&catalog, Reporter::SILENT).await));
+        checked
+            .entry(name)
+            .or_default()
+            .extend(source::damaged_files(&catalog, Reporter::SILENT).await);
     }
     for archive in archives.values() {
         faults.problems.extend(archive.problem.clone());

@@ -26,6 +26,7 @@ use tokio::time::{sleep, timeout};
 
 use self::schedule::Schedule;
 use self::tasks::Tasks;
+use super::api_files::{self, Follower};
 use super::catalog::Catalog;
 use super::keys::{Identities, RecipientArgs, Recipients};
 use super::log_archive::follow::Archiver;
@@ -48,6 +49,8 @@ pub(crate) struct Args {
     location: PathBuf,
     #[command(flatten)]
     recipients: RecipientArgs,
+    #[command(flatten)]
+    api_files: api_files::Args,
     #[command(flatten)]
     schedule: Schedule,
     /// Keep the backups of the last N days [default: 14, unless --keep-last is given].
@@ -100,13 +103,18 @@ pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String
     if recipients.is_empty() {
         reporter.note("warning: without --recipient, backups are not encrypted, and lack the API servers' keys");
     }
-    while let Some(archiver) = signals.cancel(await_archiver(&location, &recipients, &endpoints)).await {
+    let follower = Follower::new(context, location.clone(), recipients.clone(), &args.api_files);
+    let interval = Duration::from_secs(args.archive_seconds);
+    while let Some(archiver) =
+        signals.cancel(await_archiver(&location, &recipients, &endpoints)).await
+    {
         reporter.note(&format!("backing up cluster {} to {location}", archiver.history()));
         let reads_state = !args.files_only && (args.identity.is_some() || recipients.is_empty());
         let tasks = Tasks::new(args, context, &location, &archiver, reads_state);
         let work = async {
             tokio::select! {
-                ended = Box::pin(archiver.follow(Duration::from_secs(args.archive_seconds))) => ended,
+                ended = Box::pin(archiver.follow(interval)) => ended,
+                never = follower.follow(interval, |it| archiver.set_task("files", it)) => match never {},
                 never = tasks.run() => match never {},
             }
         };
@@ -114,6 +122,7 @@ pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String
             if !matches!(timeout(STOP_WAIT_MAX, Box::pin(archiver.catch_up())).await, Ok(Ok(()))) {
                 tracing::warn!("could not archive the last log entries");
             }
+            timeout(STOP_WAIT_MAX, follower.catch_up()).await.ok();
             break;
         };
         if let Err(error) = ended {
@@ -127,7 +136,11 @@ pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String
 }
 
 /// Waits until the cluster has data, and the location takes it.
-async fn await_archiver(location: &Location, recipients: &Recipients, endpoints: &[String]) -> Archiver {
+async fn await_archiver(
+    location: &Location,
+    recipients: &Recipients,
+    endpoints: &[String],
+) -> Archiver {
     let (mut failures, mut warned) = (0, None::<(String, Instant)>);
     loop {
         let opened = Box::pin(async {

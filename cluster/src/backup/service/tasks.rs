@@ -141,10 +141,11 @@ impl<'a> Tasks<'a> {
     }
 
     async fn back_up(&self) -> anyhow::Result<()> {
-        let Args { location, recipients, mib_per_second, .. } = self.args.clone();
+        let Args { location, recipients, api_files, mib_per_second, .. } = self.args.clone();
         let create = CreateArgs {
             destination: destination::Args { location, add: true, recipients },
             mib_per_second,
+            api_files,
             yes: false,
             survivor: survivor::Args::default(),
         };

@@ -152,9 +152,15 @@ impl<'a> Checks<'a> {
                     "the backup service for {location} fails at: {}",
                     state.failing.join(", ")
                 );
-                let why = "It retries, and its other tasks go on.";
-                // These two only save space, and a store may forbid deleting on purpose.
-                let is_minor = state.failing.iter().all(|it| ["merge", "prune"].contains(it));
+                let why = match state.failing.contains(&"files") {
+                    true => {
+                        "A restore may lack pictures or the API servers' keys. The service retries, and its other tasks go on."
+                    }
+                    false => "It retries, and its other tasks go on.",
+                };
+                // These lose no booking, and a store may forbid deleting on purpose.
+                let is_minor =
+                    state.failing.iter().all(|it| ["files", "merge", "prune"].contains(it));
                 let finding = Finding::new("backup-task-failing", MANUAL, &what, why)
                     .step("Read its log", log);
                 self.findings.push(finding.severity(if is_minor {
