@@ -270,6 +270,22 @@ tests:
               summary: "a is sealed, so its cluster sells nothing"
               runbook: docs/operate/sizing.md#if-something-goes-wrong
 
+  - name: a cluster outlives its restore
+    interval: 1m
+    input_series:
+      - series: 'rowlock_alarm{kind="superseded", instance="a"}'
+        values: "0 0 1"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ClusterSuperseded
+      - eval_time: 2m
+        alertname: ClusterSuperseded
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, kind: superseded }
+            exp_annotations:
+              summary: "a still runs, although its cluster was restored elsewhere"
+              runbook: docs/operate/backups.md#lineage
+
   - name: a message broker refuses events
     interval: 1m
     input_series:

@@ -157,6 +157,15 @@ groups:
           summary: "{{ $labels.instance }} is sealed, so its cluster sells nothing"
           runbook: docs/operate/sizing.md#if-something-goes-wrong
 
+      - alert: ClusterSuperseded
+        expr: |
+          rowlock_alarm{kind="superseded"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} still runs, although its cluster was restored elsewhere"
+          runbook: docs/operate/backups.md#lineage
+
       - alert: NodeSlow
         expr: |
           rowlock_alarm{kind=~"disk-slow|starved"} == 1

@@ -16,6 +16,9 @@ use crate::backup::{Manifest, Shard, time};
 
 /// A leader vouches for a time that lies two clock bounds back.
 const VOUCHED_LAG_MS: u64 = 1_000;
+/// API servers register their consumers even in an empty cluster. If a manifest does not say whether a second bootstrap
+/// is empty, this many revisions of each shard count as that.
+const IDLE_REVISIONS_MAX: u64 = 8;
 
 #[derive(Clone, Debug, Default)]
 pub struct History {
@@ -176,7 +179,12 @@ impl Lineage {
         let Manifest { cluster, began, shards, .. } = manifest;
         let mut seen = manifest.lineage.clone().unwrap_or_default();
         if seen.id.is_empty() {
-            (seen.first_seen, seen.is_empty) = (*began, revisions(shards) == 0);
+            let had_more = |it: &History| {
+                cluster_of(&it.name) == cluster && revisions(&it.shards) > revisions(shards)
+            };
+            let allowed = if self.histories.iter().any(had_more) { IDLE_REVISIONS_MAX } else { 0 };
+            (seen.first_seen, seen.is_empty) =
+                (*began, shards.iter().all(|it| it.revision <= allowed));
         }
         seen.first_seen = seen.first_seen.min(*began);
         let is_own = |it: &&History| match &seen.name {
@@ -255,6 +263,12 @@ impl Lineage {
         // Bounded, since records could form a circle.
         std::iter::successors(Some(history), |it| self.get(it.predecessor.as_ref()?))
             .take(self.histories.len())
+    }
+
+    /// Returns the name of the earliest known ancestor, which may be pruned.
+    pub(super) fn root<'a>(&'a self, history: &'a History) -> &'a str {
+        let first = self.ancestry(history).last().unwrap_or(history);
+        first.predecessor.as_ref().unwrap_or(&first.name)
     }
 
     /// Returns the histories that descend from `name` and are not abandoned, each with the direct successor that leads

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_client::types::ShardId;
@@ -25,6 +25,8 @@ const LEADERS_WAIT_MAX: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Interval at which the manifests are read for a successor, and the nodes asked for changes of the identity.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5 * 60);
+/// A store that is down must not hold up the archiver's reports.
+const REVIEW_WAIT_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
@@ -285,7 +287,8 @@ impl Member {
 
     /// Looks for a successor, and keeps the record up to date. Writes only after a change.
     pub async fn watch(&self, map: &v1::ClusterMap) {
-        if let Err(error) = Box::pin(self.review(map)).await {
+        let reviewed = timeout(REVIEW_WAIT_MAX, Box::pin(self.review(map))).await;
+        if let Err(error) = reviewed.context("timed out").flatten() {
             tracing::warn!(error = format!("{error:#}"), "could not update the lineage");
         }
         self.report(map).await;
@@ -341,14 +344,21 @@ pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<Stri
     tracing::debug!(nodes = map.nodes.len(), location, successor, "successor");
 }
 
-/// Returns a history that may sell the same seats, since it was restored from this one.
-fn successor(catalog: &Catalog, name: &str) -> Option<String> {
-    catalog.lineage.descendants(name).last().map(|(it, _)| it.name.clone())
+/// Returns a history that may sell the same seats, since it was restored from this one or, later, from a relative.
+pub(super) fn successor(catalog: &Catalog, name: &str) -> Option<String> {
+    let (lineage, own) = (&catalog.lineage, catalog.lineage.get(name)?);
+    let is_later = |it: &&History| {
+        !it.is_abandoned
+            && it.restore.as_ref().is_some_and(|restore| restore.at > own.began())
+            && lineage.root(it) == lineage.root(own)
+    };
+    let descendant = lineage.descendants(name).last().map(|(it, _)| it);
+    descendant.or_else(|| lineage.histories.iter().rfind(is_later)).map(|it| it.name.clone())
 }
 
 fn superseded(successor: &str) -> String {
     format!(
-        "cluster {successor} was restored from this one, so both can sell the same seats unless this one is sealed. \
+        "cluster {successor} was restored in place of this one, so both can sell the same seats. \
          Stop this cluster, or after a rehearsal run `rowctl backup abandon LOCATION {successor}`"
     )
 }

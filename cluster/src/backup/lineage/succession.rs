@@ -60,12 +60,10 @@ pub async fn still_runs(
         None => read(Location::open(place)).await?,
     };
     let (lineage, own) = (&catalog.lineage, history_of(&catalog, chosen)?);
-    let root = |history| {
-        lineage.ancestry(history).last().map(|it| it.predecessor.as_ref().unwrap_or(&it.name))
-    };
     let is_new =
         |it: &History| new.is_some_and(|map| hex::encode(&map.cluster) == cluster_of(&it.name));
-    let related = lineage.histories.iter().filter(|it| root(it) == root(own) && !is_new(it));
+    let related =
+        lineage.histories.iter().filter(|it| lineage.root(it) == lineage.root(own) && !is_new(it));
     let look = async |history: &History| {
         // The addresses of a cluster that ended long ago may have any other use by now.
         let is_asked = history.name == own.name || catalog.state(history) >= super::State::Branch;
@@ -110,7 +108,7 @@ async fn answers(history: &History, new: Option<&v1::ClusterMap>) -> Option<Stri
     join_all(asked).await.into_iter().flatten().next()
 }
 
-async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
+pub(super) async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
     let before = catalog.archives.get(&history.name)?.end_ms();
     let is_recent = Timestamp::now().duration_since(time::from_ms(before)) < RECENT;
     let deadline = Instant::now() + GROWTH_WAIT;

@@ -244,6 +244,8 @@ async fn histories_that_a_release_mixed_in_one_folder_are_separated() {
     let mut world = World::new(true);
     let real = world.selling("aa").await;
     let (end, mut empty) = (from_ms(world.now_ms), world.bootstrap("aa"));
+    // An API server has registered its consumers.
+    (empty.index, empty.revision, empty.clock) = (5, 4, world.tick());
     world.back_up(&mut empty).await;
     for _ in 0..3 {
         empty.index += 9;
@@ -312,6 +314,27 @@ async fn second_bootstrap_with_a_few_sales_needs_a_choice() {
     world.prune().await;
     assert_eq!(world.states().await, [State::Current]);
     assert!(world.is_whole(&real).await);
+}
+
+#[tokio::test]
+async fn second_restore_of_a_backup_supersedes_the_first() {
+    let mut world = World::new(false);
+    let lost = world.selling("aa").await;
+    world.restore(&lost, "bb", true).await;
+    world.restore(&lost, "cc", true).await;
+    let catalog = world.catalog().await;
+    let successors =
+        ["aa", "bb", "cc"].map(|name| member::successor(&catalog, name).unwrap_or_default());
+    assert_eq!(successors, ["cc", "cc", ""]);
+}
+
+#[tokio::test]
+async fn growing_archive_shows_that_a_cluster_without_known_addresses_runs() {
+    let mut world = World { now_ms: to_ms(Timestamp::now()), ..World::new(true) };
+    let mut old = world.selling("aa").await;
+    let catalog = world.catalog().await;
+    world.archive(&mut old).await;
+    assert!(succession::grows(&catalog, &catalog.lineage.histories[0]).await.is_some());
 }
 
 #[tokio::test]

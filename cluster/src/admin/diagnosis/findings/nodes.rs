@@ -218,6 +218,12 @@ impl Checks<'_> {
                     .step("If the successor does not serve, run its take-over again", "rowctl backup restore --take-over LOCATION --context NEW")
                     .step("Or let this cluster sell again", &self.rowctl("backup seal --undo LOCATION"))
             }
+            "superseded" => {
+                let why = format!("{details} Both clusters can sell the same seats.");
+                Finding::new(kind, "operate/backups.md#lineage", "another cluster was restored in place of this one", &why)
+                    .step("If that one replaces this cluster, stop these API servers and nodes", "systemctl disable --now rowlock-api rowlock-node")
+                    .step("If it was a rehearsal, give it up. The archiver or the next backup then ends the alarm", "rowctl backup abandon LOCATION SUCCESSOR")
+            }
             "replicas-differ" => new(
                 "if-the-repair-is-refused",
                 "replicas differ, and no majority agrees, on",
