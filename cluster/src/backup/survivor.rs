@@ -28,6 +28,7 @@ use tonic::Code;
 use super::catalog::Catalog;
 use super::destination::{Destination, Stored};
 use super::keys::Identities;
+use super::lineage::{Identity, Stores};
 use super::source::{self, Choice, LogId, PrivateDir, ShardPlan};
 use super::{Manifest, Shard};
 use crate::admin::majority::named;
@@ -154,7 +155,17 @@ pub async fn create(
         Some(place) => Some(Catalog::read_from(&Location::open(place)?, None).await?),
         None => check_complete(&surveys, count).map(|()| None)?,
     };
-    let choice = catalog.as_ref().map(|it| earlier_of(it, &cluster, reporter)).transpose()?;
+    let each = join_all(survivors.iter().map(Survivor::stores)).await;
+    let stores = Stores::of(each.concat());
+    let choice =
+        catalog.as_ref().map(|it| earlier_of(it, &cluster, &stores, reporter)).transpose()?;
+    let history =
+        choice.as_ref().and_then(|it| catalog.as_ref()?.lineage.get(&it.reach.backup.history));
+    for (survivor, own) in survivors.iter().zip(each) {
+        if history.is_some_and(|it| it.identity.stores.matches(&Stores::of(own)) == Some(false)) {
+            survivor.doubt(reporter)?;
+        }
+    }
     let keys = Identities::read(args.identity.as_deref().filter(|_| choice.is_some()))?;
     let plans = match &choice {
         Some(choice) => choice.plans(&keys).await?,
@@ -216,7 +227,10 @@ pub async fn create(
     }
     progress.finish_and_clear();
     let survivor = Some(Report { warning: WARNING.to_owned(), shards: reports });
-    destination.finish(Manifest { survivor, ..Manifest::new(cluster, began, shards) }).await
+    let lineage = Some(Identity { stores, first_seen: began, ..Identity::default() });
+    destination
+        .finish(Manifest { survivor, lineage, ..Manifest::new(cluster, began, shards) })
+        .await
 }
 
 /// Returns the cluster's id and its number of shards.
@@ -345,6 +359,36 @@ async fn stopped(data: &Path, scratch: &Path) -> anyhow::Result<Survivor> {
 }
 
 impl Survivor {
+    /// Returns the node's store if it has data. A running node also names those that it had before a repair.
+    async fn stores(&self) -> Vec<(u64, u64)> {
+        let v1::SurveyReply { node, incarnation, replicas, .. } = &self.survey;
+        let mut stores = vec![*incarnation];
+        if let Place::Running { addr } = &self.place
+            && let Ok(look) = admin::look(addr).await
+        {
+            let own = look.record.into_iter().flat_map(|it| it.nodes).filter(|it| it.node == *node);
+            stores.extend(
+                own.flat_map(|it| it.discarded_stores).chain(look.store.map(|it| it.incarnation)),
+            );
+        }
+        stores.into_iter().filter(|_| !replicas.is_empty()).map(|store| (*node, store)).collect()
+    }
+
+    /// Refuses a node whose store the location does not know, unless a recent repair may explain that.
+    fn doubt(&self, reporter: Reporter) -> anyhow::Result<()> {
+        let node = self.survey.node;
+        ensure!(
+            matches!(self.place, Place::Stopped { .. }),
+            "node {node} was bootstrapped again, and has none of the data in --lost-shards-from: stop it, or restore \
+             that location without a survivor"
+        );
+        reporter.note(&format!(
+            "warning: node {node} has another store than --lost-shards-from knows. Unless it was repaired since the \
+             last backup, it was bootstrapped again: then restore that location without it"
+        ));
+        Ok(())
+    }
+
     /// Returns a shard's parts, and the last entry that they include. A halted replica ends before its log does.
     async fn open(&self, shard: u32) -> anyhow::Result<(LogId, Parts)> {
         let mut parts = self.place.parts(shard).await?;
@@ -426,13 +470,16 @@ fn read_survivor<M: Message + Default + 'static>(
 fn earlier_of<'a>(
     catalog: &'a Catalog,
     cluster: &str,
+    stores: &Stores,
     reporter: Reporter,
 ) -> anyhow::Result<Choice<'a>> {
     for problem in catalog.problems() {
         reporter.note(&format!("warning: {problem}"));
     }
+    let mut candidates = catalog.lineage.candidates(cluster, stores).into_iter();
+    let own = candidates.find(|it| catalog.newest_of(&it.name).is_some());
     let args = source::Args {
-        from_cluster: Some(cluster.to_owned()),
+        from_cluster: Some(own.map_or(cluster, |it| &it.identity.id).to_owned()),
         allow_partial: true,
         ..source::Args::default()
     };

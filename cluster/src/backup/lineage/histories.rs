@@ -141,7 +141,7 @@ impl Lineage {
     }
 
     /// Returns the histories that a cluster with these stores may belong to, the most likely first.
-    pub(super) fn candidates(&self, cluster: &str, stores: &Stores) -> Vec<&History> {
+    pub fn candidates(&self, cluster: &str, stores: &Stores) -> Vec<&History> {
         let own = self
             .histories
             .iter()

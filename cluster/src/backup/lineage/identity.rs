@@ -11,7 +11,8 @@ const ID_BYTES: usize = 8;
 /// A history, as a manifest or an archiver describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Derived from the stores, so that programs which meet a new cluster at once agree on it.
+    /// Derived from the stores, so that programs which meet a new cluster at once agree on it. Survivors don't know it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// The name in the location. `None` if the writer did not look it up, as for a single backup.
     pub name: Option<String>,
@@ -73,7 +74,7 @@ impl Stores {
     }
 
     /// Returns true if both belong to one history; `None` if they have no node in common.
-    pub(super) fn matches(&self, other: &Self) -> Option<bool> {
+    pub fn matches(&self, other: &Self) -> Option<bool> {
         self.0.iter().filter_map(|(node, own)| Some(!own.is_disjoint(other.0.get(node)?))).max()
     }
 

@@ -282,6 +282,9 @@ impl Member {
              a new cluster",
             self.location
         );
+        // The node was repaired. If it survives alone, the record must know its new store.
+        let repaired = Identity { stores, ..self.identity() };
+        self.identity.borrow_mut().update(&repaired);
         Ok(())
     }
 
@@ -341,7 +344,13 @@ impl Member {
 
 /// Raises or ends the nodes' alarm. One that is down learns it from a later report, and earlier releases have none.
 pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<String>) {
-    tracing::debug!(nodes = map.nodes.len(), location, successor, "successor");
+    let report = v1::SuccessorReport {
+        location: location.to_owned(),
+        successor: successor.unwrap_or_default(),
+    };
+    let tell =
+        async |addr| admin::backup(addr).await.ok()?.report_successor(report.clone()).await.ok();
+    join_all(map.nodes.iter().map(|node| timeout(ANSWER_WAIT_MAX, tell(&node.addr)))).await;
 }
 
 /// Returns a history that may sell the same seats, since it was restored from this one or, later, from a relative.

@@ -109,7 +109,10 @@ async fn answers(history: &History, new: Option<&v1::ClusterMap>) -> Option<Stri
 }
 
 pub(super) async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
-    let before = catalog.archives.get(&history.name)?.end_ms();
+    // In a shared folder, `covered` is that of the later history.
+    let own =
+        catalog.archives.get(&history.name).filter(|_| catalog.sharing(&history.name).is_empty());
+    let before = own?.end_ms();
     let is_recent = Timestamp::now().duration_since(time::from_ms(before)) < RECENT;
     let deadline = Instant::now() + GROWTH_WAIT;
     while is_recent && Instant::now() < deadline {

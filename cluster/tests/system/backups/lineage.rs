@@ -97,6 +97,8 @@ async fn empty_cluster_with_the_old_id_does_not_displace_the_lost_one() {
 
     let empty = Cluster::bootstrap(dir.path(), "a");
     empty.run("backup archive --once all").exits(1).notes("an earlier cluster with the same id");
+    let mixed = empty.run("backup create mixed --from-survivor --lost-shards-from all");
+    mixed.exits(1).notes("node 1 was bootstrapped again");
     let daily = empty.run("backup create --add all").exits(0);
     empty.json("backup archive --once all");
     empty.json("backup prune all --keep-last 1");
@@ -124,6 +126,7 @@ async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
     archiver.ready(|it| it.stderr.contains("archiving to"));
 
     new.run("backup restore all").exits(0).notes("is still running");
+    old.await_diagnosis(Some("superseded"));
     drop(archiver);
     new.back_up();
     new.json("backup prune all --keep-last 1");
@@ -154,7 +157,9 @@ async fn rehearsals_write_nothing_and_a_restore_needs_no_write_access() {
     drop(old);
 
     let (new, before) = (Cluster::start(&copy.dir, "b", ""), contents(&all));
-    for line in ["verify all", "list all", "prune all --keep-last 1 --dry-run"] {
+    for line in
+        ["verify all", "list all", "restore all --dry-run", "prune all --keep-last 1 --dry-run"]
+    {
         new.json(&format!("backup {line}"));
     }
     copy.up("--restore all --nodes 1 --replicas 1").exits(0);
