@@ -42,6 +42,8 @@ const CATCH_UP_PAUSE: Duration = Duration::from_millis(200);
 const GAP_WAIT: Duration = Duration::from_secs(10);
 /// Time without progress after which catching up fails.
 const STUCK_MAX: Duration = Duration::from_secs(15);
+/// Time after the start of a backup by which it has fixed the states of all shards.
+const SAVED_AFTER_MS: u64 = 2_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval at which a lasting failure is logged again.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
@@ -398,6 +400,16 @@ impl Archiver {
             .zip(covered)
             .for_each(|(it, covered)| it.recorded = covered);
         Ok(())
+    }
+
+    /// Has `covered` written once after a backup of an idle cluster, which would otherwise show no restorable time.
+    fn record_after_backup(&self, began: Timestamp) {
+        let saved_ms = time::to_ms(began) + SAVED_AFTER_MS;
+        for shard in self.shards.borrow_mut().iter_mut() {
+            if (shard.recorded.until_ms..shard.covered.until_ms).contains(&saved_ms) {
+                shard.pending.record_now();
+            }
+        }
     }
 
     fn is_record_due(&self) -> bool {

@@ -52,6 +52,9 @@ impl Archiver {
         let _turn = self.health.turn.lock().await;
         let (stored, damaged) = (self.stored(), self.health.damaged.borrow().clone());
         let found = Inspection::of(&self.location, self.history(), &stored, &damaged).await?;
+        if let Some(&(_, began)) = found.backups.last() {
+            self.record_after_backup(began);
+        }
         if self.health.last.replace(found.clone()).fault != found.fault {
             self.health.changed.notify_one();
         }
