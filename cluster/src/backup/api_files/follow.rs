@@ -85,7 +85,15 @@ impl Follower {
             Some(client) => client,
             None => &*progress.client.insert(context.connect().await?),
         };
-        let record = Stored::read(client).await?.record;
+        let record = match Stored::read(client).await {
+            Ok(stored) => stored.record,
+            // The record's shard may be down while the others take uploads, so the known stores are listed.
+            Err(error) => {
+                let (known, _) = progress.compared.take().ok_or(error)?;
+                tokio::time::sleep(RETRY_PAUSE).await;
+                known
+            }
+        };
         let record = self.source.or_playground(record, &hex::encode(client.map().cluster));
         if progress
             .compared
