@@ -107,6 +107,8 @@ api:
     # Secret with the password, and its key there.
     secretName: ""
     secretKey: password
+    # For a client certificate, add its files to api.secretName, and name them in settings:
+    # {rate-limit-store-cert: /keys/limits.crt, rate-limit-store-key: /keys/limits.key}.
   # Further settings, named as in docs/reference/settings.md: {stripe-key-file: /keys/stripe.key}. The server refuses to start
   # with a name that it does not know. An empty value removes a default, such as that of webhook-key.
   settings: {}

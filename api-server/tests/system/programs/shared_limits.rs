@@ -6,6 +6,8 @@ use std::time::Duration;
 use api_app::limits::rate_limit::{Quotas, StoreConfig};
 use api_base::secret::Secret;
 use axum::http::Method;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join_all;
 use rowlock_testing::redis::Redis;
 use rowlock_testing::{Signal, ports};
@@ -220,4 +222,40 @@ async fn quota_of_a_key_is_shared_too() {
         let reply = http!(servers[at % 3], token_in(made) GET SEARCH);
         assert_eq!(reply.status == 429, at >= 10, "{at}: {}", reply.text);
     }
+}
+
+#[tokio::test]
+async fn store_that_demands_a_client_certificate_comes_up_once_the_right_one_is_in_its_file() {
+    let (port, dir) = (ports::reserve(2), tempfile::tempdir().unwrap());
+    let pem = |label: &str, der: &[u8]| {
+        format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+    };
+    let issue = |name: &str| {
+        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let [cert, key] = ["crt", "key"].map(|it| dir.path().join(name).with_extension(it));
+        std::fs::write(&cert, pem("CERTIFICATE", made.cert.der())).unwrap();
+        std::fs::write(&key, pem("PRIVATE KEY", &made.signing_key.serialize_der())).unwrap();
+        (cert, key)
+    };
+    let ((cert, key), own) = (issue("store"), issue("api"));
+    let redis = Redis::start(port);
+    for (name, file) in [("cert", &cert), ("key", &key), ("ca-cert", &cert)] {
+        redis.command(&format!("CONFIG SET tls-{name}-file {}", file.display()));
+    }
+    redis.command(&format!("CONFIG SET tls-port {}", port + 1));
+    let store = |scheme, identity| {
+        let url = Secret::new(Redis::url(port + 1).replace("redis:", scheme));
+        StoreConfig::new(&url, None).unwrap().with_tls(Some(cert.clone()), Some(identity))
+    };
+    assert!(store("redis:", own.clone()).unwrap_err().to_string().contains("rediss://"));
+    let swapped = store("rediss:", (key.clone(), cert.clone())).unwrap_err().to_string();
+    assert!(swapped.contains("store.key: it has no CERTIFICATE"), "{swapped}");
+    let server = Server::of_cluster(&Cluster::new(), |options| {
+        options.rate_limit = Some(Vec::new());
+        options.rate_limit_store = Some(store("rediss:", own.clone()).unwrap());
+    });
+    assert_eq!(metric(&server, UP).await, 0);
+    std::fs::copy(&cert, &own.0).unwrap();
+    std::fs::copy(&key, &own.1).unwrap();
+    until_up(&server, 1).await;
 }

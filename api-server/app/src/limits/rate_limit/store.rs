@@ -18,6 +18,8 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -26,8 +28,8 @@ use futures_util::future::try_join_all;
 use redis::aio::MultiplexedConnection;
 use redis::io::tcp::TcpSettings;
 use redis::{
-    AsyncConnectionConfig, Client, FromRedisValue, IntoConnectionInfo as _, RedisResult, Script,
-    ScriptInvocation, Value,
+    AsyncConnectionConfig, Client, ClientTlsConfig, FromRedisValue, IntoConnectionInfo as _,
+    RedisResult, Script, ScriptInvocation, TlsCertificates, Value,
 };
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Notify, oneshot};
@@ -57,6 +59,9 @@ static HEARTBEAT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("
 #[derive(Clone, Debug)]
 pub struct StoreConfig {
     client: Client,
+    ca: Option<PathBuf>,
+    /// The files of the client certificate and of its key.
+    identity: Option<(PathBuf, PathBuf)>,
     pub call_time_max: Duration,
 }
 
@@ -85,7 +90,41 @@ impl StoreConfig {
         }
         let tcp = TcpSettings::default().set_nodelay(true);
         let client = Client::open(info.set_redis_settings(login).set_tcp_settings(tcp));
-        Ok(Self { client: client.map_err(|_| InvalidUrl)?, call_time_max: CALL_TIME_MAX })
+        Ok(Self {
+            client: client.map_err(|_| InvalidUrl)?,
+            ca: None,
+            identity: None,
+            call_time_max: CALL_TIME_MAX,
+        })
+    }
+
+    /// Sets the PEM files of the store's CA, and of a client certificate and its key. Fails if one can't be read.
+    pub fn with_tls(
+        self,
+        ca: Option<PathBuf>,
+        identity: Option<(PathBuf, PathBuf)>,
+    ) -> RedisResult<Self> {
+        let config = Self { ca, identity, ..self };
+        config.current_client().map(|_| config)
+    }
+
+    /// Reads the files anew, so that a renewed certificate needs no restart.
+    fn current_client(&self) -> RedisResult<Client> {
+        if self.ca.is_none() && self.identity.is_none() {
+            return Ok(self.client.clone());
+        }
+        let root_cert = self.ca.as_ref().map(|ca| read_pem(ca, "CERTIFICATE")).transpose()?;
+        let client_tls = match &self.identity {
+            Some((cert, key)) => Some(ClientTlsConfig {
+                client_cert: read_pem(cert, "CERTIFICATE")?,
+                client_key: read_pem(key, "PRIVATE KEY")?,
+            }),
+            None => None,
+        };
+        Client::build_with_tls(
+            self.client.get_connection_info().clone(),
+            TlsCertificates { client_tls, root_cert },
+        )
     }
 
     /// Returns the text of an error. A store that does not know a command repeats its arguments, also those of `AUTH`.
@@ -97,6 +136,16 @@ impl StoreConfig {
             Some(_) | None => error.to_string(),
         }
     }
+}
+
+/// The store's library would take a file without certificates for an empty list.
+fn read_pem(file: &Path, label: &str) -> io::Result<Vec<u8>> {
+    let fault = match std::fs::read_to_string(file) {
+        Ok(text) if text.contains(&format!("{label}-----")) => return Ok(text.into_bytes()),
+        Ok(_) => format!("it has no {label} in PEM format"),
+        Err(error) => error.to_string(),
+    };
+    Err(io::Error::other(format!("{}: {fault}", file.display())))
 }
 
 /// The handle of the store's thread, which ends when this is dropped.
@@ -299,7 +348,10 @@ impl Shared {
         let timeouts = AsyncConnectionConfig::new()
             .set_connection_timeout(Some(CONNECT_TIME_MAX))
             .set_response_timeout(Some(config.call_time_max));
-        let link = config.client.get_multiplexed_async_connection_with_config(&timeouts).await?;
+        let link = config
+            .current_client()?
+            .get_multiplexed_async_connection_with_config(&timeouts)
+            .await?;
         // The trial makes both kinds of call, so that no request waits for a store that would refuse it.
         let mut heard_ms = self.heartbeat(&link, id, 0).await?;
         let quota = Quota::new(1, 1);
