@@ -9,8 +9,8 @@ use api_app::app::{App, Options};
 use api_app::delivery::webhook_sender::Sender;
 use api_app::indexer;
 use api_app::limits::rate_limit::{Quotas, StoreConfig};
-use api_app::money::payment::after_restore;
 use api_app::money::payment::reconcile::Reconciler;
+use api_app::money::payment::{after_restore, lost_sales};
 use api_app::notify::{self, Transport};
 use api_app::orders::user_lists;
 use api_app::organisations::webhooks;
@@ -175,6 +175,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let reconciler = Reconciler::default();
     let searches = indexer::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
+    tokio::spawn(lost_sales::run(app.clone(), background.clone()));
     tokio::spawn(after_restore::run(app.clone(), background.clone()));
     tokio::spawn(api_app::orders::moves::repair::run(app.clone(), background.clone()));
     let watched = app.clone();
@@ -277,7 +278,10 @@ fn build_rate_limit_store(config: &Config) -> anyhow::Result<Option<StoreConfig>
         !password.as_ref().is_some_and(Secret::is_empty),
         "--rate-limit-store-password-file has no password"
     );
-    Ok(Some(StoreConfig::new(url, password.as_ref()).context("read --rate-limit-store")?))
+    let store = StoreConfig::new(url, password.as_ref()).context("read --rate-limit-store")?;
+    let identity = config.rate_limit_store_cert.clone().zip(config.rate_limit_store_key.clone());
+    let store = store.with_tls(config.rate_limit_store_ca.clone(), identity);
+    Ok(Some(store.context("read the certificates for --rate-limit-store")?))
 }
 
 /// Returns the exporter of traces.
@@ -302,7 +306,11 @@ fn build_webhook_sender(config: &Config, secrets: &Secrets) -> anyhow::Result<Op
         Outbound::public_only(true)
     };
     let outbound = outbound.context("read the machine's TLS roots")?;
-    Ok(Some(Arc::new(Sender::new(keys, outbound, anywhere))))
+    let mut sender = Sender::new(keys, outbound, anywhere);
+    if let Some(directory) = &config.webhook_dir {
+        sender = sender.writing_to(directory.clone()).context("open --webhook-dir")?;
+    }
+    Ok(Some(Arc::new(sender)))
 }
 
 /// Returns the transport for emails.

@@ -33,17 +33,23 @@ pub fn beside(name: &str) -> anyhow::Result<PathBuf> {
     Ok(path)
 }
 
-/// Starts `program` in a process group of its own, all its output appended to `log`.
+/// Starts `program` in a process group of its own, all its output appended to `log`. It inherits all variables but
+/// those `withheld`.
 pub async fn spawn(
     program: &Path,
     args: &[String],
     variable: Option<(&str, &str)>,
+    withheld: &[String],
     log: &Path,
 ) -> anyhow::Result<u32> {
     let open = || OpenOptions::new().create(true).append(true).open(log);
     let out: File = open().with_context(|| format!("open {}", log.display()))?;
     let err = out.try_clone().context("share the log file")?;
-    let child = Command::new(program)
+    let mut command = Command::new(program);
+    for name in withheld {
+        command.env_remove(name);
+    }
+    let child = command
         .args(args)
         .envs(variable)
         .stdin(Stdio::null())
@@ -171,7 +177,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("make a directory");
         for _ in 0..50 {
             let args = ["600.125".to_owned()];
-            let pid = spawn(Path::new("/bin/sleep"), &args, None, &dir.path().join("log"))
+            let pid = spawn(Path::new("/bin/sleep"), &args, None, &[], &dir.path().join("log"))
                 .await
                 .expect("spawn");
             let target = Target { pid, marks: vec!["sleep".to_owned(), "600.125".to_owned()] };
@@ -185,7 +191,7 @@ mod tests {
         use nix::sys::wait::waitpid;
         let dir = tempfile::tempdir().expect("make a directory");
         let args = ["600.25".to_owned()];
-        let pid = spawn(Path::new("/bin/sleep"), &args, None, &dir.path().join("log"))
+        let pid = spawn(Path::new("/bin/sleep"), &args, None, &[], &dir.path().join("log"))
             .await
             .expect("spawn");
         let target = Target { pid, marks: vec!["600.25".to_owned()] };
@@ -211,7 +217,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let args = ["-c".to_owned(), "exec sleep 86.25".to_owned()];
         for _ in 0..20 {
-            let pid = spawn(Path::new("sh"), &args, None, &dir.path().join("log")).await.unwrap();
+            let pid =
+                spawn(Path::new("sh"), &args, None, &[], &dir.path().join("log")).await.unwrap();
             let target = Target { pid, marks: vec!["86.25".to_owned()] };
             let mut seemed_ended = false;
             while !seemed_ended && !arguments(pid).unwrap().starts_with(b"sleep") {

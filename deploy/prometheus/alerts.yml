@@ -437,6 +437,16 @@ groups:
           summary: "A payment at a shop's own provider has kept its seats for 20 minutes"
           runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
+      - alert: LostSales
+        expr: |
+          max(rowlock_lost_sales) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} charges are for bookings that a restore lost"
+          runbook: docs/operate/backups.md#lost-sales
+
       - alert: RestoreNotReconciled
         expr: |
           max(rowlock_restore_pending) > 0

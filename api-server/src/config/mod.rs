@@ -194,6 +194,15 @@ pub struct Config {
     /// File with the password of that store.
     #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE_PASSWORD_FILE", requires = "rate_limit_store")]
     pub rate_limit_store_password_file: Option<PathBuf>,
+    /// PEM file with the CA of a rediss:// store, instead of this machine's roots.
+    #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE_CA", requires = "rate_limit_store")]
+    pub rate_limit_store_ca: Option<PathBuf>,
+    /// PEM file with a client certificate for a rediss:// store. It is read again for each connection.
+    #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE_CERT", requires_all = ["rate_limit_store", "rate_limit_store_key"])]
+    pub rate_limit_store_cert: Option<PathBuf>,
+    /// PEM file with the key of that certificate.
+    #[arg(long, env = "ROWLOCK_API_RATE_LIMIT_STORE_KEY", requires = "rate_limit_store_cert")]
+    pub rate_limit_store_key: Option<PathBuf>,
     /// Limit of places that guests can hold for one event from one IP address (a /64 with IPv6). It is off with
     /// `none`, or with --rate-limit=false.
     #[arg(long, env = "ROWLOCK_API_GUEST_PLACES_MAX", default_value_t = api_app::app::GUEST_PLACES_DEFAULT,
@@ -318,6 +327,9 @@ pub struct Config {
     /// Also call webhooks at http:// URLs and at private network addresses, for tests and playgrounds.
     #[arg(long, env = "ROWLOCK_API_WEBHOOK_ANYWHERE", requires = "webhook_key")]
     pub webhook_anywhere: bool,
+    /// Write webhook messages to files in this directory, and call no endpoint. This is for a copy of a real cluster.
+    #[arg(long, env = "ROWLOCK_API_WEBHOOK_DIR", requires = "webhook_key")]
+    pub webhook_dir: Option<PathBuf>,
     /// Directory where searches and page views of events are counted by hour, without any data about the visitors.
     /// Servers may share it. `rowctl feed export --visits` reads it.
     #[arg(long, env = "ROWLOCK_API_VISITS_DIR")]

@@ -10,6 +10,7 @@ pub mod integrity;
 pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod log_level;
+pub(crate) mod lost_sales;
 pub(crate) mod maintenance;
 pub mod majority;
 pub mod members;

@@ -28,7 +28,7 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
     #[rustfmt::skip]
     let all = [
         ("sales", "Later bookings are lost: their tickets are refused, and their seats are on sale again.",
-         "Refund or rebook each charge that the API servers log as `the restore lost the sale of a charge`."),
+         "Settle each charge in `rowctl lost-sale list`. Tell shops with their own provider to compare its charges."),
         ("refunds", "The API servers find later refunds at the provider, record them, and void their tickets.",
          "Start an API server, and wait for its log line `payments are reconciled after the restore`."),
         ("receipts and credit notes", receipts, receipts_action),
@@ -40,8 +40,8 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
          "Repeat them."),
         ("admissions and voided tickets", "Tickets that were scanned or voided later are valid again, like those of \
           orders that a review rejected later.", "Void and reject them again."),
-        ("booking references", "Those of lost bookings (`BKG-…`) may be given to new ones. Ticket codes are not.",
-         "Compare the buyer's name when a customer quotes a reference."),
+        ("booking references", "From cluster version 3 on, numbers skip ahead, so references (`BKG-…`) and ids of lost bookings are not used again.",
+         "If `rowctl upgrade status` shows an earlier version, finalise before you sell."),
         ("events", "Later events, edits, prices, blocked seats and cancellations are undone.",
          "Repeat them. Cancelling again pays no refund twice."),
         ("grace periods", "A cancellation that was pending is pending again for 24 hours, even if it was taken back or carried out later.",

@@ -3,6 +3,7 @@
 mod abandon;
 mod archive;
 mod list;
+pub mod lost_sale;
 mod merge;
 mod prune;
 mod seal;

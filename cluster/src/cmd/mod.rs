@@ -99,6 +99,9 @@ pub enum Command {
     LogLevel(log_level::Args),
     /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
+    /// List the charges whose booking a restore lost, and refund them or tick them off.
+    #[command(alias = "lost-sales")]
+    LostSale(backup::lost_sale::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
     Clock(clock::Args),
     /// Add, drain, remove, replace, repair and compact nodes.
@@ -225,6 +228,7 @@ async fn run(command: Command, context: &Context, output: Output) -> anyhow::Res
         Command::Debug(args) => debug::run(args, context, output).await,
         Command::LogLevel(args) => log_level::run(&args, context, output).await,
         Command::Backup(args) => backup::run(args, context, output).await,
+        Command::LostSale(args) => Box::pin(backup::lost_sale::run(&args, context, output)).await,
         Command::Clock(args) => clock::run(&args, context, output).await,
         Command::Node(args) => node::run(&args, context, output).await,
         Command::Shard(args) => shard::run(&args, context, output).await,

@@ -60,6 +60,10 @@ impl Directory {
     pub fn mail(&self) -> PathBuf {
         self.0.join("mail")
     }
+    /// Webhook messages that a restored playground did not send.
+    pub fn webhooks(&self) -> PathBuf {
+        self.0.join("webhooks")
+    }
     /// Searches and views of events, counted by hour.
     pub fn visits(&self) -> PathBuf {
         self.0.join("visits")

@@ -57,6 +57,9 @@ pub struct Plan {
     /// True until the restore of a backup is complete.
     #[serde(default)]
     pub restoring: bool,
+    /// True if the playground began with a backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restored: bool,
     /// False for clusters that were begun before TLS was supported, until all their nodes start again.
     #[serde(default)]
     pub tls: bool,

@@ -7,6 +7,7 @@
 mod artwork;
 pub mod certs;
 mod inherit;
+mod isolation;
 pub mod ports;
 pub mod secrets;
 pub(crate) mod session;

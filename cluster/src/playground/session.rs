@@ -73,6 +73,10 @@ pub(crate) struct Settings {
     /// for beside --data].
     #[arg(long, value_name = "DIR", requires = "restore")]
     old_data: Option<PathBuf>,
+    /// Let a restored playground call its organisers' real webhooks, and the services that ROWLOCK_API_ variables name.
+    /// This holds for one start.
+    #[arg(long)]
+    allow_outbound: bool,
     /// Payment provider of the API servers; none is for a shop that brings its own.
     #[arg(long, default_value = "sandbox", value_parser = ["sandbox", "none"])]
     payment: String,
@@ -150,6 +154,7 @@ pub(crate) async fn run(
         http_port: args.http_port,
         initial_version: args.initial_cluster_version,
         grpc_port: args.grpc_port,
+        allow_outbound: args.allow_outbound,
         old_data: args.old_data,
         rate_limit: args.rate_limit || args.rate_limit_store.is_some(),
         payment: args.payment,

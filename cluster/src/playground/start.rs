@@ -9,7 +9,7 @@ use rowlock_client::{Client, Config};
 use rowlock_tls::{Role, Tls};
 use tokio::net::TcpStream;
 
-use super::{certs, ports, secrets, stop};
+use super::{certs, isolation, ports, secrets, stop};
 use crate::backup::{Manifest, restore, source};
 use crate::context::state::{self, ApiProcess, NodeProcess, Plan, Running};
 use crate::context::{Context, Directory};
@@ -54,7 +54,16 @@ pub struct Request {
     pub source: source::Args,
     /// The playground that the backup is of; `None`: look for it.
     pub old_data: Option<PathBuf>,
+    pub allow_outbound: bool,
     pub tls: bool,
+}
+
+impl Request {
+    /// Returns the variables that API servers must not inherit; `None` if they may call the outside.
+    fn isolation(&self, plan: &Plan) -> Option<Vec<String>> {
+        (plan.restored && !self.allow_outbound)
+            .then(|| isolation::withheld_variables(self.rate_limit_store.is_some()))
+    }
 }
 
 /// Starts everything and waits until it serves. What was started is ended again if that fails.
@@ -156,6 +165,7 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
         nodes: request.nodes,
         shards: request.shards.or(saved).unwrap_or(u32::try_from(request.nodes)?),
         restoring: saved.is_some(),
+        restored: saved.is_some(),
         replicas: request.replicas,
         zones: request.zones.clone(),
         user_cache_mib: request.user_cache_mib,
@@ -195,6 +205,9 @@ async fn start_all(
     serving(directory, plan).await?;
     if is_new && !plan.zones.is_empty() {
         admin::rebalance::finish_placement(&plan.endpoints(), reporter).await;
+    }
+    if let Some(withheld) = request.isolation(plan).filter(|_| request.apis > 0) {
+        reporter.note(&isolation::note(directory, &withheld));
     }
     for number in 0..request.apis {
         let port = u64::from(request.http_port) + number;
@@ -239,7 +252,8 @@ async fn spawn_node(
     args.extend(plan.zone(id).map(|zone| format!("--zone={zone}")));
     args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));
-    process::spawn(&process::beside("rowlock-node")?, &args, None, &directory.node_log(id)).await
+    process::spawn(&process::beside("rowlock-node")?, &args, None, &[], &directory.node_log(id))
+        .await
 }
 
 async fn spawn_api(
@@ -267,12 +281,23 @@ async fn spawn_api(
         args.into_iter().flat_map(|(name, value)| [name.to_owned(), value]).collect();
     // Receivers for trying out webhooks listen on this machine.
     args.push("--webhook-anywhere".to_owned());
+    let withheld = request.isolation(plan);
+    if withheld.is_some() {
+        args.push(format!("--webhook-dir={}", directory.webhooks().display()));
+    }
     args.push(format!("--rate-limit={}", request.rate_limit));
     args.extend(certs::flags(directory, plan, Role::Api, certs::API));
     // The URL may contain a password, and every user of the machine can read a command line.
     let store =
         request.rate_limit_store.as_deref().map(|url| ("ROWLOCK_API_RATE_LIMIT_STORE", url));
-    process::spawn(&process::beside("rowlock-api")?, &args, store, &directory.api_log(number)).await
+    process::spawn(
+        &process::beside("rowlock-api")?,
+        &args,
+        store,
+        &withheld.unwrap_or_default(),
+        &directory.api_log(number),
+    )
+    .await
 }
 
 /// Waits until `addr` takes connections.

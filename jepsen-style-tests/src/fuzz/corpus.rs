@@ -45,6 +45,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v3-access.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-email-queue.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-moves.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v3-numbering.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-requests.txt"),
 ];
 

@@ -47,11 +47,12 @@ fn front_ends_serve_only_declared_routes() {
 
 #[test]
 fn use_cases_take_their_keys_from_the_router() {
-    // The payment saga, the repair of moves, the webhook dispatcher and the email queue also run without a request.
+    // The payment saga, the work after a restore, the webhook dispatcher and the email queue also run without a request.
     let exempt = [
         "app/src/request.rs",
         "app/src/money/payment/",
         "moves/repair.rs",
+        "app/restores.rs",
         "webhooks/delivery.rs",
         "email_queue/",
     ];

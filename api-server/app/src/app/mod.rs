@@ -3,6 +3,7 @@
 pub mod attributes;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
+pub mod restores;
 pub mod supervisor;
 mod version;
 
@@ -233,6 +234,7 @@ pub struct Parts {
     pub running_payments: RunningPayments,
     pub(crate) pending_refunds: PendingRefunds,
     pub(crate) pending_restore: PendingRestore,
+    restore_times: tokio::sync::OnceCell<restores::RestoreTimes>,
     pub limiter: Arc<Limiter>,
     pub(crate) key_quotas: KeyQuotaCache,
     pub(crate) guest_holds: GuestHolds,
@@ -345,6 +347,7 @@ impl App {
             running_payments: RunningPayments::default(),
             pending_refunds: PendingRefunds::default(),
             pending_restore: PendingRestore::default(),
+            restore_times: tokio::sync::OnceCell::new(),
             limiter: Arc::new(Limiter::new(options.rate_limit, options.quotas, store.clone())),
             key_quotas: KeyQuotaCache::default(),
             guest_holds: GuestHolds::new(options.guest_places_max, store),

@@ -61,6 +61,8 @@ impl PendingRefunds {
 #[derive(Debug, Default)]
 pub(crate) struct PendingRestore {
     is_known: AtomicBool,
+    /// Set once the moves of all shards are checked.
+    pub(crate) are_moves_checked: AtomicBool,
     since_ms: Mutex<Option<u64>>,
 }
 

@@ -1,6 +1,7 @@
 //! An organisation's webhook endpoints, which are notified of changes to its events.
 
 use api_app::app::Call;
+use api_app::app::restores::RestoreTimes;
 use api_app::organisations::webhooks::endpoints::{self, StoredWebhook};
 use api_app::organisations::{ManagedOrganisation, authors};
 use api_base::problem::Problem;
@@ -9,7 +10,6 @@ use api_http::path::Item;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
 use axum::response::Response;
-use rowlock_client::messages;
 use rowlock_client::organisations::GrantKind;
 use rowlock_client::webhooks::{Delivery, Webhook};
 use serde::{Deserialize, Serialize};
@@ -68,9 +68,9 @@ pub(crate) struct WebhookDeliveryView {
 }
 
 impl WebhookDeliveryView {
-    fn of(it: &Delivery) -> Self {
+    fn of(it: &Delivery, restores: &RestoreTimes) -> Self {
         Self {
-            id: messages::id(it.shard, it.revision, 0),
+            id: restores.message_id(it.shard, it.revision, 0),
             kind: it.kind.clone(),
             sent_at: time::rfc3339(it.at_ms),
             status: Some(it.status).filter(|status| *status != 0),
@@ -102,7 +102,7 @@ pub(crate) struct WebhookView {
 }
 
 impl WebhookView {
-    fn of(id: u128, webhook: &Webhook, secret: Option<String>) -> Self {
+    fn of(id: u128, webhook: &Webhook, secret: Option<String>, restores: &RestoreTimes) -> Self {
         let Webhook { endpoint, late, taken_ms: _, deliveries } = webhook;
         Self {
             id: format!("{id:032x}"),
@@ -110,7 +110,11 @@ impl WebhookView {
             types: endpoint.kinds.clone(),
             enabled: endpoint.enabled,
             late_since: late.iter().map(|(_, late)| late.since_ms).min().map(time::rfc3339),
-            deliveries: deliveries.iter().rev().map(WebhookDeliveryView::of).collect(),
+            deliveries: deliveries
+                .iter()
+                .rev()
+                .map(|it| WebhookDeliveryView::of(it, restores))
+                .collect(),
             created_by: None,
             secret,
         }
@@ -131,8 +135,18 @@ pub(crate) struct WebhookTestView {
     taken: bool,
 }
 
-fn respond(status: StatusCode, stored: &StoredWebhook, secret: Option<String>) -> Response {
-    reply::json_at(status, stored.at, &WebhookView::of(stored.id, &stored.webhook, secret))
+async fn respond(
+    call: &Call,
+    status: StatusCode,
+    stored: &StoredWebhook,
+    secret: Option<String>,
+) -> Result<Response, Problem> {
+    let restores = call.app.restore_times(stored.at.revision).await?;
+    Ok(reply::json_at(
+        status,
+        stored.at,
+        &WebhookView::of(stored.id, &stored.webhook, secret, restores),
+    ))
 }
 
 /// Create a webhook.
@@ -151,7 +165,7 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let NewWebhook { url, types } = body.value;
     let created = endpoints::create(&call, &found, url, types.unwrap_or_default()).await?;
-    Ok(respond(StatusCode::CREATED, &created, created.secret(&call.app)))
+    respond(&call, StatusCode::CREATED, &created, created.secret(&call.app)).await
 }
 
 /// List the webhooks of an organisation.
@@ -161,11 +175,12 @@ pub(crate) async fn create(
     responses((status = 200, description = "All of them", body = WebhooksView)))]
 pub(crate) async fn list(call: Call, found: ManagedOrganisation) -> Result<Response, Problem> {
     let mut authors = authors::of(&call.app, &found.organisation, GrantKind::Webhook).await?;
+    let restores = call.app.restore_times(found.at.revision).await?;
     let all = found.organisation.webhooks.iter();
     let webhooks = all
         .map(|(id, webhook)| WebhookView {
             created_by: authors.remove(id).map(AuthorView::of),
-            ..WebhookView::of(*id, webhook, None)
+            ..WebhookView::of(*id, webhook, None, restores)
         })
         .collect();
     Ok(reply::json_at(StatusCode::OK, found.at, &WebhooksView { webhooks }))
@@ -176,11 +191,11 @@ pub(crate) async fn list(call: Call, found: ManagedOrganisation) -> Result<Respo
     responses((status = 200, description = "The webhook", body = WebhookView),
         (status = 404, description = "organisation-not-found, not-found")))]
 pub(crate) async fn get(
-    _: Call,
+    call: Call,
     found: ManagedOrganisation,
     Item(id): Item,
 ) -> Result<Response, Problem> {
-    Ok(respond(StatusCode::OK, &endpoints::find(&found, &id)?, None))
+    respond(&call, StatusCode::OK, &endpoints::find(&found, &id)?, None).await
 }
 
 /// Change a webhook.
@@ -198,7 +213,7 @@ pub(crate) async fn update(
 ) -> Result<Response, Problem> {
     let WebhookPatch { url, types, enabled } = body.value;
     let changed = endpoints::update(&call, found, &id, url, types, enabled).await?;
-    Ok(respond(StatusCode::OK, &changed, None))
+    respond(&call, StatusCode::OK, &changed, None).await
 }
 
 /// Delete a webhook.
@@ -228,7 +243,7 @@ pub(crate) async fn rotate(
     Item(id): Item,
 ) -> Result<Response, Problem> {
     let changed = endpoints::rotate_secret(&call, found, &id).await?;
-    Ok(respond(StatusCode::OK, &changed, changed.secret(&call.app)))
+    respond(&call, StatusCode::OK, &changed, changed.secret(&call.app)).await
 }
 
 /// Send a test message to a webhook.

@@ -3,6 +3,7 @@
 mod attributes;
 mod deploy;
 pub(crate) mod logs;
+mod lost_sales;
 mod metrics;
 mod restores;
 mod stale_reads;

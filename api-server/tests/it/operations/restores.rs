@@ -22,11 +22,11 @@ const SEAT: u64 = 8_000;
 const VERSIONS: [ClusterVersion; 2] = [ClusterVersion::V1, ClusterVersion::V2];
 
 /// A server of a cluster that is restored from a backup of `old` as it is now. Both have the same provider.
-async fn restore(old: &Server) -> Server {
+pub(super) async fn restore(old: &Server) -> Server {
     Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider))
 }
 
-async fn reconcile(server: &Server) {
+pub(super) async fn reconcile(server: &Server) {
     let running = after_restore::run(server.app.clone(), CancellationToken::new());
     tokio::time::timeout(TIMEOUT, running).await.expect("the reconciliation ends");
     assert_eq!(server.cluster.consumers(ShardId(0)).await.unwrap().value, []);
@@ -38,14 +38,14 @@ async fn has_count(server: &Server, outcome: &str, count: u32) -> bool {
     server.metrics().await.contains(&line)
 }
 
-async fn on_stripe(version: ClusterVersion) -> (Psp, Server) {
+pub(super) async fn on_stripe(version: ClusterVersion) -> (Psp, Server) {
     let psp = Psp::start().await.unwrap();
     let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(true)));
     (psp, server)
 }
 
 /// Sells two seats of a new event to alice. Returns the paid booking.
-async fn sell(server: &Server) -> Reply {
+pub(super) async fn sell(server: &Server) -> Reply {
     server.buy(&server.event().await, "alice").await
 }
 
@@ -281,6 +281,45 @@ async fn receipt_numbers_are_never_issued_twice_whichever_backup_is_restored() {
         let booking: BookingId = unnumbered.id().parse().unwrap();
         let numbers = first.cluster.paper_numbers(OrganisationId(0), booking).await.unwrap();
         assert_eq!(numbers.value, []);
+    }
+}
+
+#[tokio::test]
+async fn references_and_ids_are_not_used_again_whichever_backup_is_restored() {
+    // The same requests give the same event id, and the same random part of a booking's id.
+    let sell_two = async |server: &Server, venue: &Reply, kept: &str| {
+        let body = event_body(&venue.id());
+        let new = http!(server, "organiser" POST "/events" key "k" with body => 201);
+        http!(server, "organiser" POST "/events/{new}/publish" => 200);
+        let mut names = Vec::new();
+        for event in [kept.to_owned(), new.id()] {
+            let free = http!(server, "bob" GET "/events/{event}/seats?status=AVAILABLE");
+            let seat = free.text_at("/seats/0/id");
+            let held = http!(server, "bob" POST "/bookings" key (seat) {"eventId": event, "seatIds": [seat]} => 201);
+            let paid = check!(server.pay(&held, "bob").await => 200);
+            let fields = ["/bookingReference", "/bookingId", "/tickets/0/ticketId", "/paymentId"];
+            names.extend(fields.map(|it| paid.text_at(it).to_owned()));
+        }
+        names
+    };
+    for version in [ClusterVersion::V2, ClusterVersion::V3] {
+        let old = Server::resumed(Cluster::at_version(version), "");
+        let (venue, event) =
+            (http!(old, "organiser" POST "/venues" with venue_body()), old.event().await);
+        let kept = old.buy(&event, "alice").await;
+        let (first, second) = (restore(&old).await, restore(&old).await);
+        let mut names = sell_two(&old, &venue, &event).await;
+        second.cluster.advance(60_000);
+        for new in [&first, &second] {
+            new.cluster.finalize().await;
+            names.extend(sell_two(new, &venue, &event).await);
+            http!(new, "organiser" GET ("/bookings/{}", names[0]) => 404 "booking-not-found");
+            http!(new, "organiser" GET ("/bookings/{}", names[names.len() - 8]) => 200);
+            http!(new, "organiser" GET "/events/{event}/bookings" => .bookings len 2);
+            check!(scan(new, &kept, 0).await => 200);
+        }
+        let distinct: std::collections::BTreeSet<_> = names.iter().collect();
+        assert_eq!(distinct.len(), names.len(), "{names:?}");
     }
 }
 

@@ -37,7 +37,7 @@ async fn sold(version: ClusterVersion) -> (Psp, Server, Reply) {
 }
 
 /// Holds seats of a new date at the desk. Seats 0 to 2 cost 80.00, and the others 250.00.
-pub(super) async fn hold(server: &Server, seats: &[usize]) -> Reply {
+pub(crate) async fn hold(server: &Server, seats: &[usize]) -> Reply {
     let date = json!({"date": "2099-04-03T19:30:00Z"});
     let event = server.event_with(&server.venue().await, date).await;
     server.set(&event, "refund-policy", json!({"hoursBefore": 1})).await;

@@ -196,6 +196,32 @@ async fn messages_are_delivered_in_order_and_identically_by_any_server() {
 }
 
 #[tokio::test]
+async fn two_restores_of_one_backup_give_their_messages_different_ids() {
+    let (hall, receiver) = (Hall::open().await, Receiver::start().await);
+    hall.call(&receiver, json!(null)).await;
+    let old = hall.server();
+    let mut revisions = Vec::new();
+    for later_ms in [0, 1] {
+        let new = Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider));
+        new.cluster.advance(later_ms);
+        let before = new.cluster.revision().await;
+        http!(new, "olga" PATCH ("/events/{}", hall.world.event) {"date": "2099-12-16T20:00:00Z"} => 200);
+        let changes = new.cluster.changes(before).await;
+        revisions.push(before);
+        for by in [&new, &new.sibling()] {
+            Dispatcher::new(by.app.clone()).changes(ShardId(0), &changes).await.unwrap();
+            api_app::money::payment::after_restore::run(by.app.clone(), Default::default()).await;
+        }
+        let id = receiver.calls().pop().unwrap().id;
+        http!(new.sibling(), "max" GET ("/organisations/{}/webhooks", hall.world.organisation) =>
+            .webhooks[0].deliveries[0].id == id);
+    }
+    assert_eq!(revisions[0], revisions[1]);
+    let ids: Vec<_> = receiver.calls().into_iter().map(|it| it.id).collect();
+    assert!(ids[0] == ids[1] && ids[2] == ids[3] && ids[0] != ids[2], "{ids:?}");
+}
+
+#[tokio::test]
 async fn rejected_messages_are_retried_in_order_without_blocking_other_endpoints() {
     let (mut hall, late, good) =
         (Hall::open().await, Receiver::start().await, Receiver::start().await);

@@ -13,7 +13,7 @@ const HEADINGS: &[(&str, &[&str])] = &[
     ("Set-up", &["playground", "cluster", "context", "cert", "keys", "token", "completion"]),
     ("Diagnosis", &["status", "doctor", "top", "verify", "log-level", "debug"]),
     ("Maintenance", &["node", "shard", "upgrade", "clock"]),
-    ("Backup and recovery", &["backup", "log"]),
+    ("Backup and recovery", &["backup", "lost-sale", "log"]),
     ("Data", &["venue", "event", "order", "booking", "audit", "feed"]),
     ("Load test", &["workload", "crowd", "sizing"]),
 ];

@@ -1,6 +1,9 @@
 //! A restored playground, as customers and auditors find it.
 
+use std::net::TcpListener;
+
 use reqwest::Method;
+use rowlock_testing::{eventually, until};
 use serde_json::{Value, json};
 
 use crate::support::playground::Playground;
@@ -36,6 +39,7 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     old.json("backup create backup");
 
     let lost = buy(&shop, &anna, &event, &seats[2..3]).await;
+    let rebooked = buy(&shop, &anna, &event, &seats[3..4]).await;
     let lost_number = receipt_number(&shop, &anna, &lost).await;
     let refund = format!("/bookings/{}/refund", text(&paid, "/bookingId"));
     shop.post(&refund, &organiser, json!({"places": [1], "reason": "ill"}), 200).await;
@@ -68,5 +72,56 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     for (head, advice) in [("early", "--from"), ("late", "saved after the moment")] {
         new.run(&format!("audit verify {event} --since {head}")).exits(1).notes(advice);
     }
+
+    let next = buy(&shop, &anna, &event, &seats[2..3]).await;
+    new.await_diagnosis(Some("lost-sales"));
+    assert_ne!(next["bookingReference"], lost["bookingReference"]);
+    eventually(|| new.run("lost-sale list --output json").json(), |it| it["complete"] == true);
+    let (payment, other) = (text(&lost, "/paymentId"), text(&rebooked, "/bookingReference"));
+    new.run("lost-sale list").exits(1).says(payment).says(other);
+    new.run(&format!("lost-sale refund {payment} pi_unknown")).exits(2).notes("pi_unknown");
+    new.run(&format!("lost-sale resolve {other} --note rebooked")).exits(0);
+    new.run(&format!("lost-sale refund {other}")).exits(1).notes("reopen");
+    for names in ["--all", payment] {
+        assert_eq!(new.json(&format!("lost-sale refund {names}"))["sales"][0]["state"], "refunded");
+    }
+    new.run("lost-sale list --all").exits(0).says("rebooked");
+    new.await_diagnosis(None);
     assert_eq!(new.json("verify")["ok"], true);
+}
+
+#[tokio::test]
+async fn restored_playground_calls_nobody_unless_it_is_told_to() {
+    let outside = TcpListener::bind("127.0.0.1:0").unwrap();
+    outside.set_nonblocking(true).unwrap();
+    let addr = outside.local_addr().unwrap();
+    let old = Playground::start("--nodes 1");
+    let (shop, olga) = (Shop::at([old.http; 2]), old.token("organiser", "olga"));
+    let seller = shop.post("/organisations", &olga, json!({"name": "Anvil"}), 201).await;
+    let path = format!("/organisations/{}/webhooks", text(&seller, "/id"));
+    let webhook = shop.post(&path, &olga, json!({"url": format!("http://{addr}/")}), 201).await;
+    let test = format!("{path}/{}/test", text(&webhook, "/id"));
+    old.json("backup create backup");
+    old.stop();
+
+    let new = old.sibling("new");
+    let ports = format!("--grpc-port {} --http-port {}", new.grpc, new.http);
+    for (files, flags) in [(1, "--restore backup"), (2, "")] {
+        let mut start = new.command(&format!("playground --detach --nodes 1 {ports} {flags}"));
+        start
+            .env("ROWLOCK_API_OTLP_URL", format!("http://{addr}"))
+            .env("ROWLOCK_API_OTLP_PERCENT", "100");
+        let started = rowlock_testing::run(&mut start).exits(0);
+        Shop::at([new.http; 2]).call(Method::POST, &test, &olga, json!({})).await;
+        new.stop();
+        assert!(outside.accept().is_err(), "the copy has called the outside");
+        started.notes("ROWLOCK_API_OTLP_URL");
+        assert_eq!(std::fs::read_dir(new.data.join("webhooks")).unwrap().count(), files);
+    }
+    new.up("--nodes 1 --allow-outbound").exits(0);
+    let shop = Shop::at([new.http; 2]);
+    tokio::join!(
+        shop.call(Method::POST, &test, &olga, json!({})),
+        until("a call of the webhook", async || outside.accept().is_ok()),
+    );
 }

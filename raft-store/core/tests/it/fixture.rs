@@ -1,7 +1,6 @@
 //! Test fixtures: seat maps, an event, and helpers that apply commands.
 
-use rowlock_core::codec;
-use rowlock_core::{Config, State};
+use rowlock_core::{Config, State, codec};
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape, flag};
 use rowlock_types::{Answer, Applied, BookingView, Command, CommandKind, EventSpec, Reply, SYSTEM};
@@ -191,9 +190,23 @@ impl World {
 
     /// Returns the state that a restart reads from disk.
     pub(crate) fn reloaded(&self) -> State {
+        self.loaded(0)
+    }
+
+    /// Continues from a backup of the present state.
+    pub(crate) fn restore(&mut self) {
+        self.state = self.loaded(rowlock_proto::backup::REVISIONS_SKIPPED);
+    }
+
+    fn loaded(&self, revisions_skipped: u64) -> State {
         let mut state = State::new(Config { clock_bound_ms: BOUND_MS });
         for key in self.state.record_keys() {
-            if let Some(bytes) = self.state.encode_record(key) {
+            if let Some(mut bytes) = self.state.encode_record(key) {
+                if key == rowlock_core::RecordKey::Shard {
+                    let mut record = codec::ShardRecord::decode(&bytes).unwrap();
+                    record.revision += revisions_skipped;
+                    bytes = record.encode();
+                }
                 state.load_record(key, &bytes).unwrap();
             }
         }

@@ -12,6 +12,8 @@
 pub mod message;
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -51,6 +53,8 @@ pub struct Sender {
     keys: Vec<[u8; 32]>,
     outbound: Outbound,
     allow_http: bool,
+    /// If set, messages are written here, and no endpoint is called.
+    directory: Option<PathBuf>,
     /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number. Servers
     /// don't share these times.
     pauses: Mutex<BTreeMap<(OrganisationId, u128), u64>>,
@@ -73,7 +77,13 @@ impl Sender {
     /// valid. With `allow_http`, endpoints without TLS are called too.
     pub fn new(keys: &[SigningKey], outbound: Outbound, allow_http: bool) -> Self {
         let keys = keys.iter().map(SigningKey::to_bytes).collect();
-        Self { keys, outbound, allow_http, pauses: Mutex::default() }
+        Self { keys, outbound, allow_http, directory: None, pauses: Mutex::default() }
+    }
+
+    /// Makes the sender write each message to a file instead. Creates the directory, for this user alone.
+    pub fn writing_to(self, directory: PathBuf) -> std::io::Result<Self> {
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
+        Ok(Self { directory: Some(directory), ..self })
     }
 
     /// Validates a webhook URL. DNS is resolved at delivery, not here.
@@ -154,6 +164,14 @@ impl Sender {
             .header("webhook-signature", self.signature_header(target, message, at_s))
             .body(Full::from(message.body.clone()));
         let Ok(request) = request else { return 0 };
+        if let Some(directory) = &self.directory {
+            let file = directory.join(format!("{}-{:032x}.json", message.id, target.webhook));
+            let written =
+                write_file(&file, &target.endpoint.url, request.headers(), &message.body).await;
+            return written
+                .inspect_err(|error| tracing::warn!(%error, "writing to --webhook-dir failed"))
+                .map_or(0, |()| 202);
+        }
         match self.outbound.exchange(request, CALL_TIME_MAX).await {
             Ok(answer) => {
                 self.record_pause(target, parse_retry_after_s(answer.headers(), at_s));
@@ -165,6 +183,21 @@ impl Sender {
             }
         }
     }
+}
+
+/// The body stays a string, since the signature covers its bytes.
+async fn write_file(
+    file: &Path,
+    url: &str,
+    headers: &HeaderMap,
+    body: &str,
+) -> std::io::Result<()> {
+    let headers: BTreeMap<_, _> =
+        headers.iter().map(|(name, it)| (name.as_str(), it.to_str().ok())).collect();
+    let text = format!("{:#}\n", serde_json::json!({"url": url, "headers": headers, "body": body}));
+    let part = file.with_extension("part");
+    tokio::fs::write(&part, text).await?;
+    tokio::fs::rename(part, file).await
 }
 
 /// Returns the pause that `Retry-After` asks for, as seconds or a date.

@@ -1,8 +1,8 @@
 //! After a restore: compares the payments since the restored moment with the provider's.
 //!
 //! A restore registers the consumer `restore-MOMENT` in each shard. The server that has its lease reads the provider's
-//! charges and refunds since the earliest moment, records lost refunds (`lost_refunds`), reports charges that no booking
-//! has, and unregisters the consumer. It needs no command of cluster version 2, and starts no refund for a lost charge.
+//! charges and refunds since the earliest moment, records lost refunds (`lost_refunds`), lists charges that no booking
+//! has (`lost_sales`), and unregisters the consumer. It starts no refund for a lost charge.
 //!
 //! The code handles these failures:
 //! - The server dies: the name of the lease's holder has the progress, and the next holder continues there.
@@ -12,6 +12,9 @@
 //! - A payment was under way in the backup, and was charged and refunded since: it is finished first.
 //! - A hold of the backup was paid and refunded since: it is released, because paying it again would find that charge.
 //! - The cluster is restored again before this is done: both consumers are in it, and the earlier moment counts.
+//! - Shards end at different times: the earliest marker moves to the first shard, which also has the list. So no backup
+//!   has an incomplete list without its marker.
+//! - A lost payment succeeds, or shows at the provider, only after the comparison: its webhook lists it.
 
 use std::fmt;
 use std::time::Duration;
@@ -22,14 +25,15 @@ use api_payments::saga::{ResumeReason, attached_intent_id};
 use futures_util::FutureExt as _;
 use rowlock_client::consumers::Consumer;
 use rowlock_client::key::request_key;
+use rowlock_client::restores::LostSale;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, ShardId};
 use rowlock_client::{Answered, CLUSTER, Error};
-use rowlock_proto::ErrorCode;
 use rowlock_proto::backup::{RESTORE_CONSUMER, restores};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::lost_refunds::{self, Outcome};
+use super::lost_sales::{Listed, find_booking, has_charge, pace};
 use super::ownership::is_foreign;
 use super::provider_webhooks::is_already_paid;
 use super::reconcile::reconcile_booking;
@@ -43,15 +47,15 @@ const LEASE: Duration = Duration::from_secs(30);
 const RENEW_AFTER: Duration = Duration::from_secs(10);
 /// Pause after a failure, and while another server has the lease.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// Time between two payments. Each takes up to six calls, which leaves most of a provider's rate limit to buyers.
-const PACE: Duration = Duration::from_millis(250);
+/// Providers repeat a webhook for three days.
+const LATE_CHARGE_MS_MAX: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Longest time that a door waits for the provider.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(2);
 const PAGE_BOOKINGS: u32 = 200;
 
 /// Reason to read a page again later.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+pub(super) enum Failure {
     #[error(transparent)]
     Cluster(#[from] Error),
     #[error(transparent)]
@@ -150,6 +154,10 @@ async fn reconcile(app: &App) {
         let turn = async {
             let mut markers = read_markers(app).await?.into_iter();
             let Some(marker) = markers.next() else { return Ok(true) };
+            if marker.shard != ShardId(0) {
+                app.inventory.register_consumer(ShardId(0), &marker.consumer.name, None).await?;
+                return Ok(false);
+            }
             // The earliest marker covers the others, and each makes its shard keep the feed.
             for other in markers {
                 app.inventory.unregister_consumer(other.shard, &other.consumer.name).await?;
@@ -188,6 +196,8 @@ async fn read_markers(app: &App) -> Result<Vec<Marker>, Error> {
         if restores(consumers.at.revision) == 0 {
             break;
         }
+        // Stores the time of the restore while its markers exist.
+        app.restore_times(consumers.at.revision).await?;
         markers.extend(consumers.value.into_iter().filter_map(|consumer| {
             let moment_ms: u64 = consumer.name.strip_prefix(RESTORE_CONSUMER)?.parse().ok()?;
             Some(Marker { since_ms: moment_ms.saturating_sub(MARGIN_MS), shard, consumer })
@@ -231,7 +241,7 @@ impl Turn<'_> {
 
     async fn work(&mut self, saved: &mut Progress) -> Result<(), Failure> {
         let (app, Marker { since_ms, shard, consumer }) = (self.app, self.marker);
-        let since = time::rfc3339(*since_ms);
+        let (since, mut listed) = (time::rfc3339(*since_ms), Listed::default());
         let (mut progress, mut logged) = (saved.clone(), Instant::now());
         tracing::info!(
             since,
@@ -244,7 +254,8 @@ impl Turn<'_> {
                 if self.renewed.elapsed() >= RENEW_AFTER {
                     self.renew().await?;
                 }
-                progress.count(Box::pin(compare_payment(app, payment, *since_ms)).await?);
+                progress
+                    .count(Box::pin(compare_payment(app, &mut listed, payment, *since_ms)).await?);
             }
             let Some(next) = next else { break };
             progress.next = next;
@@ -341,8 +352,20 @@ fn known<T>(answer: Result<T, provider::Error>) -> Result<Option<T>, Failure> {
     }
 }
 
+/// Lists a charge that a provider's webhook names and no booking has, if the cluster was restored recently.
+pub(super) async fn check_late_charge(app: &App, intent: String) -> Result<(), Failure> {
+    let now = app.inventory.stats(ShardId(0)).await?.at;
+    let restored_ms = app.restore_times(now.revision).await?.of(now.revision);
+    if let Some(since_ms) = restored_ms.filter(|it| time::now(now).ms() < it + LATE_CHARGE_MS_MAX) {
+        let payment = ActivePayment { intent, charged_for: None };
+        compare_payment(app, &mut Listed::default(), &payment, since_ms).await?;
+    }
+    Ok(())
+}
+
 async fn compare_payment(
     app: &App,
+    listed: &mut Listed,
     payment: &ActivePayment,
     since_ms: u64,
 ) -> Result<Outcome, Failure> {
@@ -351,9 +374,7 @@ async fn compare_payment(
     {
         return Ok(Outcome::Agrees);
     }
-    if app.provider.name() != "sandbox" {
-        tokio::time::sleep(PACE).await;
-    }
+    pace(app).await;
     let id = payment.intent.as_str();
     let Some(intent) = known(with_timeout(app.provider.retrieve(id)).await)? else {
         tracing::warn!(
@@ -385,30 +406,16 @@ async fn compare_payment(
             }
             outcome
         }
-        found => report_lost_charge(app, (booking, found), &intent.id, &charge).await?,
+        found => report_lost_charge(app, listed, (booking, found), &intent.id, &charge).await?,
     };
     count(app, outcome);
     Ok(outcome)
 }
 
-const fn has_charge(booking: &Booking) -> bool {
-    matches!(
-        booking.state,
-        BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue
-    )
-}
-
-async fn find_booking(app: &App, id: BookingId) -> Result<Option<Booking>, Error> {
-    match app.inventory.booking(id).await {
-        Ok(found) => Ok(Some(found.value)),
-        Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingNotFound => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-/// Reports a charge that no booking has, unless it was refunded in full.
+/// Lists a charge that no booking has, unless it was refunded in full.
 async fn report_lost_charge(
     app: &App,
+    listed: &mut Listed,
     (id, found): (BookingId, Option<Booking>),
     intent: &str,
     charge: &Charge,
@@ -425,6 +432,9 @@ async fn report_lost_charge(
     }
     tracing::error!(intent, booking = %id, reference = %id.reference(), amount = charge.amount, refunded,
         currency = charge.currency, "the restore lost the sale of a charge");
+    let sale =
+        LostSale::open(intent, id, charge.amount - refunded, &charge.currency, time::now_ms());
+    listed.add(app, sale).await?;
     Ok(Outcome::Unresolved)
 }
 

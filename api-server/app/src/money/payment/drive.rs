@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api_payments::provider::{Error, NewIntent, NewRefund, with_timeout};
 use api_payments::saga::{self, Outcome, Step, StepResult};
-use rowlock_client::types::{Booking, RequestKey};
+use rowlock_client::types::{Booking, BookingId, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
 
@@ -105,8 +105,7 @@ async fn execute_step(
         Step::Capture { intent: id } => await_intent(attempt, provider.capture(id)).await,
         Step::Cancel { intent: id, .. } => await_intent(attempt, provider.cancel(id)).await,
         Step::Refund { intent: id } => {
-            let key = format!("{}:{id}:late", attempt.booking.id);
-            let new = NewRefund { key, intent: id.clone(), amount: None, ..NewRefund::default() };
+            let new = whole_refund(attempt.booking.id, id);
             let reference = match with_timeout(provider.refund(new)).await {
                 Ok(reference) => reference,
                 Err(Error::Pending(_)) => {
@@ -138,6 +137,12 @@ async fn execute_step(
         }
         Step::End(_) => StepResult::NoCluster,
     }
+}
+
+/// Returns the refund of a charge that has bought nothing.
+pub(super) fn whole_refund(booking: BookingId, intent: &str) -> NewRefund {
+    let key = format!("{booking}:{intent}:late");
+    NewRefund { key, intent: intent.to_owned(), amount: None, ..NewRefund::default() }
 }
 
 /// Carries out the steps that are commands to the cluster.

@@ -2,7 +2,7 @@
 //!
 //! Owns: the loop that carries steps out (`drive`), requests to pay ([`pay`]), refunds that bookings owe ([`refunds`]),
 //! payments that other servers left unfinished ([`reconcile`]), webhooks from providers ([`provider_webhooks`]),
-//! and payments that a restore lost ([`after_restore`]).
+//! and payments that a restore lost ([`after_restore`], [`lost_sales`]).
 //! Must not: use this machine's clock for any decision, except for when to check a payment again and whether a customer
 //! took too long to authenticate. The invariants of P6 are listed in `api_payments`.
 
@@ -10,6 +10,7 @@ pub mod after_restore;
 pub mod challenges;
 mod drive;
 mod lost_refunds;
+pub mod lost_sales;
 pub(crate) mod ownership;
 pub mod pay;
 pub mod provider_webhooks;

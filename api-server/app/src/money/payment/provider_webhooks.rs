@@ -16,7 +16,7 @@ use rowlock_proto::ErrorCode;
 use super::drive::{Attempt, run_saga};
 use super::reconcile::reconcile_booking;
 use super::refunds::{owes_refund, prior_refunds};
-use super::shares;
+use super::{after_restore, shares};
 use crate::app::{App, Call};
 use crate::money::chargebacks;
 use crate::request::Request;
@@ -60,7 +60,15 @@ async fn handle(app: &App, request: &Request, webhook: ProviderWebhook) -> Resul
             }
             match find_intent(app, &id).await? {
                 Some((intent, booking)) => handle_intent(app, intent, booking).await,
-                None => Ok(()),
+                None => {
+                    Box::pin(after_restore::check_late_charge(app, id)).await.map_err(|error| {
+                        tracing::warn!(%error, "checking for a sale that the restore lost failed");
+                        Problem::new(
+                            ErrorCode::PaymentProviderDown,
+                            "an unexpected charge is not resolved yet; send the webhook again",
+                        )
+                    })
+                }
             }
         }
         ProviderWebhook::Dispute(id) => {

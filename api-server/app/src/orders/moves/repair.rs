@@ -8,6 +8,7 @@
 //! - The server dies: a shard is marked as checked only at its end.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
@@ -25,6 +26,7 @@ use tokio_util::sync::CancellationToken;
 use crate::access::{find, linked};
 use crate::app::App;
 use crate::app::supervisor::supervise;
+use crate::money::payment::lost_sales;
 
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 const PAGE: u32 = 200;
@@ -56,6 +58,7 @@ async fn check_until_done(app: &App) {
             tokio::time::sleep(RETRY_AFTER).await;
         }
     }
+    app.pending_restore.are_moves_checked.store(true, Ordering::Release);
 }
 
 /// Returns false if the upgrade is not finalised.
@@ -132,7 +135,10 @@ async fn check_other_half(
         Some(_) => {
             tracing::warn!(%old, %new, is_refunded = is_old, "repaired a move that the restore divided")
         }
-        None => tracing::error!(%old, %new, "can't repair a move that the restore divided"),
+        None => {
+            tracing::error!(%old, %new, "can't repair a move that the restore divided");
+            lost_sales::note_move(app, order).await?;
+        }
     }
     Ok(())
 }

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use rowlock_client::Error;
-use rowlock_client::messages::{self, About, id, of_sale};
+use rowlock_client::messages::{self, About, of_sale};
 use rowlock_client::types::{Change, ChangeKind, EventId, OrganisationId, ShardId};
 use serde_json::Value;
 
 use super::delivery::is_subscribed;
 use super::shop_messages;
 use crate::app::App;
+use crate::app::restores::RestoreTimes;
 use crate::delivery::webhook_sender::message::{Message, body};
 
 type Addressed = (OrganisationId, Arc<Message>);
@@ -80,7 +81,8 @@ impl Reader {
         {
             Box::pin(shop_messages::add_customer(&self.app, booking, &mut data)).await?;
         }
-        Ok(Some((owner, message(shard, change, (0, kind), &data))))
+        let restores = self.app.restore_times(change.revision).await?;
+        Ok(Some((owner, message(restores, shard, change, (0, kind), &data))))
     }
 
     async fn for_shops(
@@ -100,8 +102,11 @@ impl Reader {
                 let app = self.app.clone();
                 reads.push(async move {
                     let data = shop_messages::data(&app, change, event, booking).await?;
+                    let restores = app.restore_times(change.revision).await?;
                     Ok::<_, Error>(
-                        data.map(|data| (owner, message(shard, change, (nth, kind), &data))),
+                        data.map(|data| {
+                            (owner, message(restores, shard, change, (nth, kind), &data))
+                        }),
                     )
                 });
             }
@@ -111,11 +116,12 @@ impl Reader {
 }
 
 fn message(
+    restores: &RestoreTimes,
     shard: ShardId,
     change: &Change,
     (nth, kind): (usize, &'static str),
     data: &Value,
 ) -> Arc<Message> {
-    let (revision, id) = (change.revision, id(shard.0, change.revision, nth));
+    let (revision, id) = (change.revision, restores.message_id(shard.0, change.revision, nth));
     Arc::new(Message { revision, nth, kind, id, body: body(kind, change.time_ms, data) })
 }

@@ -7,6 +7,7 @@
 
 mod api_servers;
 mod backups;
+mod lost_sales;
 mod nodes;
 mod placement;
 mod shards;
@@ -167,6 +168,7 @@ impl Report {
             checks.processes();
             checks.versions();
             checks.api_servers();
+            checks.lost_sales();
             checks.consumers();
             checks.backup();
             checks.too_few_shards();

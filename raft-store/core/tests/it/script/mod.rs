@@ -368,6 +368,7 @@ impl Script {
                 let version = version.parse().unwrap();
                 self.apply(SYSTEM, None, CommandKind::RaiseVersion { version });
             }
+            ["restore"] => self.world.restore(),
             ["event", rest @ ..] => self.create(rest),
             words if self.try_waitlist(words, key) => {}
             ["publish"] => self.apply(SYSTEM, None, CommandKind::PublishEvent { event }),

@@ -4,6 +4,7 @@ pub(super) mod blocked;
 pub(super) mod doors;
 pub(super) mod grace_period;
 pub(super) mod lifecycle;
+mod numbering;
 pub(super) mod requests;
 pub(super) mod retention;
 pub(super) mod sale_ends;

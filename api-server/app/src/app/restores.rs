@@ -1,0 +1,69 @@
+//! The time at which API servers first saw each restore that may have lost changes. Two restores of one backup count
+//! the same revisions, and only this time tells them apart.
+//!
+//! Invariant: it is stored before the restore's markers are removed, and before its first webhook message is made. So a
+//! message keeps its id, also in a cluster that an earlier release restored, which gets no time.
+
+use std::sync::LazyLock;
+
+use rowlock_client::key::request_key;
+use rowlock_client::types::ShardId;
+use rowlock_client::{CLUSTER, Error, messages};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::backup::{RESTORE_CONSUMER, restores};
+
+use super::App;
+use super::attributes::{AttributePatch, Attributes, Holder};
+
+const KEPT: u64 = 32;
+
+/// Milliseconds since 1970, by the number of the restore.
+#[derive(Debug, Default)]
+pub struct RestoreTimes(Attributes);
+
+impl RestoreTimes {
+    /// Returns the time of the restore that a revision follows.
+    pub(crate) fn of(&self, revision: u64) -> Option<u64> {
+        self.0.parse(&restores(revision).to_string())
+    }
+
+    /// Returns the `webhook-id` of a change's `nth` message. Receivers drop a message whose id they know.
+    pub fn message_id(&self, shard: u32, revision: u64, nth: usize) -> String {
+        let mut id = messages::id(shard, revision, nth);
+        if let Some(at_ms) = self.of(revision) {
+            id.insert_str(messages::id(shard, revision, 0).len(), &format!("r{at_ms:x}"));
+        }
+        id
+    }
+}
+
+impl App {
+    /// Takes a recent revision of any shard, so that a cluster without restores is not asked.
+    pub async fn restore_times(&self, revision: u64) -> Result<&RestoreTimes, Error> {
+        static NONE: LazyLock<RestoreTimes> = LazyLock::new(RestoreTimes::default);
+        match restores(revision) {
+            0 => Ok(&NONE),
+            number => {
+                Box::pin(self.restore_times.get_or_try_init(|| self.record_restore(number))).await
+            }
+        }
+    }
+
+    async fn record_restore(&self, number: u64) -> Result<RestoreTimes, Error> {
+        let (holder, key) = (Holder::name("restores", ""), number.to_string());
+        let consumers = self.inventory.consumers(ShardId(0)).await?;
+        if consumers.value.iter().any(|it| it.name.starts_with(RESTORE_CONSUMER)) {
+            let patch = AttributePatch::default()
+                .only_if(&key, None)
+                .set(&key, api_base::time::now(consumers.at).ms())
+                .remove(&number.saturating_sub(KEPT).to_string());
+            match self.set_attributes(holder, patch, CLUSTER, request_key()).await {
+                Err(Error::Refused(it))
+                    if [ErrorCode::AlreadyExists, ErrorCode::UpgradeNotFinalized]
+                        .contains(&it.code) => {}
+                written => written?,
+            }
+        }
+        self.inventory.attributes(holder).await.map(RestoreTimes)
+    }
+}

@@ -1,0 +1,247 @@
+//! Lists the charges whose booking a restore lost, and pays the refunds that operators ask for with `rowctl lost-sale`.
+//! `rowlock_proto::lost_sales` has the states. Any number of servers may do each step at once.
+//!
+//! The code handles these failures:
+//! - A charge is found twice, or by two servers: an entry is appended only by a server that has read all before it.
+//! - The provider's answer is lost, two servers pay, or the list is restored: there is one key for the charge, and the
+//!   provider is asked only for what is left of it. The same holds after a refund in its dashboard.
+//! - The provider refuses: the entry is open again, with the reason. If it only accepts, the entry stays until it pays.
+//! - The backup has the hold, and paying that again takes the old charge: the hold is released before the refund. If the
+//!   customer was faster, nothing is refunded.
+//! - The lost order was moved to a shard that ends later, and its charge pays for tickets there: the refund is refused.
+//! - The cluster has version 1, and can store no list: the charge is only logged.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use api_base::time;
+use api_payments::provider::{self, NewRefund, with_timeout};
+use futures_util::FutureExt as _;
+use rowlock_client::key::request_key;
+use rowlock_client::restores::LostSale;
+use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refunding};
+use rowlock_client::types::{Booking, BookingId, BookingState, ShardId};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::backup::restores;
+use rowlock_proto::version::ClusterVersion;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::App;
+use crate::app::attributes::{AttributePatch, Holder};
+use crate::app::supervisor::supervise;
+
+const POLL: Duration = Duration::from_secs(1);
+/// Pause while nothing is left to settle. A provider's late webhook may still add a charge.
+const IDLE_POLL: Duration = Duration::from_secs(10);
+/// An entry that has not changed is checked again after this many polls.
+const POLLS_PER_RETRY: u32 = 20;
+/// Time between two payments. Each takes up to six calls, which leaves most of a provider's rate limit to buyers.
+const PACE: Duration = Duration::from_millis(250);
+/// Attribute with the order that a lost one was moved to.
+const MOVED_TO: &str = "moved-to";
+
+/// Waits before the next payment's calls to the provider.
+pub(super) async fn pace(app: &App) {
+    if app.provider.name() != "sandbox" {
+        tokio::time::sleep(PACE).await;
+    }
+}
+
+/// The payments of the list's first `count` entries.
+#[derive(Debug, Default)]
+pub(super) struct Listed {
+    payments: BTreeSet<String>,
+    count: u32,
+}
+
+impl Listed {
+    /// Appends a charge, unless the list has it.
+    pub(super) async fn add(&mut self, app: &App, mut sale: LostSale) -> Result<(), Error> {
+        loop {
+            for known in app.inventory.lost_sales(self.count).await? {
+                self.count = known.number + 1;
+                self.payments.insert(known.payment);
+            }
+            if self.payments.contains(&sale.payment) {
+                return Ok(());
+            }
+            sale.number = self.count;
+            match app.inventory.put_lost_sale(None, &sale).await {
+                Ok(false) => {}
+                Err(Error::Refused(it)) if it.code == ErrorCode::UpgradeNotFinalized => {
+                    return Ok(());
+                }
+                written => return written.map(drop),
+            }
+        }
+    }
+}
+
+fn holder_of(payment: &str) -> Holder {
+    Holder::name("lost-sale", payment)
+}
+
+/// Records that `order` has a share of a charge whose own order may be lost.
+pub(crate) async fn note_move(app: &App, order: &Booking) -> Result<(), Error> {
+    if order.intent.is_empty() {
+        return Ok(());
+    }
+    let patch = AttributePatch::default().set(MOVED_TO, order.id.reference());
+    app.set_attributes(holder_of(&order.intent), patch, CLUSTER, request_key()).await
+}
+
+/// Runs until `stop`. Returns at once if the cluster was never restored.
+pub async fn run(app: App, stop: CancellationToken) {
+    supervise(app.clone(), "lost-sales", move |_| {
+        let (app, stop) = (app.clone(), stop.clone());
+        async move {
+            Box::pin(stop.run_until_cancelled(watch(&app))).await;
+        }
+        .boxed()
+    })
+    .await;
+}
+
+async fn watch(app: &App) {
+    loop {
+        let stats = app.inventory.stats(ShardId(0)).await;
+        if stats.is_ok_and(|it| restores(it.at.revision) == 0) {
+            return;
+        }
+        let mut worker = Worker::default();
+        for _ in 0..POLLS_PER_RETRY {
+            let is_complete =
+                app.pending_restore.is_known() && app.pending_restore.since_ms().is_none();
+            let is_settled = worker.poll(app).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "settling lost sales failed; retrying");
+                false
+            });
+            tokio::time::sleep(if is_complete && is_settled { IDLE_POLL } else { POLL }).await;
+        }
+    }
+}
+
+/// Works on each version of an entry once.
+#[derive(Debug, Default)]
+pub struct Worker {
+    /// Numbers of entries, with the times of their changes.
+    tried: BTreeSet<(u32, u64)>,
+}
+
+impl Worker {
+    /// Returns true if it found all entries settled.
+    pub async fn poll(&mut self, app: &App) -> Result<bool, Error> {
+        let mut sales = app.inventory.lost_sales(0).await?;
+        sales.retain(|it| !it.state.is_settled());
+        // Only that check finds the charges that moved orders have.
+        if !app.pending_restore.are_moves_checked.load(Ordering::Acquire)
+            && app.inventory.cluster_version(ShardId(0)).await? >= ClusterVersion::V3
+        {
+            return Ok(sales.is_empty());
+        }
+        for sale in &sales {
+            if self.tried.insert((sale.number, sale.changed_ms))
+                && let Some((state, note)) = Box::pin(advance(app, sale)).await?
+            {
+                let changed_ms = store(app, sale, state, &note).await?;
+                self.tried.insert((sale.number, changed_ms));
+            }
+        }
+        Ok(sales.is_empty())
+    }
+}
+
+async fn read(app: &App, number: u32) -> Result<Option<LostSale>, Error> {
+    Ok(app.inventory.lost_sales(number).await?.into_iter().next())
+}
+
+/// Stores an outcome, and returns the time of the change. Only a paid refund overwrites somebody else's change.
+async fn store(app: &App, sale: &LostSale, state: LostSaleState, note: &str) -> Result<u64, Error> {
+    let mut old = sale.clone();
+    loop {
+        let new = old.changed(state, note, time::now_ms());
+        if (old.state, &old.note) == (state, &new.note) {
+            return Ok(old.changed_ms);
+        }
+        if app.inventory.put_lost_sale(Some(&old), &new).await? {
+            tracing::info!(
+                intent = new.payment,
+                state = state.as_str(),
+                note,
+                "a lost sale has changed"
+            );
+            return Ok(new.changed_ms);
+        }
+        match read(app, sale.number).await? {
+            Some(now) if state == Refunded && now.state != Refunded => old = now,
+            Some(_) | None => return Ok(old.changed_ms),
+        }
+    }
+}
+
+pub(super) async fn find_booking(app: &App, id: BookingId) -> Result<Option<Booking>, Error> {
+    match app.inventory.booking(id).await {
+        Ok(found) => Ok(Some(found.value)),
+        Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingNotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) const fn has_charge(booking: &Booking) -> bool {
+    matches!(
+        booking.state,
+        BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue
+    )
+}
+
+/// Does what an entry needs now. Returns its next state and note.
+async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, String)>, Error> {
+    let booking = find_booking(app, sale.booking).await?;
+    if booking.as_ref().is_some_and(|it| it.intent == sale.payment && has_charge(it)) {
+        return Ok(Some((Booked, String::new())));
+    }
+    if let Some(order) = app.fresh_attributes(holder_of(&sale.payment)).await?.get(MOVED_TO) {
+        let note = format!(
+            "the charge also pays for order {order}: settle the rest at the provider, and resolve this"
+        );
+        return Ok(Some((Open, note)));
+    }
+    if sale.state != Refunding {
+        return Ok(None);
+    }
+    pace(app).await;
+    // A long list takes minutes, in which another server may have dealt with this entry.
+    if read(app, sale.number).await?.as_ref() != Some(sale) {
+        return Ok(None);
+    }
+    if booking.is_some_and(|it| !has_charge(&it)) {
+        match app.inventory.release(sale.booking, CLUSTER, request_key()).await {
+            Err(Error::Refused(it)) if it.code == ErrorCode::BookingStateConflict => {
+                return Ok(Some((
+                    Refunding,
+                    "the customer is paying the booking again".to_owned(),
+                )));
+            }
+            Err(Error::Refused(it)) if it.code == ErrorCode::BookingExpired => {}
+            Ok(_) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    // A provider's webhook makes the saga refund such a charge, under the same key.
+    let refund = super::drive::whole_refund(sale.booking, &sale.payment);
+    Ok(Some(pay(app, refund).await))
+}
+
+async fn pay(app: &App, refund: NewRefund) -> (LostSaleState, String) {
+    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused};
+    match with_timeout(app.provider.refund(refund)).await {
+        Ok(reference) => (Refunded, reference),
+        Err(error @ (Refused(_) | NoIntent(_))) => (Open, error.to_string()),
+        Err(error @ Pending(_)) => (Refunding, error.to_string()),
+        Err(NoResponse(_) | Down(_)) => {
+            (Refunding, "the payment provider does not answer; retrying".to_owned())
+        }
+    }
+}

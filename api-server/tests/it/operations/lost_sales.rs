@@ -1,0 +1,165 @@
+//! The list of charges whose booking a restore lost, and their refunds.
+
+use api_app::money::payment::lost_sales::Worker;
+use api_app::orders::moves::repair;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::moves::Handover;
+use rowlock_client::restores::LostSale;
+use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refunding, Resolved};
+use rowlock_client::types::{BookingId, ShardId};
+use rowlock_proto::version::ClusterVersion;
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+
+use super::restores::{on_stripe, reconcile, restore, sell};
+use crate::harness::Server;
+use crate::payments::provider_webhooks::tell;
+use crate::psp::{Fault, Psp};
+
+const PRICE: u64 = 16_000;
+
+/// Returns a restored server, and the one sale that it has lost.
+async fn lose_one() -> (Psp, Server, LostSale) {
+    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let new = restore(&old).await;
+    let paid = sell(&old).await;
+    reconcile(&new).await;
+    let sale = list(&new).await.remove(0);
+    assert_eq!((sale.booking.to_string(), sale.amount, sale.state), (paid.id(), PRICE, Open));
+    (psp, new, sale)
+}
+
+async fn list(server: &Server) -> Vec<LostSale> {
+    server.cluster.lost_sales(0).await.unwrap()
+}
+
+async fn decide(server: &Server, to: LostSaleState) {
+    for sale in list(server).await {
+        let new = sale.changed(to, &"long ".repeat(200), 0);
+        assert!(server.cluster.put_lost_sale(Some(&sale), &new).await.unwrap());
+    }
+}
+
+/// Lets a server work, and returns the state of the first sale.
+async fn poll(server: &Server) -> LostSaleState {
+    Worker::default().poll(&server.app).await.unwrap();
+    list(server).await[0].state
+}
+
+fn refunded(psp: &Psp, sale: &LostSale) -> u64 {
+    psp.account(&sale.booking.to_string()).refunded
+}
+
+#[tokio::test]
+async fn p6_lost_sale_is_refunded_once_despite_a_lost_answer_two_servers_and_another_restore() {
+    let (psp, new, sale) = lose_one().await;
+    assert_eq!((poll(&new).await, refunded(&psp, &sale)), (Open, 0));
+    psp.refund_manually(&sale.payment, 500);
+    decide(&new, Refunding).await;
+    let (other, again) = (new.sibling(), restore(&new).await);
+    psp.fail_next("refund", Fault::DoneUnanswered);
+    tokio::join!(poll(&new), poll(&other));
+    assert_eq!([poll(&new).await, poll(&again).await], [Refunded; 2]);
+    assert_eq!(refunded(&psp, &sale), PRICE);
+    assert_eq!(list(&new).await[0].note, list(&again).await[0].note);
+    assert!(!new.cluster.put_lost_sale(Some(&sale), &sale.changed(Resolved, "", 0)).await.unwrap());
+}
+
+#[tokio::test]
+async fn refused_refund_is_open_again_and_a_pending_one_stays_until_it_is_paid() {
+    let (psp, new, sale) = lose_one().await;
+    psp.refuse_refunds(1);
+    decide(&new, Refunding).await;
+    assert_eq!((poll(&new).await, refunded(&psp, &sale)), (Open, 0));
+    assert!(list(&new).await[0].note.contains("refused"));
+    psp.set_insufficient_funds();
+    decide(&new, Refunding).await;
+    assert_eq!(poll(&new).await, Refunding);
+    psp.end_refunds("succeeded");
+    assert_eq!((poll(&new).await, refunded(&psp, &sale)), (Refunded, PRICE));
+}
+
+#[tokio::test]
+async fn p6_restored_hold_gets_either_its_lost_charge_or_a_refund() {
+    for is_paid_again in [true, false] {
+        let old = Server::new();
+        let held = old.book(&old.event().await, "alice").await;
+        let new = restore(&old).await;
+        old.pay(&held, "alice").await;
+        reconcile(&new).await;
+        repair::run(new.app.clone(), CancellationToken::new()).await;
+        decide(&new, Refunding).await;
+        if is_paid_again {
+            check!(new.pay(&held, "alice").await => 200);
+            assert_eq!((poll(&new).await, old.ledger_lines("refund")), (Booked, 0));
+        } else {
+            assert_eq!((poll(&new).await, old.ledger_lines("refund")), (Refunded, 1));
+            http!(new, "alice" GET "/bookings/{held}" => .status == "CANCELLED");
+        }
+    }
+}
+
+#[tokio::test]
+async fn charges_are_listed_once_across_pages_and_keep_their_decisions() {
+    let old = Server::new();
+    let new = restore(&old).await;
+    for _ in 0..34 {
+        sell(&old).await;
+    }
+    reconcile(&new).await;
+    decide(&new, Resolved).await;
+    let before = list(&new).await;
+    new.cluster.register_consumer(ShardId(0), "restore-1", None).await.unwrap();
+    reconcile(&new.sibling()).await;
+    assert_eq!((before.len(), list(&new).await), (34, before));
+}
+
+#[tokio::test]
+async fn charge_that_succeeds_after_the_comparison_is_listed_by_its_webhook() {
+    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (new, unrelated) =
+        (restore(&old).await, Server::with_provider(std::sync::Arc::clone(&old.app.provider)));
+    reconcile(&new).await;
+    let intent = psp.charge_manually(&BookingId(7).to_string(), PRICE);
+    let event = json!({"type": "payment_intent.succeeded", "data": {"object": {"id": intent, "object": "payment_intent"}}});
+    for (server, count) in [(&new, 1), (&new, 1), (&unrelated, 0)] {
+        check!(tell(server, &event).await => success);
+        assert_eq!(list(server).await.len(), count);
+    }
+}
+
+#[tokio::test]
+async fn p6_charge_that_pays_for_a_moved_order_on_a_later_shard_is_not_refunded() {
+    let (psp, old) = on_stripe(ClusterVersion::V3).await;
+    let held = crate::orders::moves::hold(&old, &[0, 1]).await;
+    let new = restore(&old).await;
+    let lost = sell(&old).await;
+    http!(old, "organiser" POST "/bookings/{lost}/move" {"toBookingId": held.id(), "carryPayment": true} => 200);
+    // Only the new order's half of the move is restored.
+    let to = held.id().parse().unwrap();
+    let moved = old.cluster.order(to).await.unwrap().value;
+    let mut handover = Handover::default();
+    (handover.funds.provider, handover.intent, handover.charged_for) =
+        (PRICE, moved.intent.clone(), moved.ledger.charged_for);
+    new.cluster
+        .begin_move(to, moved.ledger.moves[0].plan.clone(), CLUSTER, request_key())
+        .await
+        .unwrap();
+    new.cluster.settle_move(to, 1, Some(handover), CLUSTER, request_key()).await.unwrap();
+    reconcile(&new).await;
+    decide(&new, Refunding).await;
+    assert_eq!(poll(&new).await, Refunding);
+    repair::run(new.app.clone(), CancellationToken::new()).await;
+    assert_eq!((poll(&new).await, psp.account(&lost.id()).refunded), (Open, 0));
+    assert!(list(&new).await[0].note.contains(&to.reference().to_string()));
+}
+
+#[tokio::test]
+async fn reconciliation_ends_without_a_list_under_version_1() {
+    let old = Server::at_version_1();
+    let new = restore(&old).await;
+    sell(&old).await;
+    reconcile(&new).await;
+    assert_eq!(list(&new).await, []);
+}

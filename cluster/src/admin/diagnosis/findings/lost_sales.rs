@@ -1,0 +1,41 @@
+//! Checks for customers who have paid for a booking that a restore lost.
+
+use rowlock_proto::backup::RESTORE_CONSUMER;
+
+use super::{Checks, Finding, Severity};
+
+const MANUAL: &str = "operate/backups.md#lost-sales";
+
+impl Checks<'_> {
+    pub(super) fn lost_sales(&mut self) {
+        let facts = self.facts;
+        let series = |name| facts.later.readings().flat_map(move |(_, it)| it.metrics.series(name));
+        let count = series("rowlock_lost_sales").map(|it| it.value).fold(0.0, f64::max);
+        let list = self.rowctl("lost-sale list");
+        if count > 0.0 {
+            let charges = if count > 1.0 { "charges have" } else { "charge has" };
+            let what = format!("{count} {charges} no booking since a restore");
+            let why = "Those customers have paid, but their tickets are refused, and their seats are on sale again.";
+            self.findings.push(
+                Finding::new("lost-sales", MANUAL, &what, why)
+                    .step("List them", &list)
+                    .step(
+                        "Tick off those that you have rebooked",
+                        &self.rowctl("lost-sale resolve PAYMENT"),
+                    )
+                    .step("Refund the others", &self.rowctl("lost-sale refund --all")),
+            );
+        }
+        if series("rowlock_consumer_lag")
+            .any(|it| it.label("consumer").starts_with(RESTORE_CONSUMER))
+        {
+            let what =
+                "the payments since the restored moment are not compared with the provider's yet";
+            let why =
+                "Until an API server has done that, lost sales may be missing from their list.";
+            let finding = Finding::new("restore-not-reconciled", MANUAL, what, why)
+                .step("Start an API server, and watch the list", &list);
+            self.findings.push(finding.severity(Severity::Advice));
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! An operator's decisions about charges whose booking a restore lost. API servers pay the refunds, since only they
+//! have the provider's keys.
+//!
+//! The code handles these failures:
+//! - One name is wrong, or one sale was decided otherwise: nothing is changed.
+//! - Two operators decide at once: an entry is replaced only if it is still as it was read.
+//! - The command is interrupted or repeated: sales that have this decision already are left alone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use rowlock_client::Client;
+use rowlock_client::plan::money;
+use rowlock_client::restores::LostSale;
+use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
+use rowlock_client::types::ShardId;
+use rowlock_proto::backup::RESTORE_CONSUMER;
+use rowlock_proto::lost_sales::NOTE_BYTES_MAX;
+use rowlock_proto::version::ClusterVersion;
+use tokio::time::Instant;
+
+use crate::context::Context;
+use crate::error::usage;
+
+/// The wait for refunds ends after this time without progress.
+const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(250);
+
+/// Some or all entries of the list.
+#[derive(Debug)]
+pub(crate) struct List {
+    client: Client,
+    /// False while API servers may still add to it.
+    pub(crate) is_complete: bool,
+    pub(crate) sales: Vec<LostSale>,
+}
+
+impl List {
+    pub(crate) async fn read(context: &Context) -> anyhow::Result<Self> {
+        let client = context.connect().await?;
+        ensure!(
+            client.cluster_version(ShardId(0)).await? > ClusterVersion::V1,
+            "cluster version 1 stores no list: search the API servers' logs for `the restore lost the sale of a charge`"
+        );
+        let consumers = client.consumers(ShardId(0)).await?.value;
+        let is_complete = !consumers.iter().any(|it| it.name.starts_with(RESTORE_CONSUMER));
+        let sales = client.lost_sales(0).await.context("read the lost sales")?;
+        Ok(Self { client, is_complete, sales })
+    }
+
+    /// Keeps the named sales, or without names all that are not settled.
+    pub(crate) fn select(mut self, names: &[String]) -> anyhow::Result<Self> {
+        let named = names
+            .iter()
+            .map(|it| find(&self.sales, it))
+            .collect::<anyhow::Result<BTreeSet<_>>>()?;
+        self.sales.retain(|it| {
+            named.contains(&it.number) || (names.is_empty() && !it.state.is_settled())
+        });
+        Ok(self)
+    }
+
+    /// Returns the sales that a decision changes.
+    fn due(&self, to: LostSaleState) -> anyhow::Result<Vec<&LostSale>> {
+        self.sales
+            .iter()
+            .filter_map(|it| is_due(it, to).map(|due| due.then_some(it)).transpose())
+            .collect()
+    }
+
+    pub(crate) async fn decide(mut self, to: LostSaleState, note: &str) -> anyhow::Result<Self> {
+        if note.len() > NOTE_BYTES_MAX {
+            usage!("--note must be at most {NOTE_BYTES_MAX} bytes long");
+        }
+        let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond())?;
+        for sale in self.due(to)? {
+            let mut sale = sale.clone();
+            while is_due(&sale, to)
+                .context("a sale has just changed; see `rowctl lost-sale list --all`")?
+                && !self.client.put_lost_sale(Some(&sale), &sale.changed(to, note, now_ms)).await?
+            {
+                sale = self
+                    .client
+                    .lost_sales(sale.number)
+                    .await?
+                    .into_iter()
+                    .next()
+                    .context("read the sale again")?;
+            }
+        }
+        self.refresh().await?;
+        Ok(self)
+    }
+
+    async fn refresh(&mut self) -> anyhow::Result<()> {
+        let numbers: BTreeSet<u32> = self.sales.iter().map(|it| it.number).collect();
+        self.sales = self.client.lost_sales(0).await?;
+        self.sales.retain(|it| numbers.contains(&it.number));
+        Ok(())
+    }
+
+    /// Asks for the refunds, and waits while API servers pay them.
+    pub(crate) async fn refund(self, context: &Context, yes: bool) -> anyhow::Result<Self> {
+        let due = self.due(Refunding)?;
+        if !due.is_empty() {
+            let warning = format!(
+                "this refunds {}, and can't be undone. Charges of any other cluster with the same provider account \
+                 are listed too, also of the old one if it still sells",
+                total(&due)
+            );
+            context.reporter.confirm(&warning, "Refund?", yes)?;
+        }
+        let mut list = self.decide(Refunding, "").await?;
+        let progress = context.reporter.progress("refunds");
+        progress.set_length(list.sales.len() as u64);
+        let (mut before, mut since) = (0, Instant::now());
+        loop {
+            let done = list.sales.iter().filter(|it| it.state != Refunding).count();
+            if done != before {
+                (before, since) = (done, Instant::now());
+                progress.set_position(done as u64);
+            }
+            if done == list.sales.len() || since.elapsed() > PROGRESS_WAIT_MAX {
+                progress.finish_and_clear();
+                return Ok(list);
+            }
+            tokio::time::sleep(POLL).await;
+            list.refresh().await?;
+        }
+    }
+}
+
+/// Returns the number of the one sale with this payment, booking id or reference.
+fn find(sales: &[LostSale], name: &str) -> anyhow::Result<u32> {
+    let (id, reference) = (name.parse().ok(), name.parse().ok());
+    let is_named = |it: &&LostSale| {
+        it.payment == name || id == Some(it.booking) || reference == Some(it.booking.reference())
+    };
+    let mut found = sales.iter().filter(is_named);
+    let Some(sale) = found.next() else {
+        usage!("{name:?} names no lost sale; see `rowctl lost-sale list --all`");
+    };
+    if found.next().is_some() {
+        usage!("{name} has several charges; name one by its payment");
+    }
+    Ok(sale.number)
+}
+
+/// Returns false if the sale has this decision already, and fails if it has another.
+fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
+    let payment = &sale.payment;
+    match (sale.state, to) {
+        (Open, Refunding | Resolved) | (Resolved, Open) => Ok(true),
+        (from, _) if from == to || (from, to) == (Refunded, Refunding) => Ok(false),
+        (Resolved, _) => bail!(
+            "{payment} is resolved; to refund it, first run `rowctl lost-sale reopen {payment}`"
+        ),
+        (from, _) => bail!("{payment} is {}, which can't be changed; leave it out", from.as_str()),
+    }
+}
+
+pub(crate) fn amount(minor: u64, currency: &str) -> String {
+    format!("{} {currency}", money::format(minor, currency))
+}
+
+/// Returns the sum in each currency.
+fn total(sales: &[&LostSale]) -> String {
+    let mut sums = BTreeMap::<&str, u64>::new();
+    for sale in sales {
+        *sums.entry(&sale.currency).or_default() += sale.amount;
+    }
+    Vec::from_iter(sums.into_iter().map(|(currency, sum)| amount(sum, currency))).join(" and ")
+}
+
+#[cfg(test)]
+mod tests {
+    use rowlock_client::types::BookingId;
+
+    use super::*;
+
+    #[test]
+    fn refund_excludes_other_decisions_and_a_repeat_changes_nothing() {
+        let open = LostSale::open("pi_1", BookingId(7), 500, "JPY", 0);
+        let due = |from| {
+            [Refunding, Resolved, Open].map(|to| is_due(&open.changed(from, "", 1), to).ok())
+        };
+        assert_eq!(due(Open), [Some(true), Some(true), Some(false)]);
+        assert_eq!(due(Resolved), [None, Some(false), Some(true)]);
+        assert_eq!([due(Refunding), due(Refunded)], [[Some(false), None, None]; 2]);
+        assert_eq!(due(LostSaleState::Booked), [None; 3]);
+        assert_eq!(total(&[&open, &open]), "1000 JPY");
+        assert!(find(&[open.clone(), open], &BookingId(7).to_string()).is_err());
+    }
+}

@@ -1,0 +1,123 @@
+//! `rowctl lost-sale`: charges whose booking a restore lost.
+
+use jiff::Timestamp;
+use rowlock_client::restores::{LostSale, LostSaleState};
+use serde_json::{Value, json};
+
+use crate::admin::lost_sales::{List, amount};
+use crate::cmd::output::Output;
+use crate::context::Context;
+use crate::table::{row, table};
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Clone, Debug, clap::Subcommand)]
+enum Action {
+    /// List the charges that are not settled. Exits with 1 if there are any, or if the list is not complete yet.
+    List {
+        /// Also list the settled ones.
+        #[arg(long)]
+        all: bool,
+    },
+    /// Have the API servers refund charges. Exits with 1 unless all are settled.
+    ///
+    /// No charge is refunded twice. The refunds go on if this command is interrupted.
+    Refund {
+        #[command(flatten)]
+        sales: Selection,
+        /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Tick charges off without a refund, for example after giving the customer new tickets.
+    Resolve {
+        #[command(flatten)]
+        sales: Selection,
+        /// Text to keep with them, without personal data.
+        #[arg(long, value_name = "TEXT")]
+        note: Option<String>,
+    },
+    /// Undo `resolve`.
+    Reopen {
+        /// The provider's ids of payments, or booking references or ids.
+        #[arg(value_name = "SALE", required = true)]
+        names: Vec<String>,
+    },
+}
+
+#[derive(Clone, Debug, clap::Args)]
+#[group(required = true, multiple = false)]
+struct Selection {
+    /// The provider's ids of payments, or booking references or ids.
+    #[arg(value_name = "SALE")]
+    names: Vec<String>,
+    /// All charges that are not settled.
+    #[arg(long)]
+    all: bool,
+}
+
+pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+    let list = List::read(context).await?;
+    let list = match &args.action {
+        Action::List { all: true } => list,
+        Action::List { all: false } => list.select(&[])?,
+        Action::Refund { sales, yes } => list.select(&sales.names)?.refund(context, *yes).await?,
+        Action::Resolve { sales, note } => {
+            let note = note.as_deref().unwrap_or_default();
+            list.select(&sales.names)?.decide(LostSaleState::Resolved, note).await?
+        }
+        Action::Reopen { names } => list.select(names)?.decide(LostSaleState::Open, "").await?,
+    };
+    let sales: Vec<Value> = list.sales.iter().map(fields).collect();
+    output.show(&json!({"complete": list.is_complete, "sales": sales}), |_| text(&list))?;
+    let is_settled = list.sales.iter().all(|it| it.state.is_settled());
+    Ok(match args.action {
+        Action::List { .. } => is_settled && list.is_complete,
+        Action::Refund { .. } => is_settled,
+        Action::Resolve { .. } | Action::Reopen { .. } => true,
+    })
+}
+
+fn fields(sale: &LostSale) -> Value {
+    json!({
+        "payment": sale.payment,
+        "booking": sale.booking.to_string(),
+        "reference": sale.booking.reference().to_string(),
+        "amount_minor": sale.amount,
+        "currency": sale.currency,
+        "state": sale.state.as_str(),
+        "changed": Timestamp::from_millisecond(sale.changed_ms.cast_signed()).ok(),
+        "note": sale.note,
+    })
+}
+
+fn text(list: &List) -> String {
+    let rows = list.sales.iter().map(|it| {
+        row![
+            it.payment,
+            it.booking.reference(),
+            amount(it.amount, &it.currency),
+            it.state.as_str(),
+            it.note
+        ]
+    });
+    let mut text = match list.sales.is_empty() {
+        true => "No lost sale is open.".to_owned(),
+        false => table(&["PAYMENT", "REFERENCE", "AMOUNT", "STATE", "NOTE"], rows),
+    };
+    let has = |state| list.sales.iter().any(|it| it.state == state);
+    if has(LostSaleState::Open) {
+        text += "\n\nSettle the open ones with `rowctl lost-sale refund` or `rowctl lost-sale resolve`.";
+    }
+    if has(LostSaleState::Refunding) {
+        text += "\n\nAPI servers pay the requested refunds. Start one if none is running.";
+    }
+    if !list.is_complete {
+        text += "\n\nMore may follow: no API server has finished comparing the payments with the provider's.";
+    }
+    text
+}
