@@ -212,11 +212,12 @@ fn apply_log(group: &mut store::Group, end: u64) -> anyhow::Result<()> {
         let first = entries.first().map(|entry| entry.log_id.index);
         ensure!(first == Some(next), "entry {next} is missing from the log");
         let entries = stream::iter(entries.into_iter().map(|entry| Ok((entry, None))));
-        group
-            .machine
-            .apply(entries)
-            .now_or_never()
-            .context("applying entries did not finish")??;
+        let applying = group.machine.apply(entries);
+        match tokio::runtime::Handle::try_current() {
+            // In a running node, other threads read the rows that the entries need.
+            Ok(runtime) => runtime.block_on(applying)?,
+            Err(_) => applying.now_or_never().context("applying entries did not finish")??,
+        }
         group.state.flush()?;
     }
 }
