@@ -122,6 +122,9 @@ enum Action {
         source: source::Args,
         #[command(flatten)]
         targets: Targets,
+        /// Take the newest keys that include the one with this id, such as a key that `rowctl doctor` misses.
+        #[arg(long, value_name = "ID", conflicts_with = "at")]
+        with_key: Option<String>,
     },
     /// Permanently stop a cluster's writes, so that a new one can take over, such as one with more shards.
     ///
@@ -188,9 +191,15 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&taken, text_of_taken_over)?;
             Ok(true)
         }
-        Action::Unpack { location, source, targets } => {
-            let unpacked =
-                Box::pin(api_files::unpack(&location, &source, &targets, context.reporter)).await?;
+        Action::Unpack { location, source, targets, with_key } => {
+            let unpacked = Box::pin(api_files::unpack(
+                &location,
+                &source,
+                with_key.as_deref(),
+                &targets,
+                context.reporter,
+            ))
+            .await?;
             output.show(&unpacked, ToString::to_string)?;
             Ok(unpacked.problems.is_empty() && unpacked.keys_to == targets.keys_to)
         }

@@ -130,6 +130,14 @@ impl Saved {
         }
     }
 
+    /// Chooses the newest saved keys that include one with this id, from any history.
+    fn with_key(self, id: &str) -> anyhow::Result<Self> {
+        let mut saved = self.sets.intact.iter().filter_map(|it| it.index.saved_keys());
+        let wanted = saved.find(|keys| keys.values().flatten().any(|key| key.id() == id)).cloned();
+        ensure!(wanted.is_some(), "no backup in this location has the secret of key {id:?}");
+        Ok(Self { wanted, ..self })
+    }
+
     fn sets_with_keys(&self) -> impl Iterator<Item = &Set> {
         self.sets
             .intact
@@ -296,6 +304,7 @@ pub async fn restore(
 pub async fn unpack(
     place: &Path,
     args: &source::Args,
+    with_key: Option<&str>,
     targets: &Targets,
     reporter: Reporter,
 ) -> anyhow::Result<Unpacked> {
@@ -306,7 +315,13 @@ pub async fn unpack(
         true => source::choose(&catalog, args)?.reach.backup,
         false => catalog.choose_history(args.from_cluster.as_deref())?,
     };
-    let saved = Saved::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await?;
+    if backup.manifest.is_encrypted() && !targets.is_empty() {
+        Identities::read(args.identity.as_deref())?.require(&backup.files.to_string())?;
+    }
+    let mut saved = Saved::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await?;
+    if let Some(id) = with_key {
+        saved = saved.with_key(id)?;
+    }
     Ok(saved.unpack(targets, reporter).await)
 }
 

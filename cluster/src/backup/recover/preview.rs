@@ -6,6 +6,7 @@ use futures_util::future::OptionFuture;
 use rowlock_location::Location;
 use serde::Serialize;
 
+use crate::backup::api_files::{self, Targets};
 use crate::backup::catalog::{self, Catalog};
 use crate::backup::keys::Identities;
 use crate::backup::source::{self, Choice, ShardEnd};
@@ -91,6 +92,8 @@ pub(crate) async fn dry_run(
         .and_then(Result::err);
     let new = map.as_ref().filter(|_| unfit.is_none());
     warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
+    let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
+    reporter.note(&saved.to_string());
     Ok(Preview {
         cluster: manifest.cluster.clone(),
         backup: backup.files.to_string(),

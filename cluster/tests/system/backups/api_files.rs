@@ -152,7 +152,7 @@ async fn keys_of_another_machine_are_archived_as_they_rotate_and_a_dropped_one_s
     let old = Playground::start("--nodes 1 --apis 0 --without-tls");
     old.json("backup keygen key");
     let server = remote_server(&old, &["a"], "").await;
-    let dropped = sell(&old).await;
+    let (dropped, first_key) = (sell(&old).await, door_keys(&old).await.remove(0));
     old.run("backup create all --add --recipient key.pub").exits(0).notes("--backup-recipient");
     stop(server);
 
@@ -168,6 +168,8 @@ async fn keys_of_another_machine_are_archived_as_they_rotate_and_a_dropped_one_s
     assert_eq!(scan(&old, &dropped.codes[0]).await, 404);
     stop(server);
     stop(archiver);
+    old.json(&format!("backup unpack all --identity key --keys-to earlier --with-key {first_key}"));
+    assert_eq!(fs::read_to_string(old.dir.join("earlier/ticket.key")).unwrap(), both);
 
     let new = replace(&old, "new");
     new.up("--nodes 1 --restore all --identity key").exits(0);

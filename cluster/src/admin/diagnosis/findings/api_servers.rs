@@ -64,7 +64,7 @@ impl Checks<'_> {
         let differing = || running.iter().filter(|it| !it.missing_keys.is_empty());
         let missing: BTreeMap<_, _> =
             differing().flat_map(|it| &it.missing_keys).map(|it| (&it.kind, &it.id)).collect();
-        if !missing.is_empty() {
+        if let Some(id) = missing.values().next() {
             let names: Vec<_> = differing().map(|it| it.name.as_str()).collect();
             let what = format!("the keys of API server {} don't fit the cluster", names.join(", "));
             let why = Kind::ALL.into_iter().filter_map(|kind| {
@@ -74,7 +74,11 @@ impl Checks<'_> {
                     kind.loss()
                 ))
             });
-            let unpack = "rowctl backup unpack LOCATION --identity backup.key --keys-to keys";
+            // The newest keys in the location may be the wrong ones by now.
+            let unpack = &format!(
+                "rowctl backup unpack LOCATION --identity backup.key --keys-to keys --with-key {}",
+                quoted(id)
+            );
             let finding = Finding::new(
                 "api-keys-differ",
                 KEYS_MANUAL,
