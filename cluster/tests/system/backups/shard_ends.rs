@@ -153,11 +153,7 @@ async fn stopped_shard_costs_no_archived_booking_on_either_way_back() {
         new.up(&format!("--nodes 1 --apis 0 --restore {location}")).exits(0);
         stored_bookings(&new.client().await, &events).await
     };
-    old.stop();
-    let survivors = format!(
-        "--from-survivor --node-data playground/node-{lagging} --node-data playground/node-{spared}"
-    );
-    old.json(&format!("backup create rest {survivors} --lost-shards-from kept"));
+    old.json("backup create rest --from-survivor --lost-shards-from kept");
     let expected = [
         BTreeSet::from([only_archived, after_the_stop]),
         BTreeSet::from([only_archived, after_the_stop, only_on_survivors]),
@@ -165,7 +161,8 @@ async fn stopped_shard_costs_no_archived_booking_on_either_way_back() {
     assert_eq!([restored("kept").await, restored("rest").await], expected);
 
     // A survivor's backup that knew nothing of the archive is combined with it later.
-    old.json(&format!("backup create kept {survivors}"));
+    old.json("backup create kept --from-survivor");
+    old.stop();
     let before = files(&old.dir.join("kept"));
     assert_eq!(sum(&old.json("backup verify kept"), "bookings"), 3);
     let kept = old.dir.join("kept").display().to_string();
@@ -209,6 +206,9 @@ async fn references_to_a_shard_that_ends_earlier_are_repaired_or_reported() {
     let buyer = Buyer { name: "Lea Ver".to_owned(), ..Buyer::default() };
     client.set_buyer(erased, Some(buyer), leaver).await.unwrap();
     let moved = seller.sell_for_cash(early, 1).await;
+    seller.set(left, "brand.host", "quay.example").await;
+    seller.set(Holder::name("host", "quay.example"), "claim", format!("{left} 0")).await;
+    seller.set(Holder::name("shop-reference", &format!("{kept}/twice")), "booking", erased).await;
     let created = old.json("backup create kept --add");
 
     // From here on, shard 0 loses everything.
@@ -229,6 +229,8 @@ async fn references_to_a_shard_that_ends_earlier_are_repaired_or_reported() {
     let orphan = seller.sell(late, 0, lost_user).await;
     let sent = seller.sell(late, 1, anna).await;
     client.transfer_ticket(sent, 0, 0, lost_user, anna, request_key()).await.unwrap();
+    seller.set(kept, "brand.host", "quay.example").await;
+    seller.set(sent, "shop.reference", "twice").await;
     let key = json!({"name": "Shop", "role": "seller", "scopes": ["customers:act"]});
     let key = shop.post(&format!("/organisations/{kept}/api-keys"), &admin, key, 201).await;
     let claim = |it: &String| Holder::name("shop-reference", &format!("{kept}/{it}"));
@@ -257,6 +259,8 @@ async fn references_to_a_shard_that_ends_earlier_are_repaired_or_reported() {
         ("owner-lost", ownerless.to_string()),
         ("member-deleted", left.to_string()),
         ("name-unclaimed", kept.to_string()),
+        ("name-taken", kept.to_string()),
+        ("reference-taken", sent.to_string()),
         ("shift-incomplete", kept.to_string()),
         ("dates-collide", early.max(late).to_string()),
         ("buyer-deleted", erased.to_string()),
@@ -303,5 +307,6 @@ fn shard_that_ends_before_an_upgrade_gets_the_version_of_the_others() {
     let found = &restored["reconciled"][0];
     assert_eq!((&found["kind"], &found["repaired"]), (&json!("version-behind"), &json!(true)));
     assert_eq!(new.json("upgrade status")["stage"], "finalized");
+    new.run("backup restore kept").exits(1).notes("has this backup already");
     new.run("backup restore kept --dry-run").exits(1).says("already initialised");
 }
