@@ -5,7 +5,7 @@
 //! ```text
 //!   cmd                      parses the command line, and prints results
 //!   load                     load generators
-//!   playground               a cluster of processes on this machine
+//!   playground   init        a cluster of processes on this machine; the files of one on many
 //!   backup                   backups, the log archive, restores
 //!   admin   feeds   import   nodes and replicas; change feeds; venues, events and orders from files
 //!   context                  which cluster is meant, and how to connect to it
@@ -28,6 +28,7 @@ pub mod context;
 mod error;
 pub mod feeds;
 pub mod import;
+mod init;
 pub mod load;
 pub mod playground;
 pub mod process;

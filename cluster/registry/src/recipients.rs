@@ -51,7 +51,7 @@ fn parse(key: &str) -> anyhow::Result<Recipient> {
     }
 }
 
-fn shortened(key: &str) -> String {
+pub fn shortened(key: &str) -> String {
     let ends = key.get(..SHOWN_CHARS).zip(key.get(key.len().saturating_sub(SHOWN_CHARS)..));
     ends.map_or_else(|| key.to_owned(), |(start, end)| format!("{start}…{end}"))
 }

@@ -1,6 +1,6 @@
 //! Encryption of backups and archives in the format of `age`. Writing needs public keys only.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use age::secrecy::ExposeSecret as _;
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, IdentityFile, pq};
 use anyhow::{Context as _, anyhow, ensure};
-use rowlock_registry::recipients::{self, Recipient, is_secret};
+use rowlock_registry::recipients::{self, Recipient, is_secret, shortened};
 
 /// Ending of the names of encrypted files.
 pub const SUFFIX: &str = ".age";
@@ -40,6 +40,27 @@ impl Recipients {
         // Some kinds of keys can't be combined.
         recipients.encoder()?;
         Ok(recipients)
+    }
+
+    /// Checks public keys, and files of them relative to `base`. Returns the text of one file with all of them.
+    pub(crate) fn file_of(given: &[String], base: &Path) -> anyhow::Result<String> {
+        let mut keys = Vec::new();
+        for given in given {
+            let path = base.join(given);
+            let text = match (given.starts_with("age1") || is_secret(given)) && !path.is_file() {
+                true => given.clone(),
+                false => {
+                    fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?
+                }
+            };
+            let lines = text.lines().map(str::trim);
+            let own: Vec<_> = lines.filter(|it| !it.is_empty() && !it.starts_with('#')).collect();
+            let is_public = !own.is_empty() && own.iter().all(|it| it.starts_with("age1"));
+            ensure!(is_public, "give only public keys (age1…), or their .pub files");
+            keys.extend(own.into_iter().map(str::to_owned));
+        }
+        let text = keys.join("\n") + "\n";
+        Self::read(&RecipientArgs { recipient: keys }).map(|_| text)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -160,6 +181,25 @@ impl Identities {
         io::copy(&mut plain, to).with_context(|| format!("decrypt {name}"))?;
         Ok(())
     }
+}
+
+/// Returns the public keys of the secret ones in `file`, one on each line. Fails unless they can decrypt a backup that
+/// has these `recipients`.
+pub(crate) fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String> {
+    let mut text = Vec::new();
+    IdentityFile::from_buffer(BufReader::new(File::open(file)?))?
+        .write_recipients_file(&mut text)?;
+    let text = String::from_utf8(text)?;
+    ensure!(
+        recipients.is_empty() || text.lines().any(|key| recipients.contains(&shortened(key))),
+        "wrong key: {} does not decrypt the backup, which is encrypted for {}",
+        file.display(),
+        recipients.join(", ")
+    );
+    // Post-quantum keys can't be combined with others.
+    let is_pq = |key: &str| key.parse::<pq::Recipient>().is_ok();
+    let has_pq = text.lines().any(is_pq);
+    Ok(text.lines().filter(|key| is_pq(key) == has_pq).map(|key| format!("{key}\n")).collect())
 }
 
 /// Writes a new secret key to `file`, and its public key beside it. Returns the name of the latter, and the public key.

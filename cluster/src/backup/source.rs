@@ -141,8 +141,15 @@ pub(super) async fn read_catalog(
     args: &Args,
     reporter: Reporter,
 ) -> anyhow::Result<Catalog> {
+    catalog_of(Location::open(place)?, args, reporter).await
+}
+
+pub(crate) async fn catalog_of(
+    location: Location,
+    args: &Args,
+    reporter: Reporter,
+) -> anyhow::Result<Catalog> {
     let _listing = reporter.spinner("listing the location");
-    let location = Location::open(place)?;
     let at = match args.at {
         Some(At::Time(at)) => Some(at),
         Some(At::Latest) | None => None,

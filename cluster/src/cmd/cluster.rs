@@ -1,4 +1,6 @@
-//! `rowctl cluster`: changes that concern all nodes and shards.
+//! `rowctl cluster`: setting up a cluster, and changes that concern all nodes and shards.
+
+mod init;
 
 use crate::admin::majority::named;
 use crate::admin::rebalance::{self, Move, Node, Report};
@@ -12,8 +14,20 @@ pub struct Args {
     action: Action,
 }
 
+impl Args {
+    pub(super) const fn is_init(&self) -> bool {
+        matches!(self.action, Action::Init(_))
+    }
+}
+
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Action {
+    /// Write a folder for each machine of a new cluster, with its certificates, keys, settings and systemd units.
+    ///
+    /// Each folder has a script, `install`. The secret keys of the CA and of the backups are in none of them. Run this
+    /// again after changing the file or renewing certificates: it never replaces a key. --example prints a file to
+    /// begin with, and docs/operate/install.md has all its settings.
+    Init(init::Args),
     /// Spread replicas over the zones, and replicas and leaders evenly over the nodes.
     ///
     /// It shows the fewest moves that do this, and makes them while sales go on. Shards with a replica on a node that
@@ -30,7 +44,10 @@ enum Action {
 }
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let Action::Rebalance { dry_run, parallel } = args.action;
+    let (dry_run, parallel) = match &args.action {
+        Action::Init(args) => return init::run(args, context, output).await,
+        Action::Rebalance { dry_run, parallel } => (*dry_run, *parallel),
+    };
     let announce = |planned: &[Move]| {
         if output == Output::Table && !planned.is_empty() {
             let lines: Vec<String> = planned.iter().map(Move::to_string).collect();

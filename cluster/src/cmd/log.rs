@@ -42,7 +42,7 @@ enum Action {
     },
 }
 
-pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     match args.action {
         Action::Show { shard, from, count, node, details } => {
             let entries = log::read(context, shard, from, count, node, details).await?;

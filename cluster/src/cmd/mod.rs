@@ -192,6 +192,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
         Command::Playground(_) | Command::Token(_) | Command::Cert(_) | Command::Completion(_) => {
             Sources::Flags
         }
+        Command::Cluster(args) if args.is_init() => Sources::Flags,
         Command::Backup(args) if args.reads_stopped_nodes() => Sources::Variables,
         Command::Sizing(_) | Command::Crowd(_) => Sources::Variables,
         _ => Sources::CurrentContext,

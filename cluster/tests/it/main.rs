@@ -5,6 +5,7 @@ mod booking_lifecycle;
 mod contexts;
 mod conventions;
 mod imports;
+mod init;
 mod playground;
 mod reference;
 #[path = "../support/mod.rs"]

@@ -17,7 +17,7 @@ const LAYERS: &[(&str, &str)] = &[
     (
         "cluster",
         "error process reporter signals socket table version < context < admin feeds import < backup < playground
-         < load < cmd",
+         init < load < cmd",
     ),
     ("jepsen-style-tests", "lib named sync < history < checker < report workload < model fuzz real sim < cli"),
 ];

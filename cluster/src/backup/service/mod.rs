@@ -80,11 +80,19 @@ pub(crate) struct Args {
     mib_per_second: Option<u32>,
 }
 
+impl Args {
+    /// Refuses flags that contradict each other.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        if !self.schedule.fits_days() {
+            usage!("with --backup-at, --backup-every must divide a day, or be a number of days");
+        }
+        Ok(())
+    }
+}
+
 /// Runs until a signal, and returns the name of the location. Fails only at the start, for settings that can't work.
 pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String> {
-    if !args.schedule.fits_days() {
-        usage!("with --backup-at, --backup-every must divide a day, or be a number of days");
-    }
+    args.check()?;
     let reporter = Reporter { on_note: context.reporter.on_note, ..Reporter::SILENT };
     let context = &Context { reporter, ..context.clone() };
     let (endpoints, recipients) = (context.endpoints()?, Recipients::read(&args.recipients)?);

@@ -1,5 +1,6 @@
 //! The package, and the files of `deploy/`.
 
 mod compose;
+mod init;
 mod kubernetes;
 mod package;
