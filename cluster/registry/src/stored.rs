@@ -7,7 +7,7 @@ use rowlock_client::{CLUSTER, Client};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
-use crate::Record;
+use crate::record::Record;
 
 const REVISION: &str = "revision";
 const PARTS: [&str; 4] = ["part-0", "part-1", "part-2", "part-3"];

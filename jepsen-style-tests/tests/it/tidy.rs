@@ -316,7 +316,10 @@ fn nothing_is_left_to_do_or_ignored() {
     let mut wrong = Vec::new();
     for (name, text) in sources() {
         for (line, content) in (1..).zip(text.lines()) {
-            if marks.iter().any(|mark| content.contains(mark.as_str())) {
+            // In quotes it is data, such as the code of ISO 4217 for no currency.
+            let has =
+                |mark: &String| content.contains(mark) && !content.contains(&format!("{mark:?}"));
+            if marks.iter().any(has) {
                 wrong.push(format!("{name}:{line}: {content}"));
             }
         }

@@ -295,7 +295,9 @@ async fn reason_that_imitates_a_move_links_no_order() {
 async fn p4_move_that_stops_at_any_call_is_finished_by_another_server() {
     let (_psp, server, _) = sold(V3).await;
     let (other, mut ends) = (server.sibling(), std::collections::BTreeSet::new());
-    for (calls, is_disturbed) in (0..60).flat_map(|calls| [(calls, false), (calls, true)]) {
+    let mut turn = 0;
+    for _ in 0..400 {
+        let (calls, is_disturbed) = (turn / 2, turn % 2 == 1);
         let old = server.buy(&server.event().await, "alice").await;
         let new = hold(&server, &[0, 1]).await;
         let [old_id, new_id] = [&old, &new].map(|it| it.id().parse().unwrap());
@@ -320,9 +322,12 @@ async fn p4_move_that_stops_at_any_call_is_finished_by_another_server() {
             expected,
             "{calls} calls"
         );
-        if first.status == 200 {
-            break;
-        }
+        // The number of calls before a step varies, so one pass may miss a step.
+        turn = match first.status == 200 {
+            true if ends.len() == 4 => break,
+            true => 0,
+            false => turn + 1,
+        };
     }
     assert_eq!(ends.len(), 4, "moves were both finished and abandoned");
 }

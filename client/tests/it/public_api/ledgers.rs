@@ -1,5 +1,6 @@
 //! Refunds of an amount, price rules, and the details of a booking's money. These types may gain fields.
 
+use rowlock_client::restores::{LostSale, LostSaleState};
 use rowlock_client::{ledger, refunds};
 
 use super::*;
@@ -63,4 +64,16 @@ functions! { Client:
     async terms_with_price_rules(
         it: &Client, event: EventId, after_code: u32, limit: u32,
     ) -> Answer<(terms::EventTerms, terms::PriceRules)>;
+}
+
+public_fields! {
+    LostSale {
+        number: u32, state: LostSaleState, payment: String, booking: BookingId, amount: u64, currency: String,
+        changed_ms: u64, note: String
+    }
+}
+
+functions! { Client:
+    async lost_sales(it: &Client, from: u32) -> Result<Vec<LostSale>, Error>;
+    async put_lost_sale(it: &Client, old: Option<&LostSale>, new: &LostSale) -> Result<bool, Error>;
 }

@@ -31,7 +31,6 @@ mod feed;
 mod ids;
 mod imports;
 mod ledgers;
-mod lost_sales;
 mod moves;
 mod plans;
 mod requests;
