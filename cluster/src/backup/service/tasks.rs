@@ -172,20 +172,22 @@ impl<'a> Tasks<'a> {
     }
 
     async fn verify(&self, intact: &mut Names) -> anyhow::Result<()> {
-        let before = intact.len();
         let checks::Faults { damaged, problems } = checks::files(self.location, intact).await?;
         problems.iter().for_each(|problem| tracing::error!("{problem}"));
         self.archiver.set_damaged(damaged);
         let found = self.archiver.inspect().await?;
         let newest = found.backups.iter().rfind(|(name, _)| intact.contains(name));
-        if let Some(&(_, began)) = newest.filter(|_| found.fault.is_none())
-            && self.verified.get() != Some(began)
+        if let Some((name, began)) = newest.filter(|_| found.fault.is_none())
+            && self.verified.get() != Some(*began)
         {
+            self.context
+                .reporter
+                .note(&format!("verified the checksums of backup {name} and its log"));
             if self.reads_state {
                 checks::state(self.args, self.archiver.history()).await?;
                 self.context.reporter.note("verified the latest state: every invariant holds");
             }
-            self.verified.set(Some(began));
+            self.verified.set(Some(*began));
             self.prune_now.notify_one();
         }
         ensure!(
@@ -193,9 +195,6 @@ impl<'a> Tasks<'a> {
             "{} has damaged files: move them away once a newer backup exists",
             self.location
         );
-        if intact.len() > before {
-            self.context.reporter.note("verified the checksums: the files are intact");
-        }
         Ok(())
     }
 

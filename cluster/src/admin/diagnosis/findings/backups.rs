@@ -95,7 +95,8 @@ impl<'a> Checks<'a> {
         let until =
             until.filter(|&it| it > 0.0).and_then(|it| Duration::try_from_secs_f64(it).ok());
         let until = until.and_then(|it| Timestamp::UNIX_EPOCH.checked_add(it).ok());
-        let seconds = |it: Timestamp| (self.facts.now.as_second() - it.as_second()).max(0) + 1;
+        // Rounded up, since reports count whole seconds and clocks differ.
+        let seconds = |it: Timestamp| (self.facts.now.as_second() - it.as_second()).max(1) + 1;
         Loss {
             location: printable(location),
             restorable_until: until,
