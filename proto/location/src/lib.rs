@@ -331,6 +331,8 @@ impl Location {
         while let Some(result) = deleted.next().await {
             match result {
                 Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                // Some stores report this within a bulk delete, and `object_store` passes it on only as text.
+                Err(error) if error.to_string().ends_with("(code: NoSuchKey)") => {}
                 Err(error) => return Err(described(error).context(format!("delete in {self}"))),
             }
         }

@@ -222,6 +222,16 @@ async fn file_that_is_replaced_during_its_download_is_read_again() {
 }
 
 #[tokio::test]
+async fn bulk_delete_fails_for_a_locked_file_but_not_for_a_missing_one() {
+    for (code, is_ok) in [("NoSuchKey", true), ("AccessDenied", false)] {
+        let error = format!("<Error><Key>f</Key><Code>{code}</Code><Message>No</Message></Error>");
+        let bucket =
+            bucket(Retry::LONG, move |_| answer(200, &format!("<Result>{error}</Result>")));
+        assert_eq!(bucket.delete(["f".to_owned()]).await.is_ok(), is_ok);
+    }
+}
+
+#[tokio::test]
 async fn uploads_have_the_signed_checksum_that_object_lock_needs() {
     let bucket = bucket(Retry::LONG, |request| {
         if request.method() == "PUT" {

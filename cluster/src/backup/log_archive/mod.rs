@@ -288,9 +288,9 @@ impl Archive {
         let is_soon_after = end_ms < at_ms && at_ms <= end_ms + IDLE_INTERVAL_MS;
         (is_soon_after && self.files.dir().is_none()).then(|| {
             format!(
-                "nothing was archived after {}. Either the archiver stopped, or the cluster was idle, which is \
-                 recorded every {} minutes. If it was idle, a restore without --at gives the same state. If it still \
-                 runs, `rowctl backup archive --once` extends the archive to now",
+                "nothing was archived after {}. The archiver stopped or is behind, or the cluster was idle, which \
+                 is recorded every {} minutes. If it was idle, a restore without --at gives the same state. If it \
+                 still runs, `rowctl backup archive --once` extends the archive to now",
                 time::shown(time::from_ms(end_ms)),
                 IDLE_INTERVAL_MS / 60_000
             )

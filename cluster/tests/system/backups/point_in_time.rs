@@ -208,11 +208,19 @@ async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
     assert_eq!(sales(&restored).await, expected);
     assert_eq!(restored.json("verify")["ok"], true);
 
-    // The new cluster uses the same location, and the old one's files expire.
+    // The new cluster uses the same location, but a playground replaces no history by itself.
     let to_bucket = [location, "--data", &new, "--recipient", &format!("{key}.pub")];
     operator.json(&[&["backup", "create"], &to_bucket[..]].concat());
-    operator.json(&["backup", "prune", location, "--keep-last", "1"]);
-    assert_eq!(keys(&bucket, "shop").await.len(), 7, "five shards, the manifest and its hashes");
+    let prune = || operator.json(&["backup", "prune", location, "--keep-last", "1"]);
+    assert_eq!(prune()["deleted"], json!([]));
+    operator.json(&["backup", "abandon", location, cluster]);
+    let kept = format!("shop/{}/", text(&prune(), "/kept/0"));
+    let mut left = keys(&bucket, "shop").await;
+    // The lineage and the API servers' keys outlive the backup.
+    let outlives = ["shop/.lineage/", "shop/api-files/"];
+    left.retain(|key| !outlives.iter().any(|it| key.as_ref().starts_with(it)));
+    assert!(left.iter().all(|key| key.as_ref().starts_with(&kept)), "{left:?}");
+    assert_eq!(left.iter().filter(|key| key.as_ref().contains(".snapshot")).count(), 5);
 }
 
 #[tokio::test]

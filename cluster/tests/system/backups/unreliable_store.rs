@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use rowlock_client::types::ShardId;
-use rowlock_testing::{eventually, run};
+use rowlock_testing::run;
 
 use super::point_in_time::{Operator, quiet_moment};
 use crate::support::playground::Playground;
@@ -22,6 +22,7 @@ struct Faults {
     outage: Option<(&'static str, Option<Instant>)>,
     /// Requests with this text get 403.
     denied: Option<String>,
+    /// Counts those of shard 0.
     segments_written: usize,
 }
 
@@ -34,7 +35,7 @@ impl Faults {
             return Some(503);
         }
         let is_put = head.starts_with("PUT");
-        self.segments_written += usize::from(is_put && head.contains(".log.age"));
+        self.segments_written += usize::from(is_put && head.contains("/0000/"));
         let denied = self.denied.as_ref().filter(|text| head.contains(*text)).map(|_| 403);
         denied.or((is_put && !head.contains("\ncontent-md5:")).then_some(400))
     }
@@ -78,7 +79,7 @@ fn relay(mut client: &TcpStream, server: &str, faults: &Mutex<Faults>) -> io::Re
 
 #[tokio::test]
 async fn same_state_is_restored_despite_outages_waiting_leases_and_merges() {
-    let cluster = Playground::start("--nodes 1 --apis 0");
+    let cluster = Playground::start("--nodes 1 --apis 0 --shards 2");
     let (mut operator, _server) = Operator::with_s3_server(&cluster.dir.join("s3"));
     let faults = proxy(&mut operator);
     let key = cluster.dir.join("key").display().to_string();
@@ -94,14 +95,13 @@ async fn same_state_is_restored_despite_outages_waiting_leases_and_merges() {
     let written = || faults.lock().unwrap().segments_written;
     // Two of three segments are of the same hour.
     for name in ["a", "b", "c"] {
-        let before = written();
         client.register_consumer(ShardId(0), name, None).await.unwrap();
-        eventually(written, |now| *now > before);
+        operator.await_covered(LOCATION, Timestamp::now());
     }
-    operator.await_covered(LOCATION, Timestamp::now());
     let before = written();
     client.lease_consumer(ShardId(0), "a", "holder", Duration::from_secs(60)).await.unwrap();
     let at = quiet_moment().await;
+    client.register_consumer(ShardId(1), "busy", None).await.unwrap();
     operator.await_covered(LOCATION, at);
     assert_eq!(written(), before, "a lease begins no segment");
 
