@@ -130,6 +130,14 @@ pub(crate) struct Reading {
 pub(crate) struct Round(pub(crate) BTreeMap<u64, Result<Reading, Silence>>);
 
 impl Round {
+    /// Returns true if a node has sent its metrics, and they have no archive at `location`.
+    pub(crate) fn lacks_archive(&self, node: u64, location: &str) -> bool {
+        let Some(Ok(Reading { metrics, .. })) = self.0.get(&node) else { return false };
+        let archives = metrics.series("rowlock_log_archive_broken");
+        metrics.sum("rowlock_last_backup_timestamp_seconds").is_some()
+            && archives.iter().all(|it| it.label("location") != location)
+    }
+
     pub(crate) async fn ask(map: &v1::ClusterMap) -> Self {
         let asked = map.nodes.iter().map(|node| async { (node.node, read(map, node).await) });
         Self(join_all(asked).await.into_iter().collect())
@@ -272,7 +280,17 @@ impl Facts {
         let (later, looks, servers) = tokio::join!(Round::ask(&map), looks, servers);
         let api_servers = presence::merge(servers.into_iter().flatten());
         let view = View::of(&map, looks.into_iter().flatten().collect());
-        Ok(Self { now, target, silent: Vec::new(), map, view, api_servers, earlier, later, restorable: None })
+        Ok(Self {
+            now,
+            target,
+            silent: Vec::new(),
+            map,
+            view,
+            api_servers,
+            earlier,
+            later,
+            restorable: None,
+        })
     }
 
     /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.

@@ -7,6 +7,7 @@
 //! - The cluster is down, or waits for a restore: the service waits, and writes nothing.
 //! - Another cluster answers at the endpoints: all tasks end, and begin again only if the archiver accepts it. So an
 //!   empty cluster with the old id is neither backed up nor a reason to prune.
+//! - The service can't start: the nodes are told, so that `doctor` does not take the cluster for a new one.
 //! - This process restarts: the schedule follows from the newest backup, so none is skipped or repeated.
 //! - A task fails or hangs: the others go on. It is retried, and the nodes are told.
 //! - A backup or a segment is deleted or damaged, or the log has a gap: a new backup is made.
@@ -21,7 +22,8 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use rowlock_location::Location;
+use rowlock_location::{Location, Retry};
+use rowlock_proto::v1;
 use tokio::time::{sleep, timeout};
 
 use self::schedule::Schedule;
@@ -31,6 +33,7 @@ use super::catalog::Catalog;
 use super::keys::{Identities, RecipientArgs, Recipients};
 use super::log_archive::follow::Archiver;
 use crate::admin;
+use crate::admin::diagnosis::facts::{self, Round, ask};
 use crate::context::Context;
 use crate::error::usage;
 use crate::reporter::Reporter;
@@ -95,19 +98,16 @@ pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String
     args.check()?;
     let reporter = Reporter { on_note: context.reporter.on_note, ..Reporter::SILENT };
     let context = &Context { reporter, ..context.clone() };
-    let (endpoints, recipients) = (context.endpoints()?, Recipients::read(&args.recipients)?);
-    Identities::read(args.identity.as_deref())?;
-    let location = Location::create(&args.location)?;
+    let (endpoints, name) = (context.endpoints()?, rowlock_location::name_of(&args.location)?);
     let mut signals = Signals::catch()?;
-    let Some(catalog) = signals.cancel(Catalog::of_backups(&location)).await else {
-        return Ok(location.to_string());
+    let (location, recipients) = match signals.cancel(open(args, &endpoints)).await {
+        Some(Ok(opened)) => opened,
+        Some(Err(error)) => {
+            report_failed_start(&endpoints, &name).await;
+            return Err(error);
+        }
+        None => return Ok(name),
     };
-    match catalog {
-        Ok(catalog) => catalog.check_encryption(&recipients)?,
-        Err(error) if rowlock_location::is_refusal(&error) => return Err(error),
-        // The store may come back.
-        Err(_) => {}
-    }
     if recipients.is_empty() {
         reporter.note("warning: without --recipient, backups are not encrypted, and lack the API servers' keys");
     }
@@ -143,6 +143,38 @@ pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String
     Ok(location.to_string())
 }
 
+/// Reads the keys, and tries the location.
+async fn open(args: &Args, endpoints: &[String]) -> anyhow::Result<(Location, Recipients)> {
+    let recipients = Recipients::read(&args.recipients)?;
+    Identities::read(args.identity.as_deref())?;
+    let location = Location::create(&args.location)?;
+    match Catalog::of_backups(&Location::open_with(&args.location, Retry::BRIEF)?).await {
+        Ok(catalog) => catalog.check_encryption(&recipients)?,
+        Err(error) if rowlock_location::is_refusal(&error) => return Err(error),
+        // The store may come back.
+        Err(_) => report_failed_start(endpoints, &location.to_string()).await,
+    }
+    Ok((location, recipients))
+}
+
+/// Tells the nodes that know nothing of the location. An archiver's report stays, since it pins their logs, and becomes
+/// a fault as it ages.
+async fn report_failed_start(endpoints: &[String], location: &str) {
+    let Ok(map) = facts::map(endpoints).await else { return };
+    let report = v1::ArchiveReport {
+        location: location.to_owned(),
+        is_broken: true,
+        tasks: vec![v1::BackupTask { name: "start".to_owned(), is_failing: true }],
+        ..v1::ArchiveReport::default()
+    };
+    let round = Box::pin(Round::ask(&map)).await;
+    for node in map.nodes.iter().filter(|it| round.lacks_archive(it.node, location)) {
+        ask(async { Ok(admin::log_archive(&node.addr).await?.report(report.clone()).await?) })
+            .await
+            .ok();
+    }
+}
+
 /// Waits until the cluster has data, and the location takes it.
 async fn await_archiver(
     location: &Location,
@@ -158,7 +190,12 @@ async fn await_archiver(
                 replicas.any(|it| it.role == "leader"),
                 "no shard has a leader: the cluster is starting, waits for a restore, or needs `rowctl doctor`"
             );
-            Archiver::open(location.clone(), recipients.clone(), endpoints.to_vec()).await
+            let opened =
+                Archiver::open(location.clone(), recipients.clone(), endpoints.to_vec()).await;
+            if opened.is_err() {
+                report_failed_start(endpoints, &location.to_string()).await;
+            }
+            opened
         });
         let error = match opened.await {
             Ok(archiver) => return archiver,

@@ -112,3 +112,17 @@ fn two_services_go_on_while_a_task_of_one_fails() {
     assert!(!log.contains("ERROR"), "{log}");
     cluster.json("backup verify saved --identity key --at latest");
 }
+
+#[test]
+fn doctor_names_a_service_that_can_not_start_unless_it_has_a_report() {
+    let cluster = cluster();
+    cluster.json("backup keygen key");
+    cluster.json("backup create --add saved --recipient key.pub");
+    cluster.run("backup run saved").exits(1).notes("is encrypted");
+    cluster.run("doctor").exits(1).says("can't start");
+
+    // The archive's report pins the log, so a failed start must not replace it.
+    cluster.json("backup archive saved --once --recipient key.pub");
+    cluster.run("backup run saved").exits(1);
+    cluster.run("doctor").exits(0).says("at most the last");
+}

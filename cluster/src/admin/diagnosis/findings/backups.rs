@@ -126,7 +126,16 @@ impl<'a> Checks<'a> {
             let log = "journalctl -u rowlock-backup-run -u rowlock-archive -n 30";
             let forget = self.rowctl(&format!("backup archive {place} --forget"));
             let lag = state.covered.map_or(0.0, |it| self.since(state.restorable.unwrap_or(it)));
-            let finding = if state.is_broken {
+            let has_started = !state.failing.contains(&"start");
+            let finding = if !has_started {
+                let what = format!("the backup service for {location} can't start");
+                let why = "A setting is wrong, the store is down or refuses it, or the location has an earlier cluster with this \
+                           id. In that case this cluster has lost its data, which must be restored.";
+                Some(
+                    Finding::new("backup-task-failing", MANUAL, &what, why)
+                        .step("Read its log", log),
+                )
+            } else if state.is_broken {
                 let what =
                     format!("the log archive in {location} is broken: a restore would lose {loss}");
                 let why = "It has a gap after the newest backup, that backup is damaged, or there is none.";
@@ -148,7 +157,7 @@ impl<'a> Checks<'a> {
             };
             self.findings
                 .extend(finding.map(|it| it.step("If the archive is no longer wanted", &forget)));
-            if !state.failing.is_empty() {
+            if has_started && !state.failing.is_empty() {
                 let what = format!(
                     "the backup service for {location} fails at: {}",
                     state.failing.join(", ")
@@ -196,7 +205,7 @@ impl<'a> Checks<'a> {
         }
         if last > 0.0 && self.locations().values().all(|it| it.covered.is_none()) {
             let why = format!(
-                "A restore would lose the {} since the last backup, or more if that is gone. With an archive it loses seconds.",
+                "A restore would lose the {} since the last backup, or more if that is gone.",
                 span(age)
             );
             let finding = Finding::new("no-log-archive", MANUAL, "the log is not archived", &why)
