@@ -63,7 +63,7 @@ pub type PublicKeys = BTreeMap<Kind, Vec<PublicKey>>;
 pub type KeyFiles = BTreeMap<Kind, Vec<PathBuf>>;
 
 /// All keys of a server. A kind without keys has no entry.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Secrets(BTreeMap<Kind, Vec<SigningKey>>);
 
 impl fmt::Debug for Secrets {
@@ -86,6 +86,14 @@ impl Secrets {
 
     pub fn of(&self, kind: Kind) -> &[SigningKey] {
         self.0.get(&kind).map_or(&[], Vec::as_slice)
+    }
+
+    /// Puts another server's keys of one kind first, so that they sign.
+    pub fn prepend(&mut self, kind: Kind, other: &Self) {
+        if let Some(first) = other.0.get(&kind) {
+            let rest = self.of(kind).iter().filter(|it| !first.contains(it));
+            self.0.insert(kind, first.iter().chain(rest).cloned().collect());
+        }
     }
 
     pub fn public(&self) -> PublicKeys {

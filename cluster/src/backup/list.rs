@@ -19,6 +19,9 @@ pub(crate) struct Listed {
     /// Clusters that have a log archive, but no backup.
     #[serde(skip)]
     pub(crate) without_backup: Vec<String>,
+    /// The parts that the default backup lacks.
+    #[serde(skip)]
+    pub(crate) missing: Vec<api_files::Missing>,
     pub(crate) backups: Vec<ListedBackup>,
     pub(crate) histories: Vec<lineage::Summary>,
     /// Set if a restore could not be sure which history is the real one.
@@ -72,9 +75,11 @@ pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
         api_files: backup.manifest.api_files.clone(),
     });
     let baseless = catalog.archives.keys().filter(|it| catalog.bases(it).next().is_none());
+    let chosen = catalog.choose_history(None).ok().and_then(|it| it.manifest.api_files.clone());
     Ok(Listed {
         location: catalog.location.to_string(),
         without_backup: baseless.map(ToString::to_string).collect(),
+        missing: chosen.unwrap_or_default().missing,
         backups: backups.collect(),
         histories: catalog.histories(),
         lineage_warning: catalog.default_doubt(),

@@ -100,6 +100,9 @@ async fn verify_location(
                 if api_problems.is_empty() {
                     let saved =
                         Saved::of_restore(place, &choice.reach.backup.manifest, args).await?;
+                    if let Some(warning) = saved.missing_keys().warning() {
+                        reporter.note(&format!("warning: {warning}"));
+                    }
                     api_problems.extend(saved.keys().await.err().map(|error| format!("{error:#}")));
                 }
                 verified.problems.extend(api_problems);

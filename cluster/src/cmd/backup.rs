@@ -122,9 +122,9 @@ enum Action {
         source: source::Args,
         #[command(flatten)]
         targets: Targets,
-        /// Take the newest keys that include the one with this id, such as a key that `rowctl doctor` misses.
-        #[arg(long, value_name = "ID", conflicts_with = "at")]
-        with_key: Option<String>,
+        /// Add an earlier key, such as one that `rowctl doctor` misses, and the others of its file. Repeatable.
+        #[arg(long, value_name = "ID")]
+        with_key: Vec<String>,
     },
     /// Permanently stop a cluster's writes, so that a new one can take over, such as one with more shards.
     ///
@@ -195,7 +195,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             let unpacked = Box::pin(api_files::unpack(
                 &location,
                 &source,
-                with_key.as_deref(),
+                &with_key,
                 &targets,
                 context.reporter,
             ))

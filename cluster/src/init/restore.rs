@@ -95,6 +95,7 @@ pub(super) async fn prepare(
         folder::write(&dir.join(RECIPIENTS), &public_keys(identity, recipients)?)?;
     }
     let saved = Saved::read(&catalog, backup, source.identity.as_deref(), time(&source)).await?;
+    warnings.extend(saved.missing_keys().warning());
     match saved.keys().await? {
         Some(secrets) => {
             for (name, text) in secrets.files() {

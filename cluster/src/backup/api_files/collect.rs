@@ -109,9 +109,14 @@ impl Found {
     ) -> anyhow::Result<Self> {
         let mut found = Self { time: Timestamp::now(), ..Self::default() };
         if let Some(current) = record.current() {
+            let missing = record.expected.iter().filter(|(kind, key)| {
+                let is_restored = **kind == Kind::Ticket && record.restored.contains(key);
+                !is_restored && !current.keys_of(**kind).contains(key)
+            });
             found.keys = Some(KeysInUse {
                 public: current.keys.clone(),
                 since: time::from_ms(current.since_ms),
+                missing: missing.map(|(kind, key)| (*kind, key.id())).collect(),
             });
             if !recipients.is_empty() {
                 let alike: Vec<_> =

@@ -133,8 +133,10 @@ pub(super) async fn add(
     if sets.iter().any(|set| set.index.saved_keys() == public) {
         found.encrypted_keys = None;
     }
-    let has_new_keys =
-        public.is_some() && sets.iter().find_map(|set| set.index.public_keys()) != public;
+    let known = sets.iter().find_map(|set| set.index.keys.as_ref());
+    let has_new_keys = found.keys.as_ref().is_some_and(|now| {
+        known.is_none_or(|it| it.public != now.public || it.missing != now.missing)
+    });
     if !has_new_keys && found.encrypted_keys.is_none() && found.pictures.is_empty() {
         return Ok(Some(found.missing));
     }

@@ -11,9 +11,11 @@
 //! - This machine has another directory under the name of the picture store: the latest upload is not in it.
 //! - The backup is not encrypted: it gets no secret.
 //! - The newest keys were not saved: older ones are not restored in their place, since they may have been stolen.
+//! - The last servers lacked a key that the cluster expects: a mistake looks like the answer to a theft, so a restore
+//!   names the key, and only `--with-key` brings it back.
 //! - A writer dies: the index is written last, and a folder without one is no set.
 //! - A picture is damaged: the others are restored, and another set's copy is used.
-//! - Only an expired backup has a picture, or the current keys: they move to an addition before it is deleted.
+//! - Only an expired backup has an intact copy of a picture or of any keys: it moves to an addition first.
 //! - A key file exists where one is to be restored: it is never overwritten.
 
 mod collect;
@@ -32,7 +34,9 @@ use serde::{Deserialize, Serialize};
 pub use self::collect::Source;
 pub use self::follow::Follower;
 pub use self::pruning::Pruning;
-pub use self::saved::{Saved, Targets, Unpacked, damaged_by_name, damaged_files, restore, unpack};
+pub use self::saved::{
+    MissingKeys, Saved, Targets, Unpacked, damaged_by_name, damaged_files, restore, unpack,
+};
 
 pub const FOLDER: &str = "api-files";
 

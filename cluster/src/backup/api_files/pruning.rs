@@ -1,11 +1,13 @@
 //! Deletes the sets of expired backups, and the additions before the oldest backup that stays.
 //!
-//! Invariant: the last copy of a picture stays, and so does that of the keys which a remaining set names.
+//! Invariant: the last copy of a picture stays, and so does that of all keys ever saved. They are small, and a key
+//! that was dropped by mistake may be missed only at the door, months later.
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use rowlock_location::Location;
+use rowlock_registry::PublicKeys;
 
 use super::set::{Folder, Set, Sets, Writer, new_addition};
 use crate::backup::catalog::{Catalog, UNFINISHED_AGE};
@@ -38,21 +40,22 @@ impl Pruning {
         let mut plan =
             Self { location: catalog.location.clone(), moved: Vec::new(), deleted, bytes: 0 };
 
+        // Copies are read before others go. That is worth it once for each backup, not at every run.
+        if expired.is_empty() {
+            return Ok(plan);
+        }
         let (old, young): (Vec<_>, Vec<_>) =
             intact.into_iter().partition(|it| is_expired(&it.folder));
         let mut pictures: BTreeSet<_> =
-            young.iter().flat_map(|it| it.index.picture_names()).collect();
-        let mut lacking: BTreeSet<_> =
-            young.iter().filter_map(|it| it.index.public_keys().cloned()).collect();
-        lacking.retain(|keys| !young.iter().any(|it| it.index.saved_keys() == Some(keys)));
-        // Backups by earlier releases name no keys, so the newest known ones count.
-        if young.iter().all(|it| it.index.keys.is_none()) {
-            lacking.extend(old.iter().find_map(|it| it.index.public_keys().cloned()));
+            old.iter().flat_map(|it| it.index.picture_names()).collect();
+        let mut keys = BTreeSet::new();
+        for set in &young {
+            adds_keys(set, &mut keys).await?;
+            remove_intact(set, &mut pictures).await?;
         }
         for set in old {
-            let last: BTreeSet<_> =
-                set.index.picture_names().filter(|it| pictures.insert(it.clone())).collect();
-            let has_last_keys = set.index.saved_keys().is_some_and(|it| lacking.remove(it));
+            let last = remove_intact(&set, &mut pictures).await?;
+            let has_last_keys = adds_keys(&set, &mut keys).await?;
             if last.is_empty() && !has_last_keys {
                 plan.bytes += set.index.bytes();
                 plan.deleted.push(set.folder);
@@ -84,4 +87,27 @@ impl Pruning {
         }
         Ok(())
     }
+}
+
+/// Adds the keys of a set to `kept`, if its copy is intact. Returns true if they are new there.
+async fn adds_keys(set: &Set, kept: &mut BTreeSet<PublicKeys>) -> anyhow::Result<bool> {
+    let Some(keys) = set.index.saved_keys().filter(|it| !kept.contains(*it)) else {
+        return Ok(false);
+    };
+    Ok(set.secrets().await?.is_some() && kept.insert(keys.clone()))
+}
+
+/// Removes and returns the wanted pictures of which a set has an intact copy.
+async fn remove_intact(
+    set: &Set,
+    wanted: &mut BTreeSet<String>,
+) -> anyhow::Result<BTreeSet<String>> {
+    let mut found = BTreeSet::new();
+    if set.index.pictures.iter().any(|it| wanted.contains(&it.name)) {
+        let mut pictures = set.pictures().await?;
+        while let Some((name, stored)) = pictures.read().await? {
+            found.extend(stored.and_then(|_| wanted.take(name)));
+        }
+    }
+    Ok(found)
 }

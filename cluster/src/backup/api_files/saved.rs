@@ -9,10 +9,12 @@ use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
 use rowlock_location::{Location, url};
-use rowlock_registry::{PublicKeys, Secrets};
+use rowlock_registry::{Kind, PublicKeys, Secrets};
 use serde::Serialize;
 
 use super::set::{Folder, KEYS, PICTURES, Set, Sets};
+use super::{Missing, Part};
+use crate::admin::diagnosis::printable;
 use crate::backup::catalog::{Backup, Catalog};
 use crate::backup::keys::Identities;
 use crate::backup::time::At;
@@ -60,7 +62,49 @@ pub struct Unpacked {
     /// Number of picture files in the location.
     pub pictures: usize,
     pub pictures_to: Option<PathBuf>,
+    pub missing_keys: MissingKeys,
+    /// The backup's reasons for having no keys, or no pictures.
+    pub not_saved: Vec<Missing>,
     pub problems: Vec<String>,
+}
+
+/// Keys that the cluster expects, and that its last API servers lacked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct MissingKeys(Vec<MissingKey>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct MissingKey {
+    kind: Kind,
+    id: String,
+    /// True if the location has its secret.
+    is_saved: bool,
+}
+
+impl MissingKeys {
+    pub fn warning(&self) -> Option<String> {
+        let mut lines = vec![
+            "the last API servers lacked keys that the cluster expects, so these are not restored."
+                .to_owned(),
+        ];
+        let mut flags = Vec::new();
+        for MissingKey { kind, id, is_saved } in &self.0 {
+            let lost = if *is_saved { "" } else { " No backup here has it." };
+            lines.push(format!("Without {kind} key {id}, {}.{lost}", kind.loss()));
+            flags.extend(is_saved.then(|| format!("--with-key {id}")));
+        }
+        if !flags.is_empty() {
+            lines.push(format!(
+                "If that was a mistake, give the servers the files from `rowctl backup unpack LOCATION --identity FILE \
+                 --keys-to NEW_DIR {}`.",
+                flags.join(" ")
+            ));
+        }
+        lines.push(
+            "Give up a key that is lost, or was dropped on purpose, with `rowctl keys retire ID`."
+                .to_owned(),
+        );
+        (!self.0.is_empty()).then(|| lines.join("\n  "))
+    }
 }
 
 impl fmt::Display for Unpacked {
@@ -80,17 +124,25 @@ impl fmt::Display for Unpacked {
                 write!(f, "The backup has {count} picture files: {unpack} --pictures-to.")?
             }
         }
-        self.problems.iter().try_for_each(|it| write!(f, "\nwarning: {it}"))
+        let warnings =
+            self.not_saved.iter().map(ToString::to_string).chain(self.missing_keys.warning());
+        warnings
+            .chain(self.problems.iter().cloned())
+            .try_for_each(|it| write!(f, "\nwarning: {it}"))
     }
 }
 
 /// The keys and pictures that belong to a restored state.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Saved {
     /// All of the location. Pictures never change, so any copy fits.
     sets: Sets,
     /// The keys in use at the restored time.
     wanted: Option<PublicKeys>,
+    /// Ids of further keys that the cluster expected then.
+    missing: BTreeMap<Kind, String>,
+    /// Other saved keys, each with the kind to take from them.
+    added: Vec<(Kind, PublicKeys)>,
     identity: Option<PathBuf>,
 }
 
@@ -108,6 +160,8 @@ impl Saved {
         let wanted = known.iter().find(|it| at.is_none_or(|at| it.since <= at)).or(known.last());
         Ok(Self {
             wanted: wanted.map(|it| it.public.clone()),
+            missing: wanted.map(|it| it.missing.clone()).unwrap_or_default(),
+            added: Vec::new(),
             sets,
             identity: identity.map(Path::to_owned),
         })
@@ -126,29 +180,72 @@ impl Saved {
             Some(backup) => {
                 Self::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await
             }
-            None => Ok(Self { sets: Sets::default(), wanted: None, identity: None }),
+            None => Ok(Self::default()),
         }
     }
 
-    /// Chooses the newest saved keys that include one with this id, from any history.
-    fn with_key(self, id: &str) -> anyhow::Result<Self> {
-        let mut saved = self.sets.intact.iter().filter_map(|it| it.index.saved_keys());
-        let wanted = saved.find(|keys| keys.values().flatten().any(|key| key.id() == id)).cloned();
-        ensure!(wanted.is_some(), "no backup in this location has the secret of key {id:?}");
-        Ok(Self { wanted, ..self })
+    /// Adds the keys with these ids, from any history. Each comes with the others of its kind that its last server had.
+    pub(super) fn with_keys(mut self, ids: &[String]) -> anyhow::Result<Self> {
+        for id in ids {
+            let keys = self.newest_with(id).cloned();
+            let keys = keys.with_context(|| {
+                format!("no backup in this location has the secret of key {id:?}")
+            })?;
+            for (kind, _) in keys.iter().filter(|(_, all)| all.iter().any(|it| it.id() == *id)) {
+                self.added.push((*kind, keys.clone()));
+            }
+        }
+        self.missing.retain(|_, id| !ids.contains(id));
+        Ok(self)
     }
 
-    fn sets_with_keys(&self) -> impl Iterator<Item = &Set> {
+    fn newest_with(&self, id: &str) -> Option<&PublicKeys> {
+        let mut saved = self.sets.intact.iter().filter_map(|it| it.index.saved_keys());
+        saved.find(|keys| keys.values().flatten().any(|key| key.id() == id))
+    }
+
+    fn sets_with(&self, keys: Option<&PublicKeys>) -> Vec<&Set> {
         self.sets
             .intact
             .iter()
-            .filter(|it| self.wanted.is_some() && it.index.saved_keys() == self.wanted.as_ref())
+            .filter(|it| keys.is_some() && it.index.saved_keys() == keys)
+            .collect()
+    }
+
+    pub fn missing_keys(&self) -> MissingKeys {
+        let keys = self.missing.iter().map(|(kind, id)| MissingKey {
+            kind: *kind,
+            id: printable(id),
+            is_saved: self.newest_with(id).is_some(),
+        });
+        MissingKeys(keys.collect())
     }
 
     /// Returns `None` if the keys were not saved, and fails if no copy can be read.
     pub async fn keys(&self) -> anyhow::Result<Option<Secrets>> {
+        self.secrets_of(self.wanted.as_ref()).await
+    }
+
+    /// Returns the keys with those of `--with-key`, which are not withheld because the others can't be read.
+    async fn all_keys(&self, problems: &mut Vec<String>) -> anyhow::Result<Option<Secrets>> {
+        let mut all = match self.keys().await {
+            Err(error) if !self.added.is_empty() => {
+                problems.push(format!("the newest keys were left out: {error:#}"));
+                None
+            }
+            result => result?,
+        };
+        for (kind, keys) in &self.added {
+            if let Some(secrets) = self.secrets_of(Some(keys)).await? {
+                all.get_or_insert_default().prepend(*kind, &secrets);
+            }
+        }
+        Ok(all)
+    }
+
+    async fn secrets_of(&self, keys: Option<&PublicKeys>) -> anyhow::Result<Option<Secrets>> {
         let mut result = Ok(None);
-        for set in self.sets_with_keys() {
+        for set in self.sets_with(keys) {
             match self.keys_in(set).await {
                 Ok(secrets) => return Ok(Some(secrets)),
                 Err(error) => result = result.and(Err(error)),
@@ -168,7 +265,7 @@ impl Saved {
         )?;
         let secrets = Secrets::decode(&plain).with_context(|| format!("read {name}"))?;
         ensure!(
-            Some(secrets.public()) == self.wanted,
+            Some(&secrets.public()) == set.index.saved_keys(),
             "{name} has other keys than its index names"
         );
         Ok(secrets)
@@ -179,13 +276,15 @@ impl Saved {
         let names: BTreeSet<_> =
             self.sets.intact.iter().flat_map(|it| it.index.picture_names()).collect();
         let mut done = Unpacked {
-            has_keys: self.sets_with_keys().next().is_some(),
+            has_keys: !self.added.is_empty() || !self.sets_with(self.wanted.as_ref()).is_empty(),
+            missing_keys: self.missing_keys(),
             pictures: names.len(),
             problems: self.sets.problems(),
             ..Unpacked::default()
         };
         if let Some(dir) = &targets.keys_to {
-            match self.keys().await.and_then(|it| it.map(|it| write_keys(&it, dir)).transpose()) {
+            let keys = self.all_keys(&mut done.problems).await;
+            match keys.and_then(|it| it.map(|it| write_keys(&it, dir)).transpose()) {
                 Ok(written) => done.keys_to = written.map(|()| dir.clone()),
                 Err(error) => done.problems.push(format!("the keys were not restored: {error:#}")),
             }
@@ -292,7 +391,15 @@ pub async fn restore(
     reporter: Reporter,
 ) -> Unpacked {
     match Box::pin(Saved::of_restore(place, chosen, args)).await {
-        Ok(saved) => saved.unpack(targets, reporter).await,
+        Ok(saved) => {
+            let done = saved.unpack(targets, reporter).await;
+            let missing = chosen.api_files.iter().flat_map(|it| &it.missing);
+            let not_saved = missing.filter(|it| match it.what {
+                Part::Keys => !done.has_keys,
+                Part::Pictures => done.pictures == 0,
+            });
+            Unpacked { not_saved: not_saved.cloned().collect(), ..done }
+        }
         Err(error) => Unpacked {
             problems: vec![format!("{error:#}; try `rowctl backup unpack`")],
             ..Unpacked::default()
@@ -304,7 +411,7 @@ pub async fn restore(
 pub async fn unpack(
     place: &Path,
     args: &source::Args,
-    with_key: Option<&str>,
+    with_keys: &[String],
     targets: &Targets,
     reporter: Reporter,
 ) -> anyhow::Result<Unpacked> {
@@ -318,11 +425,8 @@ pub async fn unpack(
     if backup.manifest.is_encrypted() && !targets.is_empty() {
         Identities::read(args.identity.as_deref())?.require(&backup.files.to_string())?;
     }
-    let mut saved = Saved::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await?;
-    if let Some(id) = with_key {
-        saved = saved.with_key(id)?;
-    }
-    Ok(saved.unpack(targets, reporter).await)
+    let saved = Saved::read(&catalog, backup, args.identity.as_deref(), time_of(args)).await?;
+    Ok(saved.with_keys(with_keys)?.unpack(targets, reporter).await)
 }
 
 /// Compares all keys and pictures of a location with their hashes, which needs no secret key.

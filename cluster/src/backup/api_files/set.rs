@@ -7,6 +7,8 @@
 //!   index.json     the keys' public halves, and each picture's name, size and hash
 //! ```
 
+use std::collections::BTreeMap;
+
 use anyhow::Context as _;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream};
@@ -14,7 +16,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
 use object_store::buffered::BufWriter;
 use rowlock_location::{Location, described};
-use rowlock_registry::PublicKeys;
+use rowlock_registry::{Kind, PublicKeys};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::io::AsyncWriteExt as _;
@@ -42,6 +44,9 @@ pub(super) struct Index {
 pub(super) struct KeysInUse {
     pub(super) public: PublicKeys,
     pub(super) since: Timestamp,
+    /// Ids of further keys that the cluster expected.
+    #[serde(default)]
+    pub(super) missing: BTreeMap<Kind, String>,
 }
 
 /// A file as it is stored, after any encryption.

@@ -14,7 +14,7 @@ use super::*;
 use crate::backup::catalog::{Catalog, name_at};
 use crate::backup::keys::{self, Recipients};
 use crate::backup::prune::{Policy, prune};
-use crate::backup::{MANIFEST, Manifest, SUMS, Shard, stored_file_of, time};
+use crate::backup::{MANIFEST, Manifest, SUMS, Shard, source, stored_file_of, time};
 use crate::reporter::Reporter;
 
 const CLUSTER: &str = "aa";
@@ -151,6 +151,24 @@ impl Site {
             .await
     }
 
+    /// Makes the cluster expect the server's key, and returns its id.
+    fn expect_key(&mut self) -> String {
+        self.record.join(&self.record.setups[0].clone(), None);
+        self.record.expected[&Kind::Ticket].id()
+    }
+
+    /// Returns the digits of the ticket keys that `--with-key` gives.
+    async fn with_key(&self, id: &str) -> String {
+        let (catalog, key) = (Catalog::read(&self.location()).await.unwrap(), self.path("key"));
+        let saved = Saved::read(&catalog, &catalog.backups[0], Some(&key), None).await.unwrap();
+        let targets = Targets { keys_to: Some(self.path("joined")), pictures_to: None };
+        let done =
+            saved.with_keys(&[id.to_owned()]).unwrap().unpack(&targets, Reporter::SILENT).await;
+        assert_eq!(done.missing_keys.warning(), None);
+        let text = fs::read_to_string(self.path("joined/ticket.key")).unwrap();
+        text.lines().filter_map(|it| it.chars().next()).collect()
+    }
+
     /// Returns the digits of the restored pictures and key, and `!` for each problem.
     async fn restored(&self, at: Option<u64>) -> String {
         let to = tempfile::tempdir().unwrap();
@@ -179,7 +197,7 @@ async fn changes_after_a_backup_are_added_once_and_keys_are_those_of_the_restore
     }
     site.backup(7).await;
     site.prune().await;
-    assert_eq!(fs::read_dir(site.path("all")).unwrap().count(), 1);
+    assert_eq!(site.additions().len(), 1, "only the earlier keys stay");
     assert_eq!(site.restored(None).await, "12b");
 }
 
@@ -254,4 +272,62 @@ async fn unpacking_can_be_repeated_but_overwrites_no_key() {
     site.move_away();
     assert!(site.unpack(None, site.path("")).await.problems[0].contains("not overwritten"));
     assert_eq!(fs::read_to_string(site.path("ticket.key")).unwrap(), "f".repeat(64));
+}
+
+#[tokio::test]
+async fn expected_key_that_the_last_server_lacked_is_named_until_retired_and_added_on_request() {
+    let mut site = Site::new();
+    let id = site.expect_key();
+    site.backup(1).await;
+    site.start("b", 2, &[]);
+    site.archive(3).await;
+    let text = site.unpack(None, site.path("to")).await.to_string();
+    assert!(text.contains(&format!("--with-key {id}")), "{text}");
+    assert_eq!(site.restored(None).await, "1b");
+    assert_eq!(site.with_key(&id).await, "ab");
+    site.record.retire(&id).unwrap();
+    site.archive(4).await;
+    assert_eq!(site.unpack(None, site.path("to")).await.missing_keys.warning(), None);
+}
+
+#[tokio::test]
+async fn earlier_keys_outlive_their_backups_and_damage_to_newer_keys() {
+    let mut site = Site::new();
+    let id = site.expect_key();
+    site.backup(1).await;
+    site.start("b", 2, &[]);
+    for on in [3, 4] {
+        site.backup(on).await;
+        site.prune().await;
+        assert_eq!((&*site.restored(None).await, site.additions().len()), ("1b", 1));
+    }
+    fs::remove_file(site.file(4, set::KEYS)).unwrap();
+    assert_eq!(site.with_key(&id).await, "a");
+}
+
+#[tokio::test]
+async fn prune_with_damaged_newer_copies_keeps_the_intact_ones() {
+    let site = Site::new();
+    for on in 1..=3 {
+        site.backup(on).await;
+    }
+    for name in [set::KEYS, set::PICTURES] {
+        fs::write(site.file(2, name), "damaged").unwrap();
+        fs::remove_file(site.file(3, name)).unwrap();
+    }
+    site.prune().await;
+    assert_eq!(site.restored(None).await, "1a");
+}
+
+#[tokio::test]
+async fn restore_without_keys_and_pictures_gives_the_reasons() {
+    let site = Site::new();
+    site.move_away();
+    site.backup(1).await;
+    let catalog = Catalog::read(&site.location()).await.unwrap();
+    let (args, targets) = (source::Args::default(), Targets::default());
+    let done =
+        restore(&site.path("all"), &catalog.backups[0].manifest, &args, &targets, Reporter::SILENT)
+            .await;
+    assert_eq!(done.to_string().matches("are missing: ").count(), 2, "{done}");
 }

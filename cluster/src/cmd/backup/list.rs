@@ -62,13 +62,7 @@ fn text(listed: &Listed) -> String {
     }
     parts.extend((!listed.histories.is_empty()).then(|| lineage::text(&listed.histories)));
     parts.extend(listed.lineage_warning.iter().map(|warning| format!("Warning: {warning}.")));
-    let newest = listed.backups.last().and_then(|it| it.api_files.as_ref());
-    parts.extend(
-        newest
-            .iter()
-            .flat_map(|it| &it.missing)
-            .map(|it| format!("Warning: in the newest backup, {it}.")),
-    );
+    parts.extend(listed.missing.iter().map(|it| format!("Warning: in the newest backup, {it}.")));
     let baseless = listed.without_backup.iter();
     let baseless = baseless.map(|it| format!("Cluster {it} has a log archive, but no backup."));
     let healed = listed.gaps.iter().filter(|it| it.healed);

@@ -156,8 +156,8 @@ async fn keys_of_another_machine_are_archived_as_they_rotate_and_a_dropped_one_s
     old.run("backup create all --add --recipient key.pub").exits(0).notes("--backup-recipient");
     stop(server);
 
-    let archiver = old.spawn("backup archive all --recipient key.pub");
     let server = remote_server(&old, &["b", "a"], "--backup-recipient key.pub").await;
+    let archiver = old.spawn("backup archive all --recipient key.pub");
     let kept = sell(&old).await;
     old.retry("backup unpack all --identity key --keys-to rotated");
     let both = format!("{}\n{}\n", "b".repeat(64), "a".repeat(64));

@@ -64,7 +64,7 @@ impl Checks<'_> {
         let differing = || running.iter().filter(|it| !it.missing_keys.is_empty());
         let missing: BTreeMap<_, _> =
             differing().flat_map(|it| &it.missing_keys).map(|it| (&it.kind, &it.id)).collect();
-        if let Some(id) = missing.values().next() {
+        if !missing.is_empty() {
             let names: Vec<_> = differing().map(|it| it.name.as_str()).collect();
             let what = format!("the keys of API server {} don't fit the cluster", names.join(", "));
             let why = Kind::ALL.into_iter().filter_map(|kind| {
@@ -75,9 +75,9 @@ impl Checks<'_> {
                 ))
             });
             // The newest keys in the location may be the wrong ones by now.
-            let unpack = &format!(
-                "rowctl backup unpack LOCATION --identity backup.key --keys-to keys --with-key {}",
-                quoted(id)
+            let unpack = &missing.values().fold(
+                "rowctl backup unpack LOCATION --identity backup.key --keys-to keys".to_owned(),
+                |line, id| format!("{line} --with-key {}", quoted(id)),
             );
             let finding = Finding::new(
                 "api-keys-differ",
@@ -107,19 +107,24 @@ impl Checks<'_> {
             self.findings.push(finding.severity(Severity::Advice));
         }
 
+        let is_served = list(self.facts).iter().any(|it| it.running);
         for server in silent {
             let what = format!(
                 "API server {} has been silent for {} seconds",
                 server.name,
                 server.age_ms / 1_000
             );
-            let why = "It crashed, hangs, or reaches no node. It is forgotten after ten minutes.";
+            let (severity, effect) = match is_served {
+                true => (Severity::Advice, "It is forgotten after ten minutes."),
+                false => (Severity::Fault, "No other runs, so the shop is down."),
+            };
+            let why = &format!("It crashed, hangs, or reaches no node. {effect}");
             let log = match &self.facts.target.playground {
                 Some(dir) => format!("tail -n 30 {dir}/api-*.log"),
                 None => "journalctl -u rowlock-api -n 30".to_owned(),
             };
             let finding = Finding::new("api-server-silent", "operate/api-servers.md", &what, why);
-            self.findings.push(finding.step("Read its log", &log).severity(Severity::Advice));
+            self.findings.push(finding.step("Read its log", &log).severity(severity));
         }
 
         let builds: BTreeSet<_> = running.iter().map(|it| it.build.as_str()).collect();

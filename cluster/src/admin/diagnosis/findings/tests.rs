@@ -156,6 +156,11 @@ fn api_servers_are_listed_with_their_versions_silence_and_keys() {
     };
     check(second(|_| ()), &[], "a/8080");
     check(second(|it| it.age_ms = 11_000), &["?api-server-silent"], "11 seconds");
+    let all_silent = |facts: &mut Facts| {
+        second(|it| it.age_ms = 11_000)(facts);
+        facts.api_servers.remove(0);
+    };
+    check(all_silent, &["api-server-silent"], "the shop is down");
     check(second(|it| it.build = "0.3.0".into()), &["?mixed-api-versions"], "0.2.0 and 0.3.0");
     check(second(|it| it.restored_keys.push("ab".into())), &["?restored-ticket-keys"], "retire ab");
     let lacking = second(|it| {
