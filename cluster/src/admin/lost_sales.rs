@@ -4,17 +4,19 @@
 //! The code handles these failures:
 //! - One name is wrong, or one sale was decided otherwise: nothing is changed.
 //! - Two operators decide at once: an entry is replaced only if it is still as it was read.
+//! - The backup has the hold, and paying that again takes the old charge: resolving a sale releases its hold.
 //! - The command is interrupted or repeated: sales that have this decision already are left alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use rowlock_client::Client;
+use rowlock_client::key::request_key;
 use rowlock_client::plan::money;
 use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
 use rowlock_client::types::ShardId;
+use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::lost_sales::NOTE_BYTES_MAX;
 use rowlock_proto::version::ClusterVersion;
@@ -75,6 +77,13 @@ impl List {
         }
         let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond())?;
         for sale in self.due(to)? {
+            if to == Resolved {
+                match self.client.release(sale.booking, CLUSTER, request_key()).await {
+                    // Most bookings are lost with their holds.
+                    Ok(_) | Err(Error::Refused(_)) => {}
+                    Err(error) => return Err(error).context("release the sale's hold"),
+                }
+            }
             let mut sale = sale.clone();
             while is_due(&sale, to)
                 .context("a sale has just changed; see `rowctl lost-sale list --all`")?

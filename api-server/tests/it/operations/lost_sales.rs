@@ -67,6 +67,16 @@ async fn p6_lost_sale_is_refunded_once_despite_a_lost_answer_two_servers_and_ano
 }
 
 #[tokio::test]
+async fn sale_that_is_open_in_a_backup_and_was_refunded_since_is_settled() {
+    let (_psp, new, _) = lose_one().await;
+    let again = restore(&new).await;
+    decide(&new, Refunding).await;
+    poll(&new).await;
+    reconcile(&again).await;
+    assert_eq!(list(&again).await[0].state, Refunded);
+}
+
+#[tokio::test]
 async fn refused_refund_is_open_again_and_a_pending_one_stays_until_it_is_paid() {
     let (psp, new, sale) = lose_one().await;
     psp.refuse_refunds(1);

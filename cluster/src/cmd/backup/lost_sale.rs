@@ -34,6 +34,8 @@ enum Action {
         yes: bool,
     },
     /// Tick charges off without a refund, for example after giving the customer new tickets.
+    ///
+    /// If the backup still has the hold of such a sale, it is released.
     Resolve {
         #[command(flatten)]
         sales: Selection,

@@ -12,8 +12,12 @@ use crate::support::shop::{Shop, event, text};
 async fn buy(shop: &Shop, buyer: &str, event: &str, seats: &[String]) -> Value {
     let booked =
         shop.post("/bookings", buyer, json!({"eventId": event, "seatIds": seats}), 201).await;
+    pay(shop, buyer, &booked).await
+}
+
+async fn pay(shop: &Shop, buyer: &str, booked: &Value) -> Value {
     let card = json!({"paymentMethodId": "pm_card_visa", "amount": booked["totalAmount"]});
-    shop.post(&format!("/bookings/{}/payment", text(&booked, "/bookingId")), buyer, card, 200).await
+    shop.post(&format!("/bookings/{}/payment", text(booked, "/bookingId")), buyer, card, 200).await
 }
 
 async fn receipt_number(shop: &Shop, buyer: &str, paid: &Value) -> String {
@@ -35,11 +39,13 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
         let ticket = shop.get(&format!("/tickets/{}", text(ticket, "/ticketId")), &anna).await;
         codes.push(json!({"code": ticket["code"], "door": "West"}));
     }
+    let held =
+        shop.post("/bookings", &anna, json!({"eventId": event, "seatIds": [seats[3]]}), 201).await;
     let saved = old.json(&format!("audit verify {event}"));
     old.json("backup create backup");
 
     let lost = buy(&shop, &anna, &event, &seats[2..3]).await;
-    let rebooked = buy(&shop, &anna, &event, &seats[3..4]).await;
+    let rebooked = pay(&shop, &anna, &held).await;
     let lost_number = receipt_number(&shop, &anna, &lost).await;
     let refund = format!("/bookings/{}/refund", text(&paid, "/bookingId"));
     shop.post(&refund, &organiser, json!({"places": [1], "reason": "ill"}), 200).await;
@@ -67,7 +73,7 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     let past = audit("show --from feed --at 2099-01-01T00:00:00Z");
     assert_eq!(
         (past["bookings"].as_array().unwrap().len(), &past["seats"][0]["state"]),
-        (1, &json!("sold"))
+        (2, &json!("sold"))
     );
     for (head, advice) in [("early", "--from"), ("late", "saved after the moment")] {
         new.run(&format!("audit verify {event} --since {head}")).exits(1).notes(advice);
@@ -81,6 +87,7 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     new.run("lost-sale list").exits(1).says(payment).says(other);
     new.run(&format!("lost-sale refund {payment} pi_unknown")).exits(2).notes("pi_unknown");
     new.run(&format!("lost-sale resolve {other} --note rebooked")).exits(0);
+    assert_eq!(shop.get(&format!("/bookings/{other}"), &anna).await["status"], "CANCELLED");
     new.run(&format!("lost-sale refund {other}")).exits(1).notes("reopen");
     for names in ["--all", payment] {
         assert_eq!(new.json(&format!("lost-sale refund {names}"))["sales"][0]["state"], "refunded");

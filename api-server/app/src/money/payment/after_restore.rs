@@ -428,6 +428,7 @@ async fn report_lost_charge(
         }
     }
     if refunded >= charge.amount {
+        listed.note_refund(app, intent).await?;
         return Ok(Outcome::Agrees);
     }
     tracing::error!(intent, booking = %id, reference = %id.reference(), amount = charge.amount, refunded,

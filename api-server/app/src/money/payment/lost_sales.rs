@@ -11,7 +11,7 @@
 //! - The lost order was moved to a shard that ends later, and its charge pays for tickets there: the refund is refused.
 //! - The cluster has version 1, and can store no list: the charge is only logged.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -49,22 +49,36 @@ pub(super) async fn pace(app: &App) {
     }
 }
 
-/// The payments of the list's first `count` entries.
+/// The payments of the list's first `count` entries, with their numbers.
 #[derive(Debug, Default)]
 pub(super) struct Listed {
-    payments: BTreeSet<String>,
+    payments: BTreeMap<String, u32>,
     count: u32,
 }
 
 impl Listed {
+    async fn number_of(&mut self, app: &App, payment: &str) -> Result<Option<u32>, Error> {
+        for known in app.inventory.lost_sales(self.count).await? {
+            self.count = known.number + 1;
+            self.payments.insert(known.payment, known.number);
+        }
+        Ok(self.payments.get(payment).copied())
+    }
+
+    /// Settles an entry that is open in the backup, and whose charge was refunded since.
+    pub(super) async fn note_refund(&mut self, app: &App, payment: &str) -> Result<(), Error> {
+        if let Some(number) = self.number_of(app, payment).await?
+            && let Some(sale) = read(app, number).await?.filter(|it| it.state == Open)
+        {
+            store(app, &sale, Refunded, "refunded earlier").await?;
+        }
+        Ok(())
+    }
+
     /// Appends a charge, unless the list has it.
     pub(super) async fn add(&mut self, app: &App, mut sale: LostSale) -> Result<(), Error> {
         loop {
-            for known in app.inventory.lost_sales(self.count).await? {
-                self.count = known.number + 1;
-                self.payments.insert(known.payment);
-            }
-            if self.payments.contains(&sale.payment) {
+            if self.number_of(app, &sale.payment).await?.is_some() {
                 return Ok(());
             }
             sale.number = self.count;
