@@ -10,7 +10,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
-use futures_util::{StreamExt as _, stream};
+use futures_util::future::try_join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -49,9 +50,25 @@ pub struct Backup {
     pub manifest: Manifest,
     /// Name of its history.
     pub history: String,
+    /// The fault of its files. Reading a catalog does not look for one: see [`Catalog::check_sizes`].
+    pub damage: Option<String>,
 }
 
 impl Backup {
+    /// Describes the first shard's file that is missing or has the wrong size.
+    pub async fn lacking_file(&self) -> anyhow::Result<Option<String>> {
+        // The pictures and a log archive sort before the shards.
+        let sizes: BTreeMap<_, _> = self.files.files_after("shard")?.try_collect().await?;
+        let lacking = self.manifest.shards.iter().find(|it| sizes.get(&it.file) != Some(&it.bytes));
+        Ok(lacking.map(|it| {
+            format!(
+                "{}/{} is missing or has the wrong size. Create a new backup, or move this one's folder away to \
+                 restore from an earlier one",
+                self.files, it.file
+            )
+        }))
+    }
+
     /// Returns the earliest time that a replay of this backup can restore. Shards are saved a little after the backup
     /// began, and may contain entries from then.
     pub fn earliest(&self) -> Timestamp {
@@ -185,9 +202,13 @@ impl Catalog {
         let mut reads = stream::iter(reads).buffered(READS_IN_FLIGHT);
         while let Some((name, files, manifest)) = reads.next().await {
             match manifest {
-                Ok(Some(manifest)) => {
-                    backups.push(Backup { name, files, manifest, history: String::new() })
-                }
+                Ok(Some(manifest)) => backups.push(Backup {
+                    name,
+                    files,
+                    manifest,
+                    history: String::new(),
+                    damage: None,
+                }),
                 Ok(None) => unfinished.extend(time_of(&name).map(|_| name)),
                 Err(error) => unreadable.push(format!("{files}: {error:#}")),
             }
@@ -196,6 +217,22 @@ impl Catalog {
         let lineage = Box::pin(Lineage::read(location, &mut backups)).await?;
         let (location, archives) = (location.clone(), BTreeMap::new());
         Ok(Self { location, backups, unreadable, unfinished, lineage, archives })
+    }
+
+    /// Marks the backups that lack a file.
+    pub async fn check_sizes(&mut self) -> anyhow::Result<()> {
+        for backups in self.backups.chunks_mut(READS_IN_FLIGHT) {
+            let found = try_join_all(backups.iter().map(Backup::lacking_file)).await?;
+            backups.iter_mut().zip(found).for_each(|(backup, damage)| backup.damage = damage);
+        }
+        Ok(())
+    }
+
+    /// Returns the known damage that no later backup makes up for.
+    pub fn damage(&self) -> impl Iterator<Item = String> {
+        self.lineage.histories.iter().flat_map(|history| {
+            self.backups_of(&history.name).into_iter().rev().map_while(|it| it.damage.clone())
+        })
     }
 
     /// Refuses to write in plain text where the newest backup is encrypted.
@@ -232,7 +269,8 @@ impl Catalog {
     /// Returns the times that can be restored, with those that overlap joined.
     pub fn windows(&self) -> Vec<Window> {
         let mut joined: Vec<Window> = Vec::new();
-        for window in self.backups.iter().filter_map(|backup| self.reach(backup).window()) {
+        let intact = self.backups.iter().filter(|backup| backup.damage.is_none());
+        for window in intact.filter_map(|backup| self.reach(backup).window()) {
             let before = joined.iter_mut().rfind(|it| it.history == window.history);
             match before.filter(|before| window.from <= before.until) {
                 Some(before) => {
@@ -269,6 +307,7 @@ impl Catalog {
             .iter()
             .chain(&self.lineage.problems)
             .cloned()
+            .chain(self.damage())
             .chain(damaged)
             .chain(gaps)
             .collect()

@@ -59,7 +59,8 @@ pub(crate) struct ListedGap {
 }
 
 pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
-    let catalog = Catalog::read(&Location::open(location)?).await?;
+    let mut catalog = Catalog::read(&Location::open(location)?).await?;
+    catalog.check_sizes().await?;
     let backups = catalog.backups.iter().map(|backup| ListedBackup {
         name: backup.name.clone(),
         location: backup.files.to_string(),
@@ -94,6 +95,9 @@ pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
 async fn ends(catalog: &Catalog) -> Vec<ShardEnd> {
     let Ok(newest) = catalog.choose_history(None) else { return Vec::new() };
     let choice = Choice::most(catalog, newest);
+    if choice.estimates().any(|plan| plan.backup.damage.is_some()) {
+        return Vec::new();
+    }
     // Encrypted segments can't be read here.
     let plans = choice.plans(&Identities::default()).await;
     plans.map_or_else(|_| choice.ends(), |plans| plans.into_iter().map(|plan| plan.end).collect())

@@ -100,7 +100,8 @@ async fn ask_all(
         match recorded {
             Some(other) if backup.is_none_or(|backup| other.id != backup.id) => bail!(
                 "the cluster is bound to another backup, and nothing was changed: node {} has {}, and this is {}. \
-                 Finish the restore with that backup, or stop all nodes and empty their data directories",
+                 Finish the restore with that backup. Only if the cluster has sold nothing, you can instead stop all \
+                 nodes and empty their data directories",
                 node.node,
                 describe(&other),
                 backup.map_or_else(|| "a take-over".to_owned(), describe),

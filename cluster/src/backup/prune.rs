@@ -5,12 +5,18 @@
 //!   every entry after a backup that stays.
 //! - While a history's newest backup is a survivor's and stays, so does its newest ordinary one: the survivor may have
 //!   been behind, and the log archive continues ordinary backups only.
+//! - A damaged backup displaces nothing: the newest intact one stays too. Its hashes are checked before any backup goes.
+//! - While a take-over follows an archive, the segments of the last two days stay. It may have been given up, so older
+//!   ones don't.
 //! - Only files that a manifest or the name of a segment describes are deleted, backups that broke off, and the
 //!   archives of clusters that have ended.
 //! - Backups go before their entries, so a run that is interrupted leaves no backup without its log.
 
+use std::collections::BTreeSet;
+use std::io::sink;
 use std::path::Path;
 
+use indicatif::ProgressBar;
 use jiff::{SignedDuration, Timestamp};
 use rowlock_location::Location;
 use serde::Serialize;
@@ -19,7 +25,7 @@ use super::api_files::Pruning;
 use super::catalog::{self, Backup, Catalog, UNFINISHED_AGE};
 use super::lineage::{State, cluster_of};
 use super::log_archive::{Archive, Segment};
-use super::{MANIFEST, SUMS, time};
+use super::{MANIFEST, SUMS, source, time};
 
 /// A backup stays if either rule keeps it.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -87,12 +93,11 @@ impl<'a> Plan<'a> {
             }
             branches.extend((!is_young).then(|| history.name.clone()));
             needed.push(newest);
-            needed.extend(
-                catalog
-                    .bases(&history.name)
-                    .next_back()
-                    .filter(|_| !newest.manifest.is_committed()),
-            );
+            match catalog.bases(&history.name).rfind(|it| it.damage.is_none()) {
+                Some(intact) => needed.push(intact),
+                // The store may have failed to read them, and each may have a shard that the others lack.
+                None => needed.extend(catalog.bases(&history.name)),
+            }
         }
         // In a folder with several histories, a release's backups are all that tells their segments apart.
         let is_shared = |cluster: &str| {
@@ -122,8 +127,13 @@ impl<'a> Plan<'a> {
         };
         let segments = archives.filter(|it| !is_in_shared(it)).map(|archive| {
             let own: Vec<_> = kept.iter().filter(|it| it.history == archive.cluster).collect();
+            let is_followed =
+                catalog.lineage.get(&archive.cluster).is_some_and(|it| it.is_followed);
             let is_useless = |segment: &&Segment| match own.is_empty() {
                 true => is_over(segment.until_ms),
+                false if is_followed && age(time::from_ms(segment.until_ms)) <= UNFINISHED_AGE => {
+                    false
+                }
                 false => own.iter().all(|it| it.index_of(segment.shard) >= Some(segment.last)),
             };
             let is_gone = own.is_empty() && is_over(archive.end_ms());
@@ -183,14 +193,38 @@ pub(crate) async fn prune(
     policy: Policy,
     dry_run: bool,
 ) -> anyhow::Result<Pruned> {
-    let catalog = Catalog::read(&Location::open(location)?).await?;
-    let plan = Plan::of(&catalog, policy, Timestamp::now());
+    let (mut catalog, now) = (Catalog::read(&Location::open(location)?).await?, Timestamp::now());
+    catalog.check_sizes().await?;
+    if !Plan::of(&catalog, policy, now).backups.is_empty() {
+        Box::pin(check_newest(&mut catalog)).await;
+    }
+    let plan = Plan::of(&catalog, policy, now);
     let mut summary = plan.summary();
-    let api_files = Pruning::of(&catalog, &summary.deleted, Timestamp::now()).await?;
+    let api_files = Pruning::of(&catalog, &summary.deleted, now).await?;
     summary.bytes_deleted += api_files.bytes;
     if !dry_run {
         api_files.carry_out().await?;
         plan.carry_out().await?;
     }
-    Ok(Pruned { dry_run, summary, problems: catalog.unreadable.clone() })
+    let problems = catalog.unreadable.iter().cloned().chain(catalog.damage()).collect();
+    Ok(Pruned { dry_run, summary, problems })
+}
+
+/// Compares each history's backups with their hashes, from the newest to the first intact ordinary one.
+async fn check_newest(catalog: &mut Catalog) {
+    let (mut safe, progress) = (BTreeSet::new(), ProgressBar::hidden());
+    for backup in catalog.backups.iter_mut().rev().filter(|it| it.damage.is_none()) {
+        if safe.contains(&backup.history) {
+            continue;
+        }
+        for shard in &backup.manifest.shards {
+            if let Err(error) = source::download(backup, shard, &mut sink(), &progress).await {
+                backup.damage = Some(format!("{error:#}"));
+                break;
+            }
+        }
+        if backup.damage.is_none() && backup.manifest.is_committed() {
+            safe.insert(backup.history.clone());
+        }
+    }
 }

@@ -23,6 +23,8 @@ pub(crate) async fn restore(
          API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes. \
          To replace a cluster that still sells, use --take-over instead.",
     );
+    let repeats_into = Box::pin(bound_cluster(&endpoints)).await;
+    let source = &source::Args { repeats_into, ..source.clone() };
     let mut chosen = None;
     let fits = async |manifest: &Manifest| {
         let map = restore::map(&endpoints).await?;
@@ -45,9 +47,24 @@ pub(crate) async fn restore(
         restore::begin(&endpoints, plain.dir(), &source.scratch(), context.reporter).await?;
     let mut api_files = None;
     if let Some((manifest, map)) = &chosen {
-        lineage::record_restore(location, manifest, map, context.reporter).await;
+        lineage::record_restore(location, manifest, &ends, map, context.reporter).await;
         api_files =
             Some(api_files::restore(location, manifest, source, targets, context.reporter).await);
     }
+    if restored.is_unchanged {
+        // An earlier run may have broken off before the record and the files.
+        api_files.iter().for_each(|files| context.reporter.note(&files.to_string()));
+        anyhow::bail!(
+            "the cluster has this backup already, and nothing was changed. {}",
+            restore::reconcile::text(&restored.reconciled)
+        );
+    }
     Ok(Restored { ends, api_files, ..restored })
+}
+
+/// Returns the id of the cluster if its nodes are bound to a backup, and so refuse every other. Empty nodes with the id
+/// of a lost cluster are not: they would get that one's predecessor.
+async fn bound_cluster(endpoints: &[String]) -> Option<String> {
+    let map = crate::admin::map(endpoints).await.ok()?;
+    lineage::origin_of(&map).await.map(|_| hex::encode(&map.cluster))
 }

@@ -52,6 +52,9 @@ pub struct Restored {
     /// By old shard. Empty after a take-over, which loses nothing.
     pub ends: Vec<ShardEnd>,
     pub reconciled: Vec<reconcile::Finding>,
+    /// True if an earlier run had left nothing to do in the cluster.
+    #[serde(skip)]
+    pub is_unchanged: bool,
     /// `None` after a take-over.
     pub api_files: Option<Unpacked>,
 }
@@ -115,11 +118,7 @@ pub async fn begin(
     };
     let ends = manifest.shard_ends();
     let reconciled = Box::pin(reconcile::run(endpoints, &ends, reporter)).await;
-    ensure!(
-        !left.is_empty() || reconciled.iter().any(|it| it.repaired),
-        "the cluster has this backup already, and nothing was changed. {}",
-        reconcile::text(&reconciled)
-    );
+    let is_unchanged = left.is_empty() && !reconciled.iter().any(|it| it.repaired);
     let nodes = with_retries(|| statuses(&map)).await?;
     let mut replicas = nodes.values().flat_map(|node| &node.replicas);
     let is_version_1 = replicas.any(|it| it.applied_index > 0 && it.cluster_version < 2);
@@ -132,6 +131,7 @@ pub async fn begin(
         api_files: None,
         ends,
         reconciled,
+        is_unchanged,
     })
 }
 
@@ -154,7 +154,8 @@ pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
 pub fn check_fit(map: &v1::ClusterMap, manifest: &Manifest) -> anyhow::Result<()> {
     ensure!(
         hex::encode(&map.cluster) != manifest.cluster,
-        "the new cluster has the id of the old one: start its nodes with empty data directories and a different --cluster"
+        "the new cluster has the id of the old one. If it serves, keep its data: a restore needs new nodes, with \
+         empty data directories and a different --cluster"
     );
     ensure!(
         map.shards.len() >= manifest.shards.len(),
@@ -277,8 +278,8 @@ pub(super) fn unrestored(
             None => left.push(shard),
             Some((_, replica)) if is_restored(replica.revision) => {}
             Some((node, _)) => bail!(
-                "the cluster is not new: shard {shard} is already initialised on node {node}. Start nodes with empty data \
-                 directories and without --bootstrap"
+                "the cluster is not new: shard {shard} is already initialised on node {node}. If it serves, keep its \
+                 data: a restore needs new nodes, with empty data directories and without --bootstrap"
             ),
         }
     }

@@ -61,6 +61,9 @@ pub struct Args {
     /// True if a terminal is asked before a doubtful choice of history.
     #[arg(skip)]
     pub asks: bool,
+    /// Id of the new cluster, if a restore into it has begun before. It may have backups of its own by now.
+    #[arg(skip)]
+    pub repeats_into: Option<String>,
 }
 
 impl Args {
@@ -154,14 +157,20 @@ pub(crate) async fn catalog_of(
         Some(At::Time(at)) => Some(at),
         Some(At::Latest) | None => None,
     };
-    let recent = Catalog::read_from(&location, at).await?;
+    let sources = |mut catalog: Catalog| {
+        if let Some(cluster) = &args.repeats_into {
+            catalog.leave_out_restored(cluster)?;
+        }
+        anyhow::Ok(catalog)
+    };
+    let recent = sources(Catalog::read_from(&location, at).await?)?;
     let chosen = choose(&recent, args).ok().map(|choice| choice.reach.backup);
     // A refusal names all times that can be restored, and an earlier backup needs more of the log.
     match chosen
         .is_some_and(|it| recent.base_at(&it.history, at).is_none_or(|base| base.name == it.name))
     {
         true => Ok(recent),
-        false => Catalog::read(&location).await,
+        false => sources(Catalog::read(&location).await?),
     }
 }
 
@@ -370,7 +379,7 @@ pub(super) async fn build_shard(
 }
 
 /// Copies a shard's file as it is stored. Fails if it is not what the manifest says.
-async fn download(
+pub(super) async fn download(
     backup: &Backup,
     shard: &Shard,
     to: &mut impl Write,

@@ -78,7 +78,7 @@ pub async fn run(
     let take_over =
         TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, reporter };
     let taken = Box::pin(take_over.run()).await?;
-    lineage::record_restore(place, &base.manifest, &take_over.map, reporter).await;
+    lineage::record_restore(place, &base.manifest, &[], &take_over.map, reporter).await;
     Ok(taken)
 }
 
@@ -174,6 +174,7 @@ impl TakeOver<'_> {
             api_files: None,
             ends: Vec::new(),
             reconciled: Vec::new(),
+            is_unchanged: false,
         };
         Ok(TakenOver { restored, old_cluster, old_shards: seal.ends, pause_seconds })
     }

@@ -330,3 +330,14 @@ async fn retention_keeps_an_ordinary_backup_and_its_log_beside_a_survivors() {
     lineage::abandon(place.0.path(), "aa", false, |_| Ok(())).await.unwrap();
     assert_eq!(place.prune(20, None, Some(1)).await, [vec![14], vec![]]);
 }
+
+#[tokio::test]
+async fn retention_spares_recent_segments_while_a_take_over_follows() {
+    let place = Place::new();
+    place.segment("aa", 3, 5, 9).await;
+    place.backup("aa", 10, 5);
+    let records = switch::Switch::of(&place.location(), "aa").unwrap();
+    records.put("bb", &switch::Standby::default()).await.unwrap();
+    assert_eq!(place.prune(10, None, Some(1)).await, [vec![10], vec![3]]);
+    assert_eq!(place.prune(12, None, Some(1)).await, [vec![10], vec![]]);
+}

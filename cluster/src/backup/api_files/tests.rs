@@ -7,6 +7,7 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use rowlock_location::Location;
 use rowlock_registry::{KeyFiles, Kind, Record, Secrets, Setup, recipients};
+use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
 
 use super::collect::Found;
@@ -100,6 +101,7 @@ impl Site {
             .unwrap();
         let missing = summary.missing.iter().map(|it| it.what).collect();
         let file = stored_file_of(0, !self.recipients.is_empty());
+        files.put(&file, Vec::new()).await.unwrap();
         let shard = Shard {
             shard: 0,
             term: 1,
@@ -109,7 +111,7 @@ impl Site {
             cluster_version: 2,
             file,
             bytes: 0,
-            sha256: String::new(),
+            sha256: hex::encode(Sha256::digest("")),
         };
         let manifest = Manifest {
             api_files: Some(summary),

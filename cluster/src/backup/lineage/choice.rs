@@ -97,9 +97,9 @@ impl Catalog {
     ) -> impl Iterator<Item = (&'a History, &'a History)> {
         let changed = self.last_command(history).max(self.archived_until(history));
         self.lineage.descendants(&history.name).filter(move |(descendant, successor)| {
-            let is_fork = changed > Some(successor.began())
-                || successor.restore.as_ref().is_some_and(|it| it.is_fork);
-            (history.identity.is_sealed || !is_fork)
+            let has_ended = history.identity.is_sealed || changed <= Some(successor.began());
+            has_ended
+                && successor.restore.as_ref().is_none_or(|it| !it.is_fork)
                 && self.newest_of(&descendant.name).is_some()
                 && (self.is_empty(history) || !self.is_empty(descendant))
                 && self.lineage.ancestry(history).all(|it| it.name != descendant.name)
@@ -140,14 +140,15 @@ impl Catalog {
     /// Returns true if retention may delete a history's last backup. Without the record of a restore, the successor may
     /// be a mere copy.
     pub fn may_expire(&self, history: &History) -> bool {
-        let is_recorded = |(descendant, _): (&History, &History)| {
+        let is_safe = |(descendant, _): (&History, &History)| {
             let mut links =
                 self.lineage.ancestry(descendant).take_while(|it| it.name != history.name);
             links.all(|it| it.restore.is_some())
+                && self.backups_of(&descendant.name).iter().any(|it| it.damage.is_none())
         };
         self.lineage.problems.is_empty()
             && self.best(self.backed_up()).is_some_and(|it| it.name != history.name)
-            && (history.is_abandoned || self.replacing(history).any(is_recorded))
+            && (history.is_abandoned || self.replacing(history).any(is_safe))
     }
 
     /// Returns the histories that `--from-cluster` names; without it, all.
@@ -170,22 +171,41 @@ impl Catalog {
             it.name != best.name && !it.identity.is_sealed && self.standing(it) == State::Branch
         };
         for other in named.into_iter().filter(is_rival) {
-            let Some(until) = self.archived_until(other) else { continue };
             let (name, rival) = (&best.name, &other.name);
             ensure!(
-                until <= newest.manifest.began,
+                self.archived_until(other) <= Some(newest.manifest.began),
                 "the newest backup is of cluster {name}, but cluster {rival} was archived after it: choose with \
                  --from-cluster or --at"
             );
-            ensure!(
-                cluster_of(rival) != cluster_of(name)
-                    || best.predecessor.is_some()
-                    || revisions(&other.shards) <= revisions(&newest.manifest.shards),
-                "the newest backup is of {name}, which was bootstrapped again and has less data than {rival}: choose \
-                 with --from-cluster, or give one up with `rowctl backup abandon`"
-            );
+            if let Some(objection) = self.objection(best, other) {
+                bail!(
+                    "the newest backup is of {name}, which {objection} {rival}: choose with --from-cluster, or give \
+                     one up with `rowctl backup abandon`"
+                );
+            }
         }
         Ok(newest)
+    }
+
+    /// Returns the reason why having the newest backup does not show that `best` is the real one of two branches.
+    fn objection(&self, best: &History, rival: &History) -> Option<&'static str> {
+        if self.is_empty(rival) || self.newest_of(&rival.name).is_none() {
+            return None;
+        }
+        let (lineage, is_later) = (&self.lineage, best.began() > rival.began());
+        let descends = |it, from: &History| lineage.ancestry(it).any(|it| it.name == from.name);
+        if lineage.root(best) == lineage.root(rival) {
+            // It may have been switched on by mistake, or the restore may have been a rehearsal.
+            let is_superseded = descends(rival, best) || !(is_later || descends(best, rival));
+            return is_superseded.then_some("kept running after the restore of");
+        }
+        let had_id =
+            lineage.ancestry(rival).any(|it| cluster_of(&it.name) == cluster_of(&best.name));
+        // The manifests don't count the sales in an archive.
+        let may_have_less = revisions(&best.shards) < revisions(&rival.shards)
+            || (is_later && self.archives.contains_key(&rival.name));
+        (best.predecessor.is_none() && had_id && may_have_less)
+            .then_some("was bootstrapped again and lacks the data of")
     }
 
     /// Returns the history that sold at `at`, among those whose archives cover that time.
@@ -252,7 +272,7 @@ impl Catalog {
                         "was restored from it, and may have other sales"
                     }
                     (State::Branch, true) if is_ancestor => {
-                        "kept running after the restore, and may have other sales"
+                        "kept running after the restored moment, and may have other sales"
                     }
                     (State::Branch, true) => "is another branch, and may have other sales",
                     (State::Empty, true) if other.began() > chosen.began() => "is newer, but empty",
@@ -281,12 +301,14 @@ impl Catalog {
 
     /// Describes the histories, except those that have ended and are pruned.
     pub fn histories(&self) -> Vec<Summary> {
+        let state_max =
+            if self.choose_history(None).is_ok() { State::Current } else { State::Branch };
         let all = self.lineage.histories.iter().map(|history| Summary {
             name: history.name.clone(),
             id: history.identity.id.clone(),
             cluster: cluster_of(&history.name).to_owned(),
             predecessor: history.predecessor.clone(),
-            state: self.state(history),
+            state: self.state(history).min(state_max),
             sealed: history.identity.is_sealed,
             backups: self.backups_of(&history.name).len(),
         });

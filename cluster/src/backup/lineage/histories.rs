@@ -26,6 +26,8 @@ pub struct History {
     pub identity: Identity,
     /// Name of the history that it was restored from.
     pub predecessor: Option<String>,
+    /// True if a take-over has begun to follow its archive, and has not finished.
+    pub is_followed: bool,
     pub(super) restore: Option<Restore>,
     pub(super) is_abandoned: bool,
     /// True if an archiver keeps its identity up to date.
@@ -209,7 +211,10 @@ impl Lineage {
 
     fn add_switch(&mut self, name: &str, switch: &switch::Records) {
         let seal = switch.complete_seal();
-        let identity = &mut self.entry(History::named(name, Timestamp::UNIX_EPOCH)).identity;
+        let History { identity, is_followed, .. } =
+            self.entry(History::named(name, Timestamp::UNIX_EPOCH));
+        *is_followed =
+            !switch.standbys.is_empty() && switch.successors.values().all(|it| it.served.is_none());
         identity.is_sealed = seal.is_some() || (identity.is_sealed && switch.undone.is_empty());
         for (cluster, successor) in switch.successors.iter().filter(|(_, it)| it.is_decided) {
             let at = successor.served.or(seal.and_then(|(_, it)| it.paused)).unwrap_or_default();
@@ -285,6 +290,21 @@ impl Lineage {
 }
 
 impl Catalog {
+    /// Leaves out the histories of `cluster`. Fails if no backup remains.
+    pub fn leave_out_restored(&mut self, cluster: &str) -> anyhow::Result<()> {
+        let had_backups = !self.backups.is_empty();
+        self.backups.retain(|it| it.manifest.cluster != cluster);
+        self.archives.retain(|name, _| cluster_of(name) != cluster);
+        self.lineage.histories.retain(|it| cluster_of(&it.name) != cluster);
+        anyhow::ensure!(
+            !had_backups || !self.backups.is_empty(),
+            "this cluster is restored already, and nothing was changed: {} has only its own backups. To go back to \
+             one of them, restore it into a new cluster",
+            self.location
+        );
+        Ok(())
+    }
+
     /// Returns the first backups of the later histories that a release has archived in the folder of `cluster`, if it
     /// archived them at all.
     pub fn sharing(&self, cluster: &str) -> Vec<&Backup> {

@@ -59,7 +59,7 @@ fn stores_of(looks: &[v1::LookReply]) -> Stores {
 }
 
 /// Returns the state that the nodes were restored from. Nodes that were added later don't know it.
-async fn origin_of(map: &v1::ClusterMap) -> Option<Origin> {
+pub async fn origin_of(map: &v1::ClusterMap) -> Option<Origin> {
     for node in &map.nodes {
         let asked = timeout(ANSWER_WAIT_MAX, async {
             let mut client = admin::backup(&node.addr).await.ok()?;

@@ -15,6 +15,9 @@
 //! | A sealed or replaced cluster has the newest backup | Its successor is chosen, and counts first for retention |
 //! | The successor has no backup yet | The predecessor is chosen and kept |
 //! | The old cluster outlives the restore | The restore warns, the old nodes raise an alarm, and both branches are kept |
+//! | The old cluster is switched on again, and has the newest backup | A restore needs `--from-cluster` |
+//! | The restore went back too far | A predecessor with entries that were left behind is a branch, and is kept |
+//! | The restore is repeated after the new cluster's first backup | That cluster's own history is no source |
 //! | The restore can't write, or a rehearsal's copy is backed up | The nodes name the predecessor. Without a record it is kept |
 //! | A record is damaged | It is reported, and no history expires |
 //! | A release wrote the backups | Log positions and the records of take-overs tell the histories apart. Each is kept |
@@ -33,7 +36,7 @@ mod tests;
 pub use self::choice::{State, Summary, text};
 pub use self::histories::{History, Lineage};
 pub use self::identity::{Identity, Origin, Stores};
-pub use self::member::{Member, Purpose, history_of, observe, report};
+pub use self::member::{Member, Purpose, history_of, observe, origin_of, report};
 use self::records::{Abandoned, Restore};
 pub use self::succession::{abandon, discard, record_restore, still_runs};
 

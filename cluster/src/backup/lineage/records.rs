@@ -26,7 +26,7 @@ pub(super) struct Restore {
     pub(super) id: String,
     pub(super) predecessor: String,
     pub(super) at: Timestamp,
-    /// True if the predecessor was still running then.
+    /// True if the predecessor was still running then, or has entries that the restore left behind.
     pub(super) is_fork: bool,
 }
 

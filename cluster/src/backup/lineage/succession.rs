@@ -15,6 +15,7 @@ use super::{Abandoned, History, Restore, Stores, cluster_of, member, records};
 use crate::admin;
 use crate::backup::catalog::{self, Catalog};
 use crate::backup::log_archive::Archive;
+use crate::backup::source::ShardEnd;
 use crate::backup::{Manifest, time};
 use crate::reporter::Reporter;
 
@@ -128,6 +129,7 @@ pub(super) async fn grows(catalog: &Catalog, history: &History) -> Option<String
 pub async fn record_restore(
     place: &Path,
     chosen: &Manifest,
+    ends: &[ShardEnd],
     map: &v1::ClusterMap,
     reporter: Reporter,
 ) {
@@ -143,7 +145,8 @@ pub async fn record_restore(
             return Ok(());
         };
         let (id, predecessor, at) = (new.identity.id, old.name.clone(), Timestamp::now());
-        let is_fork = !old.identity.is_sealed && answers(old, Some(map)).await.is_some();
+        let is_fork = ends.iter().any(|end| end.left_behind > 0)
+            || (!old.identity.is_sealed && answers(old, Some(map)).await.is_some());
         records::put(&catalog.location, &new.name, &Restore { id, predecessor, at, is_fork }).await
     };
     if let Err(error) =

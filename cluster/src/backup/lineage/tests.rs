@@ -412,3 +412,33 @@ async fn random_lineages_keep_every_branch_and_choose_the_selling_cluster() {
         }
     }
 }
+
+#[tokio::test]
+async fn earlier_restore_or_second_bootstrap_with_the_newest_backup_needs_a_choice() {
+    for is_restored in [true, false] {
+        let mut world = World::new(false);
+        let lost = world.selling("aa").await;
+        let mut stray = if is_restored {
+            world.restore(&lost, "bb", true).await
+        } else {
+            world.bootstrap("aa")
+        };
+        let mut real = world.restore(&lost, "cc", true).await;
+        world.back_up(&mut real).await;
+        world.sell(&mut stray, 1);
+        world.back_up(&mut stray).await;
+        assert!(world.chosen(None, None).await.unwrap_err().contains("of cc: choose"));
+    }
+}
+
+#[tokio::test]
+async fn predecessor_stays_while_its_successor_has_no_intact_backup() {
+    let mut world = World::new(false);
+    let old = world.selling("aa").await;
+    let mut new = world.restore(&old, "bb", true).await;
+    world.back_up(&mut new).await;
+    let mut catalog = world.catalog().await;
+    assert!(catalog.may_expire(&catalog.lineage.histories[0]));
+    catalog.backups[1].damage = Some(String::new());
+    assert!(!catalog.may_expire(&catalog.lineage.histories[0]));
+}

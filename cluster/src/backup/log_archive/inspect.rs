@@ -6,19 +6,18 @@
 //! - A file has its size but other bytes: only a verification sees that, and passes the name in.
 //! - Another process prunes or merges meanwhile: a fault counts only if a second look finds one too.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
 use rowlock_location::{Location, Retry};
 use rowlock_proto::v1;
 
 use super::{Archive, IDLE_INTERVAL_MS, Segment};
 use crate::admin::diagnosis::facts::Restorable;
-use crate::backup::catalog::{self, Backup, Catalog};
+use crate::backup::catalog::{self, Catalog};
 use crate::backup::{lineage, time};
 
 const DOCTOR_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -86,7 +85,7 @@ impl Inspection {
             ..Self::default()
         };
         for backup in catalog.bases(history).rev() {
-            if !damaged.contains(&backup.name) && has_its_files(backup).await? {
+            if !damaged.contains(&backup.name) && backup.lacking_file().await?.is_none() {
                 found.indexes = backup.manifest.shards.iter().map(|it| it.index).collect();
                 let archive = Archive::read_from(location, history, &found.indexes).await?;
                 found.follow(&archive, time::to_ms(backup.manifest.began), stored, damaged);
@@ -115,12 +114,6 @@ impl Inspection {
             }
         }
     }
-}
-
-async fn has_its_files(backup: &Backup) -> anyhow::Result<bool> {
-    // The pictures and a log archive sort before the shards.
-    let sizes: BTreeMap<_, _> = backup.files.files_after("shard")?.try_collect().await?;
-    Ok(backup.manifest.shards.iter().all(|it| sizes.get(&it.file) == Some(&it.bytes)))
 }
 
 /// Inspects a location without an archiver, for `rowctl doctor`.

@@ -1,5 +1,6 @@
 //! `rowctl backup restore --dry-run`: the result of a restore, without a change to the location or a cluster.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use futures_util::future::OptionFuture;
@@ -47,6 +48,11 @@ pub(crate) async fn dry_run(
     let (backup, manifest) = (choice.reach.backup, &choice.reach.backup.manifest);
     let mut warnings =
         Vec::from_iter(catalog.doubt(&backup.history, args.from_cluster.as_deref(), choice.at));
+    let used: BTreeMap<_, _> =
+        choice.estimates().map(|plan| (&plan.backup.name, plan.backup)).collect();
+    for backup in used.into_values() {
+        refusal = backup.lacking_file().await?.map(anyhow::Error::msg).or(refusal);
+    }
     let is_encrypted = manifest.is_encrypted()
         || catalog.archives.get(&backup.history).is_some_and(|it| it.is_encrypted());
     let mut ends = if is_encrypted && args.identity.is_none() {

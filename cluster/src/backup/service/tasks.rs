@@ -203,7 +203,9 @@ impl<'a> Tasks<'a> {
         let began: Vec<_> =
             self.archiver.inspect().await?.backups.into_iter().map(|it| it.1).collect();
         let wanted = Policy { keep_days: self.args.keep_days, keep_last: self.args.keep_last };
-        let Some(policy) = protecting(wanted, verified, &began) else { return Ok(HOUR) };
+        let Some(policy) = protecting(wanted, verified, &began, Timestamp::now()) else {
+            return Ok(HOUR);
+        };
         let pruned = prune(&self.args.location, policy, false).await?;
         for name in &pruned.summary.deleted {
             self.context.reporter.note(&format!("pruned {name}"));
@@ -213,14 +215,21 @@ impl<'a> Tasks<'a> {
     }
 }
 
-/// Widens a policy so that it keeps the verified backup, among those that began at these times. Returns `None` if
-/// that one is gone.
-fn protecting(wanted: Policy, verified: Timestamp, began: &[Timestamp]) -> Option<Policy> {
-    let needed = began.iter().rev().position(|&it| it == verified)? + 1;
-    Some(Policy {
-        keep_days: wanted.keep_days.or(wanted.keep_last.is_none().then_some(KEEP_DAYS)),
-        keep_last: wanted.keep_last.max(u32::try_from(needed).ok()),
-    })
+/// Widens a policy so that it keeps the verified backup and the one that restores the start of the kept days, among those
+/// that began at these times. Returns `None` if the verified one is gone.
+fn protecting(
+    wanted: Policy,
+    verified: Timestamp,
+    began: &[Timestamp],
+    now: Timestamp,
+) -> Option<Policy> {
+    let keep_days = wanted.keep_days.or(wanted.keep_last.is_none().then_some(KEEP_DAYS));
+    let is_before = |&time: &Timestamp| {
+        keep_days.is_some_and(|days| now.duration_since(time).as_hours() >= 24 * i64::from(days))
+    };
+    let verified = began.iter().rev().position(|&it| it == verified)?;
+    let needed = verified.max(began.iter().rev().position(is_before).unwrap_or(0)) + 1;
+    Some(Policy { keep_days, keep_last: wanted.keep_last.max(u32::try_from(needed).ok()) })
 }
 
 #[cfg(test)]
@@ -229,10 +238,20 @@ mod tests {
     use crate::backup::time::from_ms;
 
     #[test]
+    fn backup_before_the_first_kept_day_stays() {
+        let day = |number: u64| from_ms(number * 24 * 60 * 60 * 1_000);
+        let wanted = Policy { keep_days: None, keep_last: None };
+        let kept =
+            |today| protecting(wanted, day(21), &[0, 7, 14, 21].map(day), day(today))?.keep_last;
+        assert_eq!([22, 27, 28].map(kept), [Some(3), Some(3), Some(2)]);
+    }
+
+    #[test]
     fn unverified_backups_never_displace_the_verified_one() {
         let kept = |keep_last, verified| {
             let wanted = Policy { keep_days: None, keep_last };
-            let policy = protecting(wanted, from_ms(verified), &[1, 2, 3].map(from_ms))?;
+            let policy =
+                protecting(wanted, from_ms(verified), &[1, 2, 3].map(from_ms), from_ms(4))?;
             Some((policy.keep_days, policy.keep_last?))
         };
         assert_eq!(kept(None, 3), Some((Some(14), 1)));

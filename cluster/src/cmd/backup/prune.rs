@@ -53,7 +53,7 @@ fn text(pruned: &Pruned) -> String {
     }));
     lines.push(format!("{verb} {segments_deleted} log segments; {} in all", mib(*bytes_deleted)));
     lines.extend(pruned.problems.iter().map(|problem| {
-        format!("Problem: {problem}. No log segment is deleted until this backup is repaired or removed.")
+        format!("Problem: {problem}. The log that a restore may need is kept until this backup is repaired or removed.")
     }));
     lines.join("\n")
 }

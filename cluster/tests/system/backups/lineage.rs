@@ -138,6 +138,91 @@ async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
     assert_eq!(old.histories("state"), ["current", "abandoned"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn second_bootstrap_does_not_displace_sales_that_only_the_archive_has() {
+    let dir = tempfile::tempdir().unwrap();
+    let lost = Cluster::bootstrap(dir.path(), "a");
+    lost.back_up();
+    lost.add_events(2).await;
+    lost.json("backup archive --once all");
+    drop(lost);
+    let second = Cluster::bootstrap(dir.path(), "a");
+    second.add_events(1).await;
+    second.back_up();
+    second.run("backup restore all --dry-run").exits(1).notes("bootstrapped again");
+    assert_eq!(second.histories("state"), ["branch", "branch"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_cluster_with_the_newest_backup_does_not_displace_its_successor() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    old.add_events(1).await;
+    old.back_up();
+    new.json("backup restore all");
+    new.add_events(1).await;
+    new.back_up();
+    old.back_up();
+    new.run("backup verify all").exits(1).says("kept running after the restore of");
+    new.json("backup abandon all aaaa");
+    assert_eq!(new.restorable_events(""), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn entries_that_a_restore_left_behind_are_not_pruned() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    old.add_events(1).await;
+    old.back_up();
+    old.add_events(1).await;
+    old.json("backup archive --once all");
+    drop(old);
+    let listed = new.json("backup list all");
+    new.json(&format!("backup restore all --at {}", text(&listed, "/restorable/0/from")));
+    new.back_up();
+    new.json("backup prune all --keep-last 1");
+    assert_eq!(["", "--from-cluster aaaa"].map(|flags| new.restorable_events(flags)), [1, 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_that_is_repeated_after_a_backup_completes_the_first() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    old.add_events(1).await;
+    old.back_up();
+    drop(old);
+    new.json("backup restore all");
+    let record = dir.path().join(format!("all/.lineage/restore-{}", "b".repeat(32)));
+    fs::remove_file(&record).unwrap();
+    new.back_up();
+    new.run("backup restore all").exits(1).notes("has this backup already");
+    assert!(record.exists());
+
+    let wiped = Cluster::start(dir.path(), "b", "");
+    wiped.run("backup restore all").exits(1).notes("the id of the old one");
+    new.json("backup prune all --keep-last 1");
+    new.run("backup restore all").exits(1).notes("is restored already");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_backup_is_reported_and_does_not_displace_the_intact_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::bootstrap(dir.path(), "a");
+    cluster.back_up();
+    cluster.add_events(1).await;
+    cluster.json("backup archive --once all");
+    let damaged = cluster.back_up();
+    let file = damaged.join("shard-0000.snapshot");
+    fs::write(&file, vec![0; fs::read(&file).unwrap().len()]).unwrap();
+    cluster.run("backup prune all --keep-last 1").exits(1).says("snapshot is damaged");
+    fs::remove_file(file).unwrap();
+    for line in ["prune all --keep-last 1", "list all", "restore all --dry-run"] {
+        cluster.run(&format!("backup {line}")).exits(1).says("snapshot is missing");
+    }
+    fs::remove_dir_all(damaged).unwrap();
+    assert_eq!(cluster.restorable_events(""), 1);
+}
+
 /// Returns all paths under `dir`, with the times of their last changes.
 fn contents(dir: &Path) -> Vec<(PathBuf, std::time::SystemTime)> {
     let children = fs::read_dir(dir).into_iter().flatten().flatten();
