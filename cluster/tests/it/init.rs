@@ -111,7 +111,7 @@ fn second_run_updates_settings_and_never_replaces_a_key() {
     host.run("mv shop/backup.key home").exits(0);
     let before = sums(&host, "shop");
     host.run(INIT).exits(0).says("Updated");
-    host.run("rowctl cluster init --restore").exits(1).notes("another --dir");
+    host.run("rowctl cluster init --restore --from home").exits(1).notes("another --dir");
     host.write_cluster_file(&example().replace("10.0.0.2", "10.0.0.7"));
     host.run(INIT).exits(1).notes("node 2 on machine b at 10.0.0.7");
     host.write("stripe", "sk_test");
