@@ -53,7 +53,7 @@ impl Recipients {
                     fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?
                 }
             };
-            let lines = text.lines().map(str::trim);
+            let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
             let own: Vec<_> = lines.filter(|it| !it.is_empty() && !it.starts_with('#')).collect();
             let is_public = !own.is_empty() && own.iter().all(|it| it.starts_with("age1"));
             ensure!(is_public, "give only public keys (age1…), or their .pub files");
@@ -156,9 +156,7 @@ impl Identities {
             !file.to_str().is_some_and(is_secret),
             "--identity takes the name of a file, not the key itself"
         );
-        let what = || format!("read the secret key in {}", file.display());
-        let text = BufReader::new(File::open(file).with_context(what)?);
-        let keys = IdentityFile::from_buffer(text).with_context(what)?.into_identities()?;
+        let keys = identity_file(file)?.into_identities()?;
         ensure!(!keys.is_empty(), "{} has no secret key", file.display());
         Ok(Self { file: Some(file.to_owned()), keys: keys.into() })
     }
@@ -183,12 +181,24 @@ impl Identities {
     }
 }
 
+/// Reads secret keys, also if an editor or a password manager has added a byte order mark or spaces.
+fn identity_file(file: &Path) -> anyhow::Result<IdentityFile<age::NoCallbacks>> {
+    let what = || format!("read the secret key in {}", file.display());
+    let text = fs::read_to_string(file).with_context(what)?;
+    let lines: Vec<_> = text.trim_start_matches('\u{feff}').lines().map(str::trim).collect();
+    ensure!(
+        !lines.iter().any(|it| it.starts_with("age1")),
+        "{} has a public key: --identity takes the secret one, which begins with AGE-SECRET-KEY-",
+        file.display()
+    );
+    IdentityFile::from_buffer(lines.join("\n").as_bytes()).with_context(what)
+}
+
 /// Returns the public keys of the secret ones in `file`, one on each line. Fails unless they can decrypt a backup that
 /// has these `recipients`.
 pub(crate) fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String> {
     let mut text = Vec::new();
-    IdentityFile::from_buffer(BufReader::new(File::open(file)?))?
-        .write_recipients_file(&mut text)?;
+    identity_file(file)?.write_recipients_file(&mut text)?;
     let text = String::from_utf8(text)?;
     ensure!(
         recipients.is_empty() || text.lines().any(|key| recipients.contains(&shortened(key))),

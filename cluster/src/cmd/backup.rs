@@ -98,7 +98,7 @@ enum Action {
         targets: Targets,
         /// Replace a cluster that still sells, with a short pause and no loss: follow its log archive, and begin as
         /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/operate/sizing.md#more-shards.
-        #[arg(long, conflicts_with_all = ["at", "allow_partial", "keys_to", "pictures_to"])]
+        #[arg(long, conflicts_with_all = ["at", "allow_partial"])]
         take_over: bool,
         /// Restore although a take-over into this cluster has started. Only if the old cluster is permanently lost.
         #[arg(long, conflicts_with = "take_over")]
@@ -184,11 +184,21 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             restored.api_files.iter().for_each(|it| output.note(&it.to_string()));
             Ok(targets.is_empty() || restored.api_files.is_none_or(|it| it.problems.is_empty()))
         }
-        Action::Restore { location, source, take_over: true, yes, .. } => {
+        Action::Restore { location, source, targets, take_over: true, yes, .. } => {
+            targets.check()?;
             let source = source::Args { asks: !yes, ..source };
             let taken = take_over::run(context, &location, &source);
             let taken = until_signal(taken, "run the same command again").await?;
             output.show(&taken, text_of_taken_over)?;
+            if !targets.is_empty() {
+                let source = source::Args { from_cluster: Some(taken.old_cluster), ..source };
+                let unpacked =
+                    api_files::unpack(&location, &source, &[], &targets, context.reporter);
+                output.note(&match Box::pin(unpacked).await {
+                    Ok(unpacked) => unpacked.to_string(),
+                    Err(error) => format!("warning: {error:#}; try `rowctl backup unpack`"),
+                });
+            }
             Ok(true)
         }
         Action::Unpack { location, source, targets, with_key } => {

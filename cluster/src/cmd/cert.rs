@@ -118,6 +118,12 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
         }
         Action::List => {
             let shown = folder::list(&dir)?;
+            if shown.is_empty() {
+                output.note(&format!(
+                    "{} has no certificates: add --certs or --context",
+                    dir.display()
+                ));
+            }
             output.show(&shown, |shown| {
                 let rows = shown.iter().map(|it| {
                     row![

@@ -20,13 +20,13 @@ pub struct Args {
     #[arg(long, default_value_t = token::HOURS, value_parser = clap::value_parser!(u64).range(1..=token::HOURS))]
     pub hours: u64,
     /// Key that signs it: the --token-key of the API servers that are to accept it [default: the
-    /// playground's].
+    /// playground's, or that of --context].
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
 }
 
 pub fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let path = args.key.clone().unwrap_or_else(|| context.directory().token_key());
+    let path = args.key.clone().unwrap_or_else(|| context.token_key());
     let key = token::read_key(&path).context("read the token key; --key names its file")?;
     output.line(&key.sign_for(args.hours, args.role, &args.subject)?)?;
     Ok(true)

@@ -55,6 +55,14 @@ impl Context {
         own.filter(|dir| dir.join("ca.key").exists()).unwrap_or(Path::new("certs")).to_owned()
     }
 
+    /// The token key in the folder that `rowctl cluster init` wrote for a context, or else the playground's.
+    pub(crate) fn token_key(&self) -> PathBuf {
+        match self.named.is_some() && self.data.is_none() {
+            true => self.certs().with_file_name("keys").join("token.key"),
+            false => self.directory().token_key(),
+        }
+    }
+
     /// Addresses of the cluster's nodes.
     pub fn endpoints(&self) -> anyhow::Result<Vec<String>> {
         if !self.endpoints.is_empty() {

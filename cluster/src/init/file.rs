@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use std::num::{NonZeroU16, NonZeroU32};
 
 use anyhow::anyhow;
-use serde::{Deserialize, Serialize};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+use toml::Value;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -32,6 +34,8 @@ pub(super) struct Machine {
     pub(super) address: String,
     pub(super) zone: Option<String>,
     pub(super) runs: Option<Vec<Service>>,
+    /// The id of its node.
+    pub(super) node: Option<usize>,
     pub(super) listen: Option<IpAddr>,
     pub(super) node_port: Option<NonZeroU16>,
     pub(super) node_metrics_port: Option<NonZeroU16>,
@@ -65,12 +69,13 @@ pub(super) type Variables = BTreeMap<String, String>;
 pub(super) struct Backup {
     pub(super) location: String,
     pub(super) every: Option<String>,
+    #[serde(default, deserialize_with = "optional_text")]
     pub(super) at: Option<String>,
     pub(super) keep_days: Option<NonZeroU32>,
     /// Public keys to encrypt for, instead of a new one.
     #[serde(default)]
     pub(super) recipients: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "variables")]
     pub(super) env: Variables,
 }
 
@@ -78,6 +83,7 @@ pub(super) struct Backup {
 pub(super) struct Api {
     pub(super) pictures: Option<String>,
     /// Replaces the variables of the backups.
+    #[serde(default, deserialize_with = "variables")]
     pub(super) env: Option<Variables>,
     #[serde(flatten)]
     pub(super) settings: toml::Table,
@@ -102,6 +108,24 @@ impl Default for Install {
             unit_dir: "/etc/systemd/system".to_owned(),
         }
     }
+}
+
+/// Takes a number or a truth value as its text.
+fn text<E: Error>(value: Value) -> Result<String, E> {
+    match value {
+        Value::String(text) => Ok(text),
+        Value::Integer(_) | Value::Boolean(_) => Ok(value.to_string()),
+        _ => Err(E::custom(format!("found a {}: put the value in quotes", value.type_str()))),
+    }
+}
+
+fn optional_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    text(Value::deserialize(from)?).map(Some)
+}
+
+fn variables<'de, D: Deserializer<'de>, T: From<Variables>>(from: D) -> Result<T, D::Error> {
+    let all = toml::Table::deserialize(from)?.into_iter().map(|(name, it)| Ok((name, text(it)?)));
+    all.collect::<Result<Variables, D::Error>>().map(T::from)
 }
 
 impl File {

@@ -7,18 +7,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use rowlock_location::make_private;
-use rowlock_tls::Role;
+use rowlock_tls::{Identity, Role};
 use serde::{Deserialize, Serialize};
 
 use super::file::Service;
 use super::plan::{Machine, Plan};
 use super::settings::{API_KEYS, RECIPIENTS, Settings};
-use crate::admin::certs::{Authority, CA_DAYS, DAYS, write_secret};
+use crate::admin::certs::{self, Authority, CA_DAYS, DAYS, Listed, State, write_secret};
 use crate::backup::keys;
 use crate::context::saved::Entry;
 
 pub(super) const RECORD: &str = "cluster.json";
 pub(super) const BACKUP_KEY: &str = "backup.key";
+/// In a machine's folder until its first installation, which then begins an empty cluster.
+pub(super) const BOOTSTRAP: &str = "bootstrap";
+const NEW_NODE: &str = "set `node` to the id that `rowctl node add` or `replace` printed";
 const OPERATOR: &str = "admin";
 
 /// The facts that are fixed once a cluster has started.
@@ -27,55 +30,98 @@ pub(super) struct Record {
     name: String,
     pub(super) cluster: String,
     pub(super) shards: usize,
-    replicas: usize,
-    /// The machine, address and data directory of each node, in the order of their ids.
-    nodes: Vec<[String; 3]>,
-    pub(super) is_restore: bool,
+    pub(super) replicas: usize,
+    /// The nodes that the cluster began with, by id. All others join it.
+    pub(super) founders: BTreeMap<usize, Founder>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Founder {
+    machine: String,
+    pub(super) endpoint: String,
+    data: String,
 }
 
 impl Record {
     /// Describes a new cluster, which has `shards` unless the plan says otherwise.
-    pub(super) fn new(plan: &Plan, shards: usize, is_restore: bool) -> Self {
-        let node = |it: &Machine| [it.name.clone(), it.endpoint(), Settings::new(plan, it).data];
-        Self {
+    pub(super) fn new(plan: &Plan, shards: usize) -> anyhow::Result<Self> {
+        plan.check_node_ids()?;
+        let founder = |it: &Machine| {
+            let data = Settings::new(plan, it).data;
+            (it.node, Founder { machine: it.name.clone(), endpoint: it.endpoint(), data })
+        };
+        Ok(Self {
             name: plan.file.name.clone(),
             cluster: hex::encode(rand::random::<[u8; 16]>()),
             shards: plan.file.shards.unwrap_or(shards),
             replicas: plan.replicas,
-            nodes: plan.running(Service::Node).map(node).collect(),
-            is_restore,
-        }
+            founders: plan.running(Service::Node).map(founder).collect(),
+        })
     }
 
-    /// Reads a folder's record, and refuses a plan that contradicts it.
-    pub(super) fn read(dir: &Path, plan: &Plan) -> anyhow::Result<Self> {
+    /// Reads a folder's record, gives the plan's nodes their ids, and refuses a plan that contradicts it.
+    pub(super) fn read(
+        dir: &Path,
+        plan: &mut Plan,
+        warnings: &mut Vec<String>,
+    ) -> anyhow::Result<Self> {
         let path = dir.join(RECORD);
-        let was: Self = serde_json::from_str(&read(&path)?)
+        let mut record: Self = serde_json::from_str(&read(&path)?)
             .with_context(|| format!("read {}", path.display()))?;
-        let now = Self::new(plan, was.shards, was.is_restore);
-        for (was, now) in was.facts().into_iter().zip(now.facts()) {
-            ensure!(
-                was == now,
-                "{} has a cluster with {was}, and the file has {now}. For a new cluster, choose another --dir. The \
-                 nodes of a running one are changed with `rowctl node`",
-                dir.display()
-            );
+        let (Self { name, shards, replicas, founders, .. }, file) = (&mut record, &plan.file);
+        ensure!(
+            *name == file.name
+                && file.shards.is_none_or(|it| it == *shards)
+                && file.replicas.is_none_or(|it| it == *replicas),
+            "{} has the cluster {name} with {shards} shards of {replicas} replicas, and these can't change: for a new \
+             cluster, choose another --dir",
+            dir.display()
+        );
+        for (machine, given) in plan.machines.iter_mut().zip(&file.machines) {
+            if machine.runs.contains(&Service::Node) && given.node.is_none() {
+                let founder = founders.iter().find(|(_, it)| it.machine == machine.name);
+                machine.node = *founder.map(|(id, _)| id).with_context(|| {
+                    format!("machine {} has a new node: {NEW_NODE}", machine.name)
+                })?;
+            }
         }
-        Ok(was)
+        plan.check_node_ids()?;
+        for machine in plan.running(Service::Node) {
+            let (id, endpoint, data) =
+                (machine.node, machine.endpoint(), Settings::new(plan, machine).data);
+            let Some(founder) = founders.get_mut(&id) else { continue };
+            ensure!(
+                founder.data == data,
+                "node {id} has its data in {}, and this file would start it in {data}: keep its data-dir, and \
+                 whether it shares a host",
+                founder.data
+            );
+            if founder.endpoint != endpoint {
+                warnings.push(format!("node {id} has moved: a running cluster needs `rowctl node set-address {id} {endpoint}`"));
+                founder.endpoint = endpoint;
+            }
+        }
+        Ok(record)
     }
+}
 
-    fn facts(&self) -> impl IntoIterator<Item = String> {
-        let node = |(id, [machine, addr, data]): (usize, &[String; 3])| {
-            format!("node {id} on machine {machine} at {addr} in {data}")
-        };
-        let whole = [
-            format!("the name {}", self.name),
-            format!("{} nodes", self.nodes.len()),
-            format!("{} shards", self.shards),
-            format!("{} replicas", self.replicas),
-        ];
-        whole.into_iter().chain((1..).zip(&self.nodes).map(node))
-    }
+/// Refuses to issue a certificate for a name whose last one was revoked.
+fn check_unrevoked(known: &[Listed], identity: &Identity, machine: &str) -> anyhow::Result<()> {
+    let has = |state| {
+        known.iter().any(|it| it.state == state && it.certificate.identity.as_ref() == Ok(identity))
+    };
+    let (role, name) = (identity.role(), identity.name());
+    let replace = if role == Role::Node {
+        format!(" If it has a new node, {NEW_NODE}.")
+    } else {
+        String::new()
+    };
+    ensure!(
+        has(State::Current) || !has(State::Revoked),
+        "machine {machine} has the revoked certificate of {role} {name}.{replace} To use the name again, run \
+         `rowctl cert issue {role} {name}` in the cluster's folder"
+    );
+    Ok(())
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {
@@ -121,7 +167,7 @@ pub(super) fn create(dir: &Path, plan: &Plan, record: &Record) -> anyhow::Result
     if plan.file.backup.recipients.is_empty() && !dir.join(RECIPIENTS).exists() {
         keys::generate(&dir.join(BACKUP_KEY))?;
     }
-    write(&dir.join(RECORD), &serde_json::to_string_pretty(record)?)
+    Ok(())
 }
 
 /// The texts that the cluster file names by their paths.
@@ -146,7 +192,7 @@ pub(super) fn write_machines(
         api_files.insert(format!("{key}.key"), kept(&format!("keys/{key}.key"))?);
     }
     let (ca, authority) = (kept("certs/ca.crt")?, Authority::open(&dir.join("certs"))?);
-    let mut folders = Vec::new();
+    let (known, mut folders) = (certs::list(&dir.join("certs"))?, Vec::new());
     for machine in &plan.machines {
         let settings = Settings::new(plan, machine);
         let mut config = BTreeMap::from([("tls/ca.crt".to_owned(), ca.clone())]);
@@ -154,7 +200,7 @@ pub(super) fn write_machines(
         for service in &machine.runs {
             let (role, name) = match service {
                 Service::Node => {
-                    add("node.conf", settings.node(&record.cluster, record.shards)?);
+                    add("node.conf", settings.node(record)?);
                     (Role::Node, machine.node.to_string())
                 }
                 Service::Api => {
@@ -172,7 +218,9 @@ pub(super) fn write_machines(
                     (Role::Operator, format!("backup-{}", machine.name))
                 }
             };
-            let issued = authority.issue(&authority.identity(role, &name)?, &[], DAYS)?;
+            let identity = authority.identity(role, &name)?;
+            check_unrevoked(&known, &identity, &machine.name)?;
+            let issued = authority.issue(&identity, &[], DAYS)?;
             add(&format!("tls/{role}.crt"), read(&issued.cert)?);
             add(&format!("tls/{role}.key"), read(&issued.key)?);
         }
@@ -195,8 +243,8 @@ pub(super) fn write_machines(
             write(&folder.join("config").join(name), text)?;
         }
         let files: Vec<_> = config.keys().map(String::as_str).collect();
-        let script = settings.install_script(&record.cluster, record.is_restore, &files);
+        let script = settings.install_script(&record.cluster, &files);
         write_script(&folder.join("install"), &script)?;
     }
-    Ok(())
+    write(&dir.join(RECORD), &serde_json::to_string_pretty(record)?)
 }

@@ -12,11 +12,13 @@ umask 022
 # `rowctl cluster init` fills these in. No value has a character that the shell interprets, and spaces divide lists.
 cluster='@CLUSTER@'
 machine='@MACHINE@'
+node='@NODE@'
 user='@USER@'
 config='@CONFIG@'
 files='@FILES@'
 unit_dir='@UNIT_DIR@'
 units='@UNITS@'
+other_units='@OTHER_UNITS@'
 data_dirs='@DATA_DIRS@'
 shared_dirs='@SHARED_DIRS@'
 pictures='@PICTURES@'
@@ -55,7 +57,9 @@ if [ -n "$host" ]; then
     copy=".rowlock-install-$cluster-$machine"
     # shellcheck disable=SC2029 # The name of the copy is chosen here.
     tar -cf - . | ssh -- "$host" "rm -rf $copy && mkdir -m 700 $copy && tar -C $copy -xof -"
-    exec ssh -t -- "$host" "trap 'rm -rf $copy' EXIT; \$([ \$(id -u) = 0 ] || echo sudo) sh $copy/install $mode"
+    ssh -t -- "$host" "trap 'rm -rf $copy' EXIT; \$([ \$(id -u) = 0 ] || echo sudo) sh $copy/install $mode"
+    rm -f bootstrap
+    exit
 fi
 
 # Everything is checked before the first change.
@@ -82,6 +86,12 @@ if [ "$installed" != "$identity" ]; then
             "Nothing was changed. --replace stops its services, and moves its keys and data aside"
     fi
 else
+    for dir in $data_dirs; do
+        if [ -e "$dir/node.json" ] && grep '"node":' "$dir/node.json" | grep -qvw "$node"; then
+            fail "$dir has the data of another node than $node. Nothing was changed." \
+                "Correct \`node\` in the cluster file, or stop a replaced node and move its data away"
+        fi
+    done
     for key in token.key ticket.key webhook.key; do
         if [ -f "config/$key" ] && [ -f "$config/$key" ] && grep -qvxFf "config/$key" "$config/$key"; then
             fail "$config/$key has a key that this folder lacks, and keys are never overwritten." \
@@ -93,6 +103,15 @@ fi
 id "$user" >/dev/null 2>&1 || useradd --system --home-dir /var/lib/rowlock --shell /usr/sbin/nologin "$user"
 group="$(id -g "$user")"
 mkdir -p "$unit_dir"
+for unit in $other_units; do
+    if grep -qs 'rowctl cluster init' "$unit_dir/$unit"; then
+        [ "$mode" = --no-start ] || systemctl disable --now --quiet "$unit"
+        rm "$unit_dir/$unit"
+        echo "Removed $unit, which this machine must no longer run."
+    elif [ "$mode" = --replace ] && systemctl cat "$unit" >/dev/null 2>&1; then
+        systemctl disable --now --quiet "$unit"
+    fi
+done
 for unit in $units; do
     install -m 644 "systemd/$unit" "$unit_dir/$unit"
 done
@@ -118,9 +137,22 @@ done
 [ -d "$config" ] || install -d -g "$group" -m 750 "$config"
 if [ "$installed" != "$identity" ]; then
     # The flag is lost with the data, so nodes that lose all their disks wait for a restore.
-    [ -z "$bootstrap" ] || echo ROWLOCK_NODE_BOOTSTRAP=--bootstrap >"$bootstrap"
+    if [ -e bootstrap ] && [ -e config/node.conf ]; then
+        echo ROWLOCK_NODE_BOOTSTRAP=--bootstrap >"$bootstrap"
+    elif grep -qs -e --peers config/node.conf; then
+        echo "Node $node begins no empty cluster. Without data, it waits for a restore or \`rowctl node repair\`."
+    fi
     echo "$identity" >"$config/installed"
+elif [ -f "$config/installed.sha256" ]; then
+    # Unchanged files of a removed service are only copies, and the cluster's folder still has their keys.
+    while read -r sum file; do
+        if [ ! -e "config/$file" ] && echo "$sum  $config/$file" | sha256sum --check --status 2>/dev/null; then
+            rm "$config/$file"
+        fi
+    done <"$config/installed.sha256"
 fi
+rm -f bootstrap
+(cd config && echo "$files" | xargs sha256sum) | install -m 600 /dev/stdin "$config/installed.sha256"
 for file in $files; do
     # Running services read their certificates again, and must not find half a file.
     install -D -o "$user" -g "$group" -m 600 "config/$file" "$config/$file.new"

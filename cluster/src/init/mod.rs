@@ -13,10 +13,12 @@
 //!
 //! These could lose data, and are prevented:
 //! - The first run breaks off: the folder appears whole or not at all.
-//! - It is run again: no key is replaced, and a missing one is an error. The nodes and shards can't change.
+//! - It is run again: no key is replaced, and a missing one is an error. Nodes keep their ids, and a revoked
+//!   certificate is not issued again.
 //! - A machine is stolen: its folder has only the keys of its own services, never those of the CA or the backups.
 //! - A folder is installed on the wrong host, or over other keys: `install` refuses. `--replace` deletes nothing.
-//! - Nodes lose their data, or wait for a restore: they have no `--bootstrap`, so no empty cluster begins.
+//! - Nodes lose their data, or wait for a restore: they have no `--bootstrap`, so no empty cluster begins. Only the
+//!   first installation from a folder gives it.
 
 mod file;
 mod folder;
@@ -95,7 +97,7 @@ pub(crate) async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Writ
     let text = fs::read_to_string(&args.file).with_context(|| {
         format!("read {path} (`rowctl cluster init --example` prints such a file)")
     })?;
-    let (plan, attached) = check(&text, args.file.parent().unwrap_or(Path::new("")), reporter)
+    let (mut plan, attached) = check(&text, args.file.parent().unwrap_or(Path::new("")), reporter)
         .map_err(|error| Usage(format!("{path}: {}", causes(&error))))?;
     let name = plan.file.name.clone();
     let dir = args.dir.clone().unwrap_or_else(|| name.clone().into());
@@ -109,7 +111,7 @@ pub(crate) async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Writ
              leave out --restore",
             dir.display()
         );
-        let record = Record::read(&dir, &plan)?;
+        let record = Record::read(&dir, &mut plan, &mut warnings)?;
         folder::write_machines(&dir, &plan, &record, &attached)?;
         record
     };
@@ -186,7 +188,10 @@ async fn create(
         }
         false => plan.running(Service::Node).count(),
     };
-    let record = Record::new(plan, shards, args.restore.restore);
+    let record = Record::new(plan, shards)?;
+    for machine in plan.running(Service::Node).filter(|_| !args.restore.restore) {
+        folder::write(&folder::of_machine(draft.path(), machine).join(folder::BOOTSTRAP), "")?;
+    }
     folder::create(draft.path(), plan, &record)?;
     folder::write_machines(draft.path(), plan, &record, attached)?;
     // This fails if another run has filled the folder meanwhile.
@@ -204,6 +209,9 @@ fn add_context(
     let (name, entry) = (&plan.file.name, folder::context(&fs::canonicalize(dir)?, plan));
     Contexts::change(|saved| {
         let all = &mut saved.contexts;
+        for known in all.values_mut().filter(|it| it.tls_ca == entry.tls_ca) {
+            known.endpoints.clone_from(&entry.endpoints);
+        }
         if !is_new && all.iter().any(|(it, known)| it == name || known.tls_ca == entry.tls_ca) {
             return Ok(false);
         }

@@ -21,6 +21,10 @@ const MACHINES_MAX: usize = 999;
 const REPLICAS_MAX: usize = 7;
 /// Services have no right to listen on lower ports.
 const PORT_MIN: u16 = 1024;
+/// A misspelt variable would be ignored, and Rowlock's others would override the file's settings.
+const VARIABLES: &str = "AWS_ENDPOINT_URL AWS_REGION AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN \
+    AWS_ENDPOINT_URL_S3 AWS_DEFAULT_REGION AWS_DISABLE_BULK_DELETE AWS_EC2_METADATA_DISABLED AWS_ROLE_ARN \
+    AWS_WEB_IDENTITY_TOKEN_FILE ROWLOCK_STORE_RETRY_SECONDS ROWLOCK_LOG";
 const LOOPBACK: &str = "localhost";
 
 pub(super) struct Plan {
@@ -74,7 +78,7 @@ impl Machine {
         Ok(Self {
             name: given.name.clone(),
             zone: given.zone.as_deref().map(parse_zone).transpose().map_err(|it| anyhow!(it))?,
-            node: running(Service::Node).count() + 1,
+            node: given.node.unwrap_or_else(|| running(Service::Node).count() + 1),
             node_listen: listen(Service::Node, given.node_port, 6800)?,
             node_metrics: listen(Service::Node, given.node_metrics_port, 6900)?,
             api_listen: listen(Service::Api, given.api_port, 8080)?,
@@ -149,15 +153,17 @@ pub(super) fn open_bucket(url: &str, env: &Variables) -> anyhow::Result<Location
 
 fn check_place(place: &str, env: &Variables, table: &str) -> anyhow::Result<()> {
     for (name, value) in env {
+        let is_own = ["AWS_", "ROWLOCK_"].iter().any(|it| name.to_uppercase().starts_with(it));
         let is_name = name.starts_with(|it: char| it.is_ascii_alphabetic())
             && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
         ensure!(is_name, "{name:?} in {table} is not the name of a variable");
         ensure!(
-            !name.starts_with("ROWLOCK_") || name == "ROWLOCK_LOG",
-            "{name} in {table} would override this file's settings: remove it"
+            !is_own || VARIABLES.split(' ').any(|it| it == name),
+            "{name} can't be set in {table}: choose among {VARIABLES}"
         );
         ensure!(!value.contains(char::is_control), "{name} in {table} has a control character");
-        ensure!(value != "…", "{name} in {table} is still the example's: fill it in");
+        ensure!(value.trim() == value, "{name} in {table} begins or ends with a space");
+        ensure!(!value.contains('…'), "{name} in {table} is still the example's: fill it in");
     }
     if !is_bucket(place) {
         return check_dir(place);
@@ -201,6 +207,22 @@ impl Plan {
 
     pub(super) fn running(&self, service: Service) -> impl Iterator<Item = &Machine> {
         self.machines.iter().filter(move |it| it.runs.contains(&service))
+    }
+
+    pub(super) fn check_node_ids(&self) -> anyhow::Result<()> {
+        let mut names = BTreeMap::new();
+        for Machine { name, node, .. } in self.running(Service::Node) {
+            ensure!(
+                (1..=MACHINES_MAX).contains(node),
+                "machine {name}: `node` must be between 1 and {MACHINES_MAX}"
+            );
+            if let Some(other) = names.insert(node, name) {
+                bail!(
+                    "machines {other} and {name} both have node {node}: give each its own `node`"
+                );
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn endpoints(&self) -> Vec<String> {
@@ -254,7 +276,12 @@ impl Plan {
         let is_hidden = |dir: &String| {
             ["/home", "/root", "/tmp", "/var/tmp"].iter().any(|it| Path::new(dir).starts_with(it))
         };
+        let sends_mail = ["smtp-url", "mail-dir"].iter().any(|it| api.settings.contains_key(*it));
         let risks = [
+            (
+                self.pictures.is_some() && !sends_mail,
+                "no emails are sent, not even tickets: set api.smtp-url",
+            ),
             (self.replicas < 3, "with fewer than three replicas, losing one node stops sales"),
             (
                 self.hosts(&[Service::Node]) < self.running(Service::Node).count(),

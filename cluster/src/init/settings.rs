@@ -12,6 +12,7 @@ use clap::{Args as _, FromArgMatches as _};
 use toml::Value;
 
 use super::file::Service;
+use super::folder::Record;
 use super::plan::{Machine, Plan, is_bucket};
 use crate::backup::service;
 use crate::process;
@@ -57,21 +58,30 @@ impl<'a> Settings<'a> {
         Self { plan, machine, config: own(&install.config_dir), data: own(&install.data_dir) }
     }
 
-    pub(super) fn node(&self, cluster: &str, shards: usize) -> anyhow::Result<String> {
+    pub(super) fn node(&self, record: &Record) -> anyhow::Result<String> {
         let Self { plan, machine, config, .. } = self;
-        let peers = plan.running(Service::Node).map(|it| format!("{}={}", it.node, it.endpoint()));
+        let Record { cluster, shards, replicas, founders, .. } = record;
         let mut flags = vec![
             format!("--cluster {cluster}"),
             format!("--node {}", machine.node),
             format!("--listen {}", machine.node_listen),
             format!("--metrics-listen {}", machine.node_metrics),
-            format!("--peers {}", peers.collect::<Vec<_>>().join(",")),
-            format!("--shards {shards}"),
-            format!("--replicas {}", plan.replicas),
             format!("--tls-ca {config}/tls/ca.crt"),
             format!("--tls-cert {config}/tls/node.crt"),
             format!("--tls-key {config}/tls/node.key"),
         ];
+        if founders.contains_key(&machine.node) {
+            let peers: Vec<_> =
+                founders.iter().map(|(id, it)| format!("{id}={}", it.endpoint)).collect();
+            flags.push(format!("--peers {}", peers.join(",")));
+            flags.push(format!("--shards {shards} --replicas {replicas}"));
+        } else {
+            let mut others = plan.endpoints();
+            if others.len() > 1 {
+                others.retain(|it| *it != machine.endpoint());
+            }
+            flags.push(format!("--join {}", others.join(",")));
+        }
         flags.extend(machine.zone.iter().map(|zone| format!("--zone {zone}")));
         flags.extend(node_flags(plan)?);
         Ok(format!("{HEADER}ROWLOCK_NODE_FLAGS=\"\n  {}\n\"\n", flags.join("\n  ")))
@@ -164,6 +174,7 @@ pub(super) fn shared_dirs(plan: &Plan, service: Service) -> Vec<(&'static str, S
             ("pictures", plan.pictures.clone()),
             ("sandbox-ledger", ledger(plan).map(parent)),
             ("mail-dir", api_text(plan, "mail-dir")),
+            ("webhook-dir", api_text(plan, "webhook-dir")),
             ("visits-dir", api_text(plan, "visits-dir")),
         ],
     };
@@ -175,7 +186,8 @@ pub(super) fn shared_dirs(plan: &Plan, service: Service) -> Vec<(&'static str, S
 
 /// Returns the path of a file that lies beside the cluster file, and goes into the API servers' folders.
 fn attachment<'a>(name: &str, value: &'a Value) -> Option<&'a Path> {
-    value.as_str().map(Path::new).filter(|path| name.ends_with("-file") && path.is_relative())
+    let is_file = name.ends_with("-file") || name.starts_with("rate-limit-store-");
+    value.as_str().map(Path::new).filter(|path| is_file && path.is_relative())
 }
 
 /// Reads those files, by the names of their settings.
@@ -190,6 +202,7 @@ pub(super) fn attachments(plan: &Plan, base: &Path) -> anyhow::Result<BTreeMap<S
             "api.{name}: {} is the secret key of the backups or the CA, which no machine may have",
             path.display()
         );
+        ensure!(!text.trim().is_empty(), "api.{name}: {} is empty", path.display());
         files.insert(name.clone(), text);
     }
     Ok(files)

@@ -77,11 +77,13 @@ impl Settings<'_> {
     }
 
     /// `files` are those in the folder `config`.
-    pub(super) fn install_script(&self, cluster: &str, is_restore: bool, files: &[&str]) -> String {
+    pub(super) fn install_script(&self, cluster: &str, files: &[&str]) -> String {
         let Self { plan, machine, config, .. } = self;
         let runs = || machine.runs.iter().copied();
         let shared = runs().flat_map(|it| shared_dirs(plan, it)).map(|(_, dir)| dir);
-        let bootstraps = !is_restore && machine.runs.contains(&Service::Node);
+        let others = [Service::Node, Service::Api, Service::Backup]
+            .into_iter()
+            .filter(|it| !machine.runs.contains(it));
         let values = [
             ("@CLUSTER@", cluster.to_owned()),
             ("@MACHINE@", machine.name.clone()),
@@ -93,7 +95,9 @@ impl Settings<'_> {
             ("@DATA_DIRS@", words(runs().filter_map(|it| self.data_dir(it)))),
             ("@SHARED_DIRS@", words(shared)),
             ("@PICTURES@", words(plan.pictures.clone().filter(|it| !is_bucket(it)))),
-            ("@BOOTSTRAP@", words(bootstraps.then(|| self.bootstrap_file()))),
+            ("@BOOTSTRAP@", self.bootstrap_file()),
+            ("@NODE@", machine.node.to_string()),
+            ("@OTHER_UNITS@", words(others.map(|it| self.unit_name(it)))),
         ];
         values.iter().fold(INSTALL.to_owned(), |script, (mark, value)| script.replace(mark, value))
     }

@@ -6,7 +6,7 @@ const INIT: &str = "rowctl cluster init";
 const INSTALL: &str = "shop/machines/a/install";
 
 fn example() -> String {
-    manual("A cluster with systemd", "toml").replace('…', "secret")
+    manual("A cluster with systemd", "toml").replace("//…", "//localhost").replace('…', "secret")
 }
 
 fn initialised(file: &str) -> Host {
@@ -29,7 +29,7 @@ fn example_is_the_one_in_the_manual() {
 #[test]
 fn wrong_file_is_refused_with_its_fault_and_writes_nothing() {
     let host = Host::new();
-    host.run("rowctl backup keygen home/key").exits(0);
+    host.run("rowctl backup keygen home/key; touch home/empty").exits(0);
     for (old, new, expected) in [
         ("zone =", "zon =", "line 3: unknown field `zon`"),
         ("\"shop\"", "'../x'", "not a valid name"),
@@ -58,6 +58,16 @@ fn wrong_file_is_refused_with_its_fault_and_writes_nothing() {
         ("AWS_SECRET_ACCESS_KEY", "OTHER", "lacks AWS_SECRET_ACCESS_KEY"),
         ("AWS_REGION", "'A B'", "not the name of a variable"),
         ("secret", "a\\nb", "control character"),
+        ("secret", "secret ", "ends with a space"),
+        ("AWS_ENDPOINT_URL", "AWS_ENDPOINT", "AWS_ENDPOINT can't be set"),
+        ("localhost", "…", "fill it in"),
+        ("[backup]", "[backup]\nat = 03:00:00", "in quotes"),
+        ("[api]", "[api]\nstripe-key-file = 'home/empty'", "is empty"),
+        (
+            "[api]",
+            "[api]\nrate-limit-store = 'rediss://localhost'\nrate-limit-store-ca = 'l.crt'",
+            "read l.crt",
+        ),
         ("secret", "…", "fill it in"),
         ("[backup]", "[backup]\nat = '03:00'\nevery = '7h'", "must divide a day"),
         ("[backup]", "[backup]\nevery = 'often'", "often"),
@@ -112,8 +122,8 @@ fn second_run_updates_settings_and_never_replaces_a_key() {
     let before = sums(&host, "shop");
     host.run(INIT).exits(0).says("Updated");
     host.run("rowctl cluster init --restore --from home").exits(1).notes("another --dir");
-    host.write_cluster_file(&example().replace("10.0.0.2", "10.0.0.7"));
-    host.run(INIT).exits(1).notes("node 2 on machine b at 10.0.0.7");
+    host.write_cluster_file(&format!("shards = 4\n{}", example()));
+    host.run(INIT).exits(1).notes("3 shards");
     host.write("stripe", "sk_test");
     host.write_cluster_file(
         &example().replace("\"sandbox\"", "'stripe'\nstripe-key-file = 'stripe'"),
@@ -161,12 +171,68 @@ fn node_that_lost_its_data_does_not_bootstrap() {
     assert!(bootstraps());
     host.run(&format!("rm -r var; {INSTALL}")).exits(0);
     assert!(!bootstraps());
+    host.run(&format!("rm -r var etc; {INIT}; {INSTALL}")).exits(0).says("no empty cluster");
+    assert!(!bootstraps());
+    for is_first in [true, false] {
+        host.run("rm -r var etc; shop/machines/b/install --ssh mock").exits(0);
+        assert_eq!(bootstraps(), is_first);
+    }
+}
+
+#[test]
+fn replaced_node_joins_under_its_new_id_and_stays_revoked() {
+    let host = initialised(&example());
+    host.run(&format!("{INSTALL}; rowctl --context shop cert revoke node 1")).exits(0);
+    host.run(INIT).exits(1).notes("revoked certificate of node 1");
+    for (new, expected) in [("'d'", "has a new node"), ("'a', node = 2", "both have node 2")] {
+        host.write_cluster_file(&example().replace("\"a\"", new));
+        host.run(INIT).exits(1).notes(expected);
+    }
+    host.write_cluster_file(&example().replace("\"10.0.0.1\"", "'10.0.0.4', node = 4"));
+    host.write("var/node/node.json", r#""node": 1,"#);
+    host.run(&format!("{INIT}; {INSTALL}")).exits(1).notes("another node than 4");
+    host.run(&format!("rm -r var; {INSTALL}")).exits(0);
+    host.start("rowlock-node.service", "echo")
+        .finish()
+        .says("--node 4")
+        .says("--join 10.0.0.2:6800,");
+    assert!(host.read("shop/machines/b/config/node.conf").contains("1=10.0.0.1:6800,2="));
+    for file in ["etc/api.toml", "shop/machines/c/config/backup.conf", "home/contexts.toml"] {
+        assert!(host.read(file).contains("10.0.0.4:6800"), "{file}");
+    }
+}
+
+#[test]
+fn removed_service_is_stopped_and_loses_its_keys() {
+    let host = initialised(&example());
+    host.run(INSTALL).exits(0);
+    host.write_cluster_file(&example().replacen(", \"api\"", "", 1));
+    host.run(&format!("{INIT}; {INSTALL}")).exits(0);
+    assert!(host.read("home/systemctl.log").contains("disable --now --quiet rowlock-api"));
+    assert_eq!(
+        host.run("find etc units -name '*.key' -o -name '*api*'").stdout,
+        "etc/tls/node.key\n"
+    );
+}
+
+#[test]
+fn pasted_backup_key_is_read_and_public_one_is_named() {
+    let host = initialised(&example());
+    host.write(
+        "pasted",
+        &format!("\u{feff}{}", host.read("shop/backup.key").replace('\n', " \r\n  ")),
+    );
+    let restore = "rowctl cluster init --restore --dir new --from home/bin --identity";
+    host.run(&format!("{restore} pasted")).notes("holds no backup");
+    host.run(&format!("{restore} shop/backup.key.pub")).notes("has a public key");
 }
 
 #[test]
 fn users_text_reaches_the_services_unchanged() {
     let text = r#"a "b" 'c' $(touch x) `id` ${HOME} %h \n \ ; # ä"#;
     let file = example().replace("\"secret\"", &format!("'''{text}'''"));
+    let file = file
+        .replace("[api]", "AWS_DISABLE_BULK_DELETE = true\nROWLOCK_STORE_RETRY_SECONDS = 9\n[api]");
     let host = initialised(&format!("{file}seller = '''{text}\nlisten = 1'''"));
     host.run(INSTALL).exits(0);
     let seen = host.start("rowlock-api.service", "printenv AWS_SECRET_ACCESS_KEY #").finish();

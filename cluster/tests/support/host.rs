@@ -73,7 +73,9 @@ impl Host {
     /// Returns the units of Rowlock that were enabled and started.
     pub(crate) fn enabled(&self) -> Vec<String> {
         let log = self.read("home/systemctl.log");
-        log.lines().filter_map(|it| Some(it.split_once("--now ")?.1.to_owned())).collect()
+        log.lines()
+            .filter_map(|it| Some(it.split_once("enable --quiet --now ")?.1.to_owned()))
+            .collect()
     }
 
     /// Runs a unit's `ExecStart` with its environment, as the argument of `wrapper`.

@@ -149,6 +149,17 @@ fn check_pictures_in_directory(file: &str, key: &str, picture: &str) {
     assert!(host.path("shared").join(picture).is_file());
 }
 
+fn replace_third_node(mut site: Site, file: &str) {
+    const UNIT: &str = "rowlock-node-c.service";
+    site.services.retain(|(unit, _)| unit != UNIT);
+    site.host.write_cluster_file(&file.replace("name = \"c\"", "name = 'c'\nnode = 4"));
+    eventually(|| site.host.run("rowctl node replace 3"), Output::is_success);
+    site.host
+        .run("rm -r var/machine-c; rowctl cluster init --dir restored; restored/machines/c/install")
+        .exits(0);
+    site.host.start(UNIT, "").ready(|_| site.host.run("rowctl status").is_success());
+}
+
 #[tokio::test]
 async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
     let (store, port) = (tempfile::tempdir().unwrap(), ports::reserve(10));
@@ -160,8 +171,7 @@ async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
     let old = Site::by_manual(Host::new(), "A cluster with systemd", 10, &file, apis).await;
 
     // All of this happens after the only full backup.
-    let token =
-        old.host.run("rowctl token --key shop/keys/token.key --role organiser --subject olga");
+    let token = old.host.run("rowctl token --context shop --role organiser --subject olga");
     let olga = token.stdout.trim();
     let hall = shop.post("/organisations", olga, json!({"name": "Hall"}), 201).await;
     let (hall, receiver) = (text(&hall, "/id"), TcpListener::bind("127.0.0.1:0").await.unwrap());
@@ -222,7 +232,8 @@ async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
     let (next, _) = buy(&shop, event, &seats[1]).await;
     receive_webhook(&receiver, text(&webhook, "/secret"), &next).await;
     eventually(|| new.host.run("rowctl doctor"), Output::is_success);
-    new.host.run("grep -r AGE-SECRET-KEY shop etc").exits(1);
-    assert_eq!(new.host.read("shop/backup.key.pub").lines().count(), 1);
-    new.host.run("grep -qFf shop/backup.key.pub backup.key").exits(0);
+    new.host.run("grep -r AGE-SECRET-KEY restored etc").exits(1);
+    new.host.run("grep -qFf restored/backup.key.pub backup.key").exits(0);
+    new.host.run("restored/restore --take-over --from-cluster none").exits(1);
+    replace_third_node(new, &file);
 }
