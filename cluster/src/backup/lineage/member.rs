@@ -298,8 +298,10 @@ impl Member {
     }
 
     async fn review(&self, map: &v1::ClusterMap) -> anyhow::Result<()> {
-        let (mut identity, is_due) =
-            (self.identity(), self.reviewed.get().elapsed() > REVIEW_INTERVAL);
+        let (mut identity, records) = (self.identity(), Records::read(&self.location).await?);
+        // A restore may be a take-over. The identity must then record the seal, whose own record is pruned with the log.
+        let is_due = self.reviewed.get().elapsed() > REVIEW_INTERVAL
+            || self.records.borrow().restores != records.restores;
         if is_due || identity.is_empty {
             let mut seen = Observed::of(map).await;
             // The nodes log that call for audits, so it is not repeated without need.
@@ -312,7 +314,6 @@ impl Member {
                 self.identity.replace(identity.clone());
             }
         }
-        let records = Records::read(&self.location).await?;
         // Merged, so that two archivers don't overwrite each other in turn.
         let stored = records.identities.get(&self.name).cloned();
         let mut merged = stored.clone().unwrap_or_else(|| identity.clone());

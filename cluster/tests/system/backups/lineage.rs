@@ -82,6 +82,10 @@ async fn sealed_cluster_with_the_newest_backup_does_not_displace_its_successor()
     daily.notes("is sealed");
     assert_eq!(new.histories("state"), ["current"]);
     assert_eq!(new.histories("predecessor"), ["a".repeat(32)]);
+
+    // The seal's record was pruned with the archive, which the old archiver begins again.
+    old.json("backup archive --once all");
+    assert_eq!(new.histories("state"), ["replaced", "current"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
