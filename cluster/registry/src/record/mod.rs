@@ -20,8 +20,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::keys::{KeyFiles, Kind, PublicKey, PublicKeys, Secrets};
 use crate::recipients::Recipient;
-use crate::{KeyFiles, Kind, PublicKey, PublicKeys, Secrets};
 
 /// Leaves room in the record for two setups, as during a rotation. A post-quantum recipient takes 2 KB.
 const ENCRYPTED_BYTES_MAX: usize = 13_000;
