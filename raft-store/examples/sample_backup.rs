@@ -30,7 +30,13 @@ type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
 fn hall() -> SeatMap {
     let row = |row: i32| {
-        let seat = |number: i32| Seat { label: number.to_string(), x_mm: number * 550, y_mm: row * 900, category: 0, flags: 0 };
+        let seat = |number: i32| Seat {
+            label: number.to_string(),
+            x_mm: number * 550,
+            y_mm: row * 900,
+            category: 0,
+            flags: 0,
+        };
         Row { label: row.to_string(), shape: Shape::Line, seats: (1..=50).map(seat).collect() }
     };
     SeatMap {
@@ -44,15 +50,24 @@ fn hall() -> SeatMap {
 }
 
 /// Applies commands as one entry.
-async fn apply(group: &mut store::Group, commands: impl IntoIterator<Item = (UserId, CommandKind)>) -> Outcome<()> {
-    let command = |(principal, kind)| Command { principal, by: None, key: RequestKey(rand::random()), kind };
+async fn apply(
+    group: &mut store::Group,
+    commands: impl IntoIterator<Item = (UserId, CommandKind)>,
+) -> Outcome<()> {
+    let command =
+        |(principal, kind)| Command { principal, by: None, key: RequestKey(rand::random()), kind };
     let batch = Batch { stamp_ms: STAMP_MS, commands: commands.into_iter().map(command).collect() };
     let index = group.state.applied_index().map_or(0, |index| index + 1);
     let id = LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
     Ok(manual_driver::apply(&mut group.machine, vec![manual_driver::entry(id, &batch)]).await?)
 }
 
-async fn sell(group: &mut store::Group, event: EventId, map: SeatMapHash, count: u32) -> Outcome<()> {
+async fn sell(
+    group: &mut store::Group,
+    event: EventId,
+    map: SeatMapHash,
+    count: u32,
+) -> Outcome<()> {
     let spec = Box::new(EventSpec {
         name: "Concert".to_owned(),
         description: String::new(),
@@ -95,7 +110,11 @@ async fn sell(group: &mut store::Group, event: EventId, map: SeatMapHash, count:
     Ok(())
 }
 
-async fn write_shard(dir: &Path, (shard, shards): (u32, u32), bookings: u32) -> Outcome<serde_json::Value> {
+async fn write_shard(
+    dir: &Path,
+    (shard, shards): (u32, u32),
+    bookings: u32,
+) -> Outcome<serde_json::Value> {
     let (scratch, replica) = (tempfile::tempdir_in(dir)?, ReplicaId(1));
     let replicas = BTreeMap::from([(ShardId(shard), replica)]);
     let identity = Identity { cluster: [0; 16], node: NodeId(1), replicas };
@@ -105,10 +124,12 @@ async fn write_shard(dir: &Path, (shard, shards): (u32, u32), bookings: u32) -> 
     let (data, version) = (hall().encode()?, ClusterVersion::NEWEST.number());
     let map = SeatMapHash(Sha256::digest(&data).into());
     apply(&mut group, [(SYSTEM, CommandKind::RaiseVersion { version })]).await?;
-    apply(&mut group, [(SYSTEM, CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data })]).await?;
+    apply(&mut group, [(SYSTEM, CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data })])
+        .await?;
     let events = std::iter::repeat_with(|| EventId(rand::random()));
     let events = events.filter(|event| u32::from(event.slot().number()) % shards == shard);
-    let firsts = (shard * BOOKINGS_PER_EVENT..bookings).step_by((shards * BOOKINGS_PER_EVENT) as usize);
+    let firsts =
+        (shard * BOOKINGS_PER_EVENT..bookings).step_by((shards * BOOKINGS_PER_EVENT) as usize);
     for (first, event) in firsts.zip(events) {
         sell(&mut group, event, map, BOOKINGS_PER_EVENT.min(bookings - first)).await?;
     }
@@ -128,7 +149,9 @@ async fn write_shard(dir: &Path, (shard, shards): (u32, u32), bookings: u32) -> 
 #[expect(clippy::print_stdout, reason = "its output")]
 fn main() -> Outcome<()> {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let [dir, bookings, shards] = &args[..] else { return Err("usage: sample_backup DIR BOOKINGS SHARDS".into()) };
+    let [dir, bookings, shards] = &args[..] else {
+        return Err("usage: sample_backup DIR BOOKINGS SHARDS".into());
+    };
     let (bookings, shards) = (bookings.parse()?, shards.parse()?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     for shard in 0..shards {

@@ -24,7 +24,8 @@ pub(super) struct Schedule {
 }
 
 pub(super) fn interval(text: &str) -> Result<Duration, &'static str> {
-    let signed = text.parse::<Span>().and_then(|it| it.to_duration(SpanRelativeTo::days_are_24_hours()));
+    let signed =
+        text.parse::<Span>().and_then(|it| it.to_duration(SpanRelativeTo::days_are_24_hours()));
     let duration = signed.and_then(Duration::try_from).ok();
     duration
         .filter(|it| (Duration::from_secs(1)..=365 * DAY).contains(it) && !text.contains(':'))
@@ -32,7 +33,8 @@ pub(super) fn interval(text: &str) -> Result<Duration, &'static str> {
 }
 
 fn time_of_day(text: &str) -> Result<Duration, &'static str> {
-    let time = Time::strptime("%H:%M", text).map_err(|_| "expected a time of day in UTC, such as 03:00")?;
+    let time = Time::strptime("%H:%M", text)
+        .map_err(|_| "expected a time of day in UTC, such as 03:00")?;
     Ok(time.duration_since(Time::midnight()).unsigned_abs())
 }
 
@@ -44,10 +46,17 @@ impl Schedule {
     }
 
     /// Returns when the next backup is due, from the starts of the earlier ones and of an unfinished one.
-    pub(super) fn next(self, began: impl Iterator<Item = Timestamp>, unfinished: Option<Timestamp>, now: Timestamp) -> Timestamp {
+    pub(super) fn next(
+        self,
+        began: impl Iterator<Item = Timestamp>,
+        unfinished: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Timestamp {
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let is_past = |time: &u64| *time <= to_ms(now) + ms(CLOCK_ERROR_MAX);
-        let Some(last) = began.map(to_ms).filter(is_past).max() else { return Timestamp::UNIX_EPOCH };
+        let Some(last) = began.map(to_ms).filter(is_past).max() else {
+            return Timestamp::UNIX_EPOCH;
+        };
         let every = ms(self.backup_every);
         let late = self.backup_at.map_or(0, |at| last.saturating_sub(ms(at)) % every);
         let (due, wait) = (last - late + every, ms(OTHER_WAIT_MAX).min(every / 2));
@@ -89,7 +98,10 @@ mod tests {
             ("1d", "", &["09T11:00"], Some("09T12:00"), "10T11:00"),
         ] {
             let began = began.iter().map(|it| at(it));
-            assert_eq!(schedule(every, from).next(began, unfinished.map(at), at("10T12:00")), at(due));
+            assert_eq!(
+                schedule(every, from).next(began, unfinished.map(at), at("10T12:00")),
+                at(due)
+            );
         }
     }
 

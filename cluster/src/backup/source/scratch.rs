@@ -60,7 +60,8 @@ pub fn sweep(scratch: &Path, reporter: Reporter) {
         let Some(found) = is_named.then(|| own_directory(&path)).flatten() else { continue };
         let shown = path.display();
         if !path.join(MARK).exists() {
-            if found.modified().is_ok_and(|it| it.elapsed().is_ok_and(|age| age > UNMARKED_AGE_MIN)) {
+            if found.modified().is_ok_and(|it| it.elapsed().is_ok_and(|age| age > UNMARKED_AGE_MIN))
+            {
                 reporter.note(&format!(
                     "warning: {shown} may hold decrypted data of an earlier release: delete it unless it is in use"
                 ));
@@ -68,7 +69,9 @@ pub fn sweep(scratch: &Path, reporter: Reporter) {
         } else if File::open(&path).is_ok_and(|dir| dir.try_lock().is_ok()) {
             reporter.note(&match fs::remove_dir_all(&path) {
                 Ok(()) => format!("deleted {shown}, the decrypted data of an interrupted run"),
-                Err(error) => format!("warning: can't delete the decrypted data in {shown}: {error}"),
+                Err(error) => {
+                    format!("warning: can't delete the decrypted data in {shown}: {error}")
+                }
             });
         }
     }

@@ -8,6 +8,6 @@ pub(crate) mod lost_majority;
 mod point_in_time;
 mod restore;
 mod restored;
+mod service;
 mod shard_ends;
 mod unreliable_store;
-mod service;

@@ -7,7 +7,9 @@ use jiff::Timestamp;
 use rowlock_client::attributes::Holder;
 use rowlock_client::key::request_key;
 use rowlock_client::organisations::{MemberRole, Organisation, OrganisationOrder};
-use rowlock_client::types::{ErrorCode, Event, EventId, EventState, OrganisationId, ShardId, UserId, Venue};
+use rowlock_client::types::{
+    ErrorCode, Event, EventId, EventState, OrganisationId, ShardId, UserId, Venue,
+};
 use rowlock_client::{CLUSTER, Error};
 
 use super::{CALLS_IN_FLIGHT, Finding, PAGE, Reconciler, optional};
@@ -18,12 +20,17 @@ use crate::reporter::Reporter;
 const RUN: &str = "run";
 const CLAIM: &str = "claim";
 /// Each kind of unique name, with the organisation's attributes that list such names.
-const NAMES: [(&str, &[&str]); 2] = [("slug", &["brand.slug", "brand.former-slugs"]), ("host", &["brand.host"])];
+const NAMES: [(&str, &[&str]); 2] =
+    [("slug", &["brand.slug", "brand.former-slugs"]), ("host", &["brand.host"])];
 
 const INVITE_OWNER: &str = "If no owner can sign in, have an administrator invite one.";
 
 impl Reconciler<'_> {
-    pub(super) async fn directory(&self, events: &[Event], reporter: Reporter) -> Result<Vec<Finding>, Error> {
+    pub(super) async fn directory(
+        &self,
+        events: &[Event],
+        reporter: Reporter,
+    ) -> Result<Vec<Finding>, Error> {
         let (venues, organisations) = (self.client.venues().await?, self.organisations().await?);
         let mut found = self.colliding_dates(events).await?;
         // Programs on the client may name venues and organisations that never existed, so only new events count.
@@ -38,7 +45,8 @@ impl Reconciler<'_> {
             Some((id, it.id.to_string()))
         });
         let of_venues = venues.iter().filter_map(|it| {
-            let id = it.venue.organisation.filter(|id| self.ends_before(id.slot(), it.id.slot()))?;
+            let id =
+                it.venue.organisation.filter(|id| self.ends_before(id.slot(), it.id.slot()))?;
             Some((id, it.id.to_string()))
         });
         let mut sellers: BTreeSet<_> = organisations.iter().map(|it| it.id).collect();
@@ -52,7 +60,8 @@ impl Reconciler<'_> {
         let progress = reporter.progress("reconciling organisations");
         progress.set_length(organisations.len() as u64);
         let checks = organisations.iter().map(async |it| {
-            let found = [self.members(it).await?, self.names(it.id).await?, self.shifts(it.id).await?];
+            let found =
+                [self.members(it).await?, self.names(it.id).await?, self.shifts(it.id).await?];
             progress.inc(1);
             Ok::<_, Error>(found.concat())
         });
@@ -112,14 +121,26 @@ impl Reconciler<'_> {
             organisation: spec.organisation,
         };
         Ok(match client.put_venue(spec.venue, venue, CLUSTER, request_key()).await {
-            Ok(_) => Finding { action: "Enter its address again.", ..Finding::repaired("venue-lost", spec.venue, event.id) },
-            Err(Error::Refused(_)) => Finding::open("venue-lost", spec.venue, event.id, "Create a new venue for further events."),
+            Ok(_) => Finding {
+                action: "Enter its address again.",
+                ..Finding::repaired("venue-lost", spec.venue, event.id)
+            },
+            Err(Error::Refused(_)) => Finding::open(
+                "venue-lost",
+                spec.venue,
+                event.id,
+                "Create a new venue for further events.",
+            ),
             Err(error) => return Err(error),
         })
     }
 
     /// Makes an organisation without members.
-    async fn make_organisation(&self, id: OrganisationId, related: String) -> Result<Finding, Error> {
+    async fn make_organisation(
+        &self,
+        id: OrganisationId,
+        related: String,
+    ) -> Result<Finding, Error> {
         // It can't be created without an owner. Nobody can sign in as this one.
         let owner = UserId(rand::random());
         self.client.create_organisation(id, &id.to_string(), owner, CLUSTER, request_key()).await?;
@@ -139,7 +160,9 @@ impl Reconciler<'_> {
             if self.client.account(user).await?.value.deleted {
                 found.push(match self.remove_member(id, user).await {
                     Ok(()) => Finding::repaired("member-deleted", id, user),
-                    Err(error) if error.code() == Some(ErrorCode::LastOwner) => Finding::open("owner-lost", id, user, INVITE_OWNER),
+                    Err(error) if error.code() == Some(ErrorCode::LastOwner) => {
+                        Finding::open("owner-lost", id, user, INVITE_OWNER)
+                    }
                     Err(error) => return Err(error),
                 });
             } else if role == MemberRole::Owner
@@ -157,7 +180,8 @@ impl Reconciler<'_> {
     async fn names_of(&self, id: OrganisationId) -> Result<Vec<(&'static str, String)>, Error> {
         let (attributes, mut names) = (self.client.attributes(id.into()).await?, Vec::new());
         for (kind, keys) in NAMES {
-            let listed = keys.iter().filter_map(|key| attributes.get(key)).flat_map(str::split_whitespace);
+            let listed =
+                keys.iter().filter_map(|key| attributes.get(key)).flat_map(str::split_whitespace);
             names.extend(listed.map(|name| (kind, name.to_owned())));
         }
         Ok(names)
@@ -191,8 +215,11 @@ impl Reconciler<'_> {
         let mut found = Vec::new();
         for shift in shifts.into_iter().filter(|it| it.end.is_none()) {
             // Under the shift's own key, this changes nothing else.
-            self.client.open_shift(seller, shift.clerk, &shift.currency, shift.float, shift.id).await?;
-            let action = "The totals of this clerk's shift may be too low: close it, and open a new one.";
+            self.client
+                .open_shift(seller, shift.clerk, &shift.currency, shift.float, shift.id)
+                .await?;
+            let action =
+                "The totals of this clerk's shift may be too low: close it, and open a new one.";
             found.push(Finding::open("shift-incomplete", seller, shift.clerk, action));
         }
         Ok(found)

@@ -23,7 +23,11 @@ const fn keeps_reference(state: BookingState) -> bool {
 
 impl Reconciler<'_> {
     /// Reads the orders of all events that are not archived, a page at a time.
-    pub(super) async fn orders(&self, events: &[Event], reporter: Reporter) -> Result<Vec<Finding>, Error> {
+    pub(super) async fn orders(
+        &self,
+        events: &[Event],
+        reporter: Reporter,
+    ) -> Result<Vec<Finding>, Error> {
         let progress = reporter.progress("reconciling orders");
         progress.set_length(events.len() as u64);
         let mut found = Vec::new();
@@ -33,7 +37,9 @@ impl Reconciler<'_> {
                 let page = self.client.orders(event.id, seq, PAGE).await?.value;
                 after = page.items.last().filter(|_| page.more).map(|it| it.id.locator().seq());
                 let checks = page.items.iter().map(|order| self.order(event, order));
-                found.extend(stream::iter(checks).buffer_unordered(CALLS_IN_FLIGHT).try_concat().await?);
+                found.extend(
+                    stream::iter(checks).buffer_unordered(CALLS_IN_FLIGHT).try_concat().await?,
+                );
             }
             progress.inc(1);
         }
@@ -44,10 +50,9 @@ impl Reconciler<'_> {
     async fn order(&self, event: &Event, order: &Order) -> Result<Vec<Finding>, Error> {
         let mut found = Box::pin(self.moves(order)).await?;
         let (id, user) = (order.id, order.user);
-        // This takes a call for each order, so it is left out for shards that end almost together.
         if order.extras.buyer.is_some()
             && !order.desk
-            && !self.may_lack(user.slot(), time::to_ms(self.end_of(id.slot()).until))
+            && self.ends_before(id.slot(), user.slot())
             && self.client.account(user).await?.value.deleted
         {
             self.client.set_buyer(id, None, user).await?;
@@ -56,7 +61,8 @@ impl Reconciler<'_> {
         let is_sold = order.state == BookingState::Confirmed;
         for holder in Vec::from_iter(order.extras.tickets.iter().filter_map(|it| it.holder)) {
             if is_sold && holder != user && self.is_lost(holder, id).await? {
-                let action = "The ticket still admits. If its holder has no copy, give the order new codes.";
+                let action =
+                    "The ticket still admits. If its holder has no copy, give the order new codes.";
                 found.push(Finding::open("ticket-holder-lost", id, holder, action));
             }
         }
@@ -70,7 +76,10 @@ impl Reconciler<'_> {
         }
         let has_address = order.extras.buyer.as_deref().is_some_and(|it| !it.email.is_empty());
         let needs_account = is_sold && !(order.desk || has_address || attributes.has(CUSTOMER));
-        if needs_account && self.may_lack(user.slot(), order.created_ms) && self.is_lost(user, id).await? {
+        if needs_account
+            && self.may_lack(user.slot(), order.created_ms)
+            && self.is_lost(user, id).await?
+        {
             let action = "The tickets still admit. If the buyer can't sign in, enter their email address in the order, \
                           and send its link. Users of outside tokens never had an account, and are not affected.";
             found.push(Finding::open("account-lost", id, user, action));
@@ -84,7 +93,12 @@ impl Reconciler<'_> {
             && !self.client.account(user).await?.value.deleted)
     }
 
-    async fn reference(&self, id: BookingId, seller: OrganisationId, reference: &str) -> Result<Option<Finding>, Error> {
+    async fn reference(
+        &self,
+        id: BookingId,
+        seller: OrganisationId,
+        reference: &str,
+    ) -> Result<Option<Finding>, Error> {
         let holder = Holder::name("shop-reference", &format!("{seller}/{reference}"));
         let stored = self.client.attributes(holder).await?;
         let other = match stored.parse::<BookingId>(BOOKING) {
@@ -93,11 +107,19 @@ impl Reconciler<'_> {
             None => None,
         };
         let is_free = other.is_none_or(|it| !keeps_reference(it.state));
-        Ok(Some(if is_free && self.claim(holder, BOOKING, (stored.get(BOOKING), id.to_string())).await? {
-            Finding::repaired("reference-unclaimed", id, reference)
-        } else {
-            Finding::open("reference-taken", id, reference, "The reference leads to another order: tell the shop to use this one's id.")
-        }))
+        Ok(Some(
+            if is_free && self.claim(holder, BOOKING, (stored.get(BOOKING), id.to_string())).await?
+            {
+                Finding::repaired("reference-unclaimed", id, reference)
+            } else {
+                Finding::open(
+                    "reference-taken",
+                    id,
+                    reference,
+                    "The reference leads to another order: tell the shop to use this one's id.",
+                )
+            },
+        ))
     }
 
     async fn moves(&self, order: &Order) -> Result<Vec<Finding>, Error> {
