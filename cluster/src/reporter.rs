@@ -1,4 +1,4 @@
-//! How the layers report progress and ask for confirmation. The command line decides where that is shown.
+//! Reports progress, and asks for confirmation. The command line decides where that is shown.
 
 use anyhow::{Context as _, ensure};
 use indicatif::ProgressBar;

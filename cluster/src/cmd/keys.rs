@@ -15,7 +15,7 @@ pub struct Args {
 enum Action {
     /// Show the ids of the token, ticket and webhook keys.
     ///
-    /// A key is `signing` or `accepted` if an API server has it. A `restored` ticket key is of before a restore: no
+    /// A key is `signing` or `accepted` if an API server has it. A `restored` ticket key is from before a restore: no
     /// server has it, but its tickets are admitted. Servers signed with a `missing` key, and none has it any more.
     List,
     /// Give up restored or missing keys.
