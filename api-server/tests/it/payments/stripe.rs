@@ -7,6 +7,7 @@ use api_payments::test_mode::wrap_if_test;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 
+use crate::crash_points::CrashPoint;
 use crate::harness::{Server, visa};
 use crate::psp::{Account, Fault, Psp, Status};
 
@@ -38,6 +39,23 @@ async fn p6_payment_is_authorised_then_seats_are_committed_then_it_is_captured()
         assert_eq!(told.contains(&aside), apart, "{told:?}");
         check!(server.pay_with(&booking, "pm_card_visa", "k").await => json == paid.json);
         assert_eq!(psp.account(&booking), PAID);
+    }
+}
+
+#[tokio::test]
+async fn p4_slow_copy_of_a_payment_succeeds_after_a_refund() {
+    for (key, status) in [("k", 200), ("another", 409)] {
+        let ((psp, server, booking), gate) = (booked(false).await, CrashPoint::new(0));
+        let slow = server.sibling();
+        *server.cluster.faults.before_order_change.lock().unwrap() = Some(gate.clone());
+        let (copy, ()) = tokio::join!(slow.pay_with(&booking, "pm_card_visa", key), async {
+            gate.stopped().await;
+            check!(server.pay_with(&booking, "pm_card_visa", "k").await => 200);
+            http!(server, "organiser" POST "/bookings/{booking}/refund" {"reason": "Illness"} => 200);
+            gate.open();
+        });
+        assert_eq!(copy.status, status, "{}", copy.json);
+        assert_eq!(psp.account(&booking).charges, 1);
     }
 }
 

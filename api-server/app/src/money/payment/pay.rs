@@ -82,13 +82,30 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
         return Ok(Paid::Done(found));
     }
     check_order(&payment, &found.value)?;
+    let paid = Box::pin(begin_or_join(app, &payment, found)).await;
+    // Meanwhile a copy of this request may have paid, and the order may have been refunded or exchanged.
+    let code = paid.as_ref().err().map(Problem::code);
+    if matches!(code, Some(ErrorCode::BookingStateConflict | ErrorCode::AmountMismatch)) {
+        let found = own_booking_in_payment(app, &payment).await?;
+        if Box::pin(has_paid_before(app, &payment, &found.value)).await? {
+            return Ok(Paid::Done(found));
+        }
+    }
+    paid
+}
+
+async fn begin_or_join(
+    app: &App,
+    payment: &Payment,
+    mut found: Answered<Booking>,
+) -> Result<Paid, Problem> {
     match (found.value.total, found.value.state) {
-        (0, BookingState::Held) => return confirm_free(app, &payment, &found.value).await,
+        (0, BookingState::Held) => return confirm_free(app, payment, &found.value).await,
         (0, _) => {}
         (_, _) => check_method(app, &payment.method, &found.value)?,
     }
     if payment.request.repeatable
-        && let Some(earlier) = find_earlier_intent(app, &payment, &found.value).await?
+        && let Some(earlier) = find_earlier_intent(app, payment, &found.value).await?
         && let Some(reason) = earlier_decline_reason(&earlier, &found.value)
     {
         return Err(declined_problem(&reason, &found.value));
@@ -98,11 +115,10 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
     risk_checks::before_payment(app, &found.value).await?;
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
-    let mut found = found;
     let mut may_have_begun = false;
     loop {
         let booking = &found.value;
-        check_shown(&payment, booking)?;
+        check_shown(payment, booking)?;
         match booking.state {
             BookingState::Confirmed => return Ok(Paid::Done(found)),
             BookingState::Expired => return Err(expired_problem(app)),
@@ -111,10 +127,10 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
                 return Err(Problem::new(ErrorCode::BookingStateConflict, what));
             }
             BookingState::Paying | BookingState::Capturing => {
-                match join_attempt(app, &payment, booking.attempt, deadline).await? {
+                match join_attempt(app, payment, booking.attempt, deadline).await? {
                     Some(paid) => return Ok(paid),
                     None => {
-                        found = own_booking_in_payment(app, &payment).await?;
+                        found = own_booking_in_payment(app, payment).await?;
                         continue;
                     }
                 }
@@ -132,7 +148,7 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
         match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
             // A concurrent request has already paid the booking, so nothing may be charged again.
             Ok(begun) if begun.value.booking.state == BookingState::Confirmed => {
-                check_shown(&payment, &begun.value.booking)?;
+                check_shown(payment, &begun.value.booking)?;
                 return Ok(Paid::Done(begun.map(|begun| begun.booking)));
             }
             // An earlier call with this key began an attempt, which has ended. A new attempt needs a new key.
@@ -144,17 +160,17 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
                     booking: begun.value.booking,
                     number: begun.value.attempt,
                     method: payment.method.clone(),
-                    request: request_id(&payment),
+                    request: request_id(payment),
                     fingerprint: hex::encode(payment.fingerprint),
                     previous,
                 };
                 // The hold could be exchanged until its payment began.
-                if let Err(changed) = check_order(&payment, &attempt.booking) {
+                if let Err(changed) = check_order(payment, &attempt.booking) {
                     run_saga(app, &attempt, Step::Fail { reason: CANCELED.to_owned() }).await;
                     return Err(changed);
                 }
                 let ended = run_saga(app, &attempt, Step::Create).await;
-                return result_of_attempt(app, &payment, attempt, ended, deadline).await;
+                return result_of_attempt(app, payment, attempt, ended, deadline).await;
             }
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::PaymentInProgress => {}
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingExpired => {
@@ -169,7 +185,7 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
         if Instant::now() >= deadline {
             return Err(in_progress_problem());
         }
-        found = own_booking_in_payment(app, &payment).await?;
+        found = own_booking_in_payment(app, payment).await?;
         if found.value.state == BookingState::Held {
             tokio::time::sleep(JOIN_PAUSE_MIN).await;
         }
