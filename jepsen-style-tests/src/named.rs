@@ -1,12 +1,14 @@
 //! Enums whose variants have names in flags, files and verdicts.
 
-/// Declares an enum with `ALL`, `as_str`, `Display`, `FromStr` and its serialised form, from one list of names.
+/// Declares an enum with `ALL`, `as_str`, `Display`, `FromStr` and its serialised form, from one list of names. A last
+/// variant `..Other` holds a name from another list, which `ALL` and `FromStr` don't know.
 macro_rules! named_enum {
-    ($(#[$doc:meta])* pub enum $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ }) => {
+    ($(#[$doc:meta])* pub enum $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ $(..$other:ident)? }) => {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Serialize, serde::Deserialize)]
         pub enum $name {
             $($(#[$about])* #[serde(rename = $text)] $variant,)+
+            $(#[serde(untagged, skip_deserializing)] $other(&'static str),)?
         }
 
         impl $name {
@@ -16,6 +18,7 @@ macro_rules! named_enum {
             pub const fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text,)+
+                    $(Self::$other(name) => name,)?
                 }
             }
         }

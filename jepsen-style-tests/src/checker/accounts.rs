@@ -246,7 +246,11 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
             if call.end != right {
                 let (ask, at, end) = (call.ask, call.end_ns, &call.end);
                 let what = format!("{email}: {ask:?} at {at} ns gave {end:?}, expected {right:?}");
-                found.push(Violation::new(CHECK, what));
+                found.push(
+                    Violation::new(CHECK, what)
+                        .at(at)
+                        .with_state([(email, format!("{address:?}"))]),
+                );
                 break;
             }
         }

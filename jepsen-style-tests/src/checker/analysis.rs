@@ -8,13 +8,14 @@ use std::path::Path;
 
 use serde::de::DeserializeOwned;
 
+use crate::checker::cases::Cases;
 use crate::checker::coverage::{self, Counts};
 use crate::checker::deadline::{self, Timed, Way};
 use crate::checker::feed::{self, Evidence};
 use crate::checker::record::{self, Line};
 use crate::checker::{
-    self, Violation, accounts, blind, conservation, crowd, expiry, final_state, money, office,
-    queue, retry, user_list, waitlist, witness,
+    self, Violation, accounts, blind, conservation, crowd, money, office, queue, user_list,
+    waitlist, witness,
 };
 use crate::history::faults::FaultLog;
 use crate::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
@@ -31,6 +32,7 @@ pub struct Analysis {
     /// Number of calls done, or feed lines shown, of each workload that has a record.
     pub answered: BTreeMap<Workload, usize>,
     pub counts: Counts,
+    pub cases: Cases,
     /// When callers asked and were answered, over all workloads.
     pub asked: Vec<Asked>,
 }
@@ -47,8 +49,12 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
     let shown = history::lines::<feed::Line>(&feed::path_of(path))?;
     let evidence = shown.as_deref().map(Evidence::of).unwrap_or_default();
     checker::forget_times(&mut found.operations, &faults);
-    found.violations.extend(checker::check_with(&found.operations, &faults, &evidence));
+    let Analysis { operations, violations, cases, .. } = &mut found;
+    violations.extend(checker::check_without_search(operations, &faults, &evidence, cases));
+    cases.count("blind", "events", checker::by_key(operations).len());
+    violations.extend(blind::check(operations));
     if let Some(lines) = shown {
+        found.cases.count("feed", "shards", feed::shards(&lines));
         found.violations.extend(feed::check(&lines, &found.operations, ends));
         found.answered.insert(Workload::Watch, lines.len());
     }
@@ -72,6 +78,7 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
         let done = found.crowd(&lines, Way::Http);
         found.violations.extend(coverage::unheard("the crowd over HTTP", lines.len(), done));
     }
+    found.cases.count("deadline", "calls", found.asked.len());
     // A single simulation may get little done because of its faults.
     if faults.recorded && faults.unrest.is_empty() {
         found.violations.extend(coverage::check(found.counts, &faults));
@@ -111,9 +118,8 @@ impl Analysis {
         let operations = history::operations(&entries)?;
         let done = self.count(&operations);
         self.violations.extend(coverage::unheard("carts over HTTP", operations.len(), done));
-        self.violations.extend(retry::check(&operations));
-        self.violations.extend(expiry::check(&operations, faults));
-        self.violations.extend(final_state::check(&operations));
+        self.violations.extend(checker::check_answers(&operations, faults, &mut self.cases));
+        self.cases.count("blind", "events", checker::by_key(&operations).len());
         self.violations.extend(witness::places(&operations));
         self.violations.extend(blind::check(&operations));
         Ok(())
@@ -122,6 +128,7 @@ impl Analysis {
     /// Checks the record of a crowd. Returns the number of its requests that were done.
     fn crowd(&mut self, lines: &[crowd::Line], way: Way) -> usize {
         use crowd::Function::{Last, Open};
+        self.cases.count("crowd", "records", 1);
         self.violations.extend(crowd::check(lines));
         self.violations.extend(deadline::crowd(lines, way));
         self.violations.extend(witness::crowd(lines));
@@ -135,7 +142,7 @@ impl Analysis {
     }
 
     /// Counts a request. Returns true if it was done.
-    fn hear(&mut self, asked: Asked) -> bool {
+    pub(crate) fn hear(&mut self, asked: Asked) -> bool {
         self.counts.count(asked.outcome);
         self.asked.push(asked);
         asked.outcome == Outcome::Done
@@ -157,6 +164,7 @@ impl Analysis {
     {
         let path = record::path_of(history, workload.as_str());
         let Some(lines) = history::lines::<Line<A, T, C>>(&path)? else { return Ok(()) };
+        self.cases.count(workload.as_str(), "records", 1);
         self.violations.extend(check(&lines));
         // A user's list is put together from several shards: it has no position in any of them.
         if workload != Workload::UserList {

@@ -37,6 +37,9 @@ pub(super) fn event(
         let operations: Vec<&Operation> = operations.iter().collect();
         found.extend(verify(check, &format!("event {key}, seat {seat}"), &operations, order));
     }
+    // An event is one case, however many of its seats are undecided.
+    found.sort_by_key(|it| it.undecided);
+    found.dedup_by(|one, other| one.undecided && other.undecided);
     found
 }
 
@@ -90,23 +93,29 @@ fn verify(
     order: Order,
 ) -> Option<Violation> {
     let (model, kept) = EventModel::new(operations, order);
-    let what = match search(&model, order, STATES_MAX) {
-        Verdict::Explained => return None,
+    match search(&model, order, STATES_MAX) {
+        Verdict::Explained => None,
         Verdict::Undecided => {
             let what = format!(
                 "{name}: the search gave up after {STATES_MAX} states; check a shorter history"
             );
-            return Some(Violation { undecided: true, ..Violation::new(check, what) });
+            Some(Violation { undecided: true, ..Violation::new(check, what) })
         }
-        Verdict::Impossible { placed, stuck } => {
-            let named: Vec<String> =
-                stuck.iter().take(NAMED_MAX).map(|&op| describe(operations[kept[op]])).collect();
-            format!(
-                "{name}: no order explains the answers; {placed} of {} operations fit, then none of: {}",
+        Verdict::Impossible { placed, state, stuck } => {
+            let operation = |&op: &usize| operations[kept[op]].clone();
+            let stuck: Vec<Operation> = stuck.iter().take(NAMED_MAX).map(operation).collect();
+            let what = format!(
+                "{name}: no order explains the answers; {} of {} operations fit, then none of: {}",
+                placed.len(),
                 kept.len(),
-                named.join("; ")
-            )
+                stuck.iter().map(describe).collect::<Vec<_>>().join("; ")
+            );
+            let fitting =
+                placed[placed.len().saturating_sub(NAMED_MAX)..].iter().map(operation).collect();
+            let answered = stuck.iter().filter(|op| op.outcome != Outcome::Unknown);
+            let at_ns = answered.filter_map(|op| op.return_ns).min();
+            let found = Violation::new(check, what).with_state(model.describe(&state, &stuck));
+            Some(Violation { at_ns, fitting, stuck, ..found })
         }
-    };
-    Some(Violation::new(check, what))
+    }
 }

@@ -149,7 +149,7 @@ pub fn check(entries: &[Entry], way: Way) -> Vec<Violation> {
         let took_ns = end_ns.saturating_sub(start_ns);
         if is_late(took_ns, way.time_max(f == Function::Confirm)) {
             let what = format!("process {process} {f:?} at {start_ns} ns {what} {took_ns} ns");
-            found.push(Violation::new(CHECK, what));
+            found.push(Violation::new(CHECK, what).at(end_ns));
         }
     };
     for entry in entries.iter().filter(|entry| !patient.contains(&entry.process)) {
@@ -174,7 +174,7 @@ pub fn crowd(lines: &[crowd::Line], way: Way) -> Vec<Violation> {
         let took_ns = line.end_ns.saturating_sub(line.start_ns);
         is_late(took_ns, way.time_max(line.f == Confirm)).then(|| {
             let what = format!("crowd {:?} at {} ns took {took_ns} ns", line.f, line.start_ns);
-            Violation::new(CHECK, what)
+            Violation::new(CHECK, what).at(line.end_ns)
         })
     });
     late.collect()
@@ -185,7 +185,7 @@ pub fn call<A: Debug + Timed, T>(call: &Call<A, T>) -> Option<Violation> {
     let took_ns = call.end_ns.saturating_sub(call.start_ns);
     is_late(took_ns, call.ask.time_max(call.way)).then(|| {
         let what = format!("{:?} at {} ns took {took_ns} ns", call.ask, call.start_ns);
-        Violation::new(CHECK, what)
+        Violation::new(CHECK, what).at(call.end_ns)
     })
 }
 

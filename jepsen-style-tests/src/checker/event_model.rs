@@ -20,6 +20,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::time::Duration;
 
 use super::refusals::{BOOKING_EXPIRED, BOOKING_STATE_CONFLICT, IN_PAYMENT, SEAT_TAKEN};
 use super::search::{Model, Order, Span, scatter};
@@ -175,6 +176,33 @@ impl EventModel {
         model.seat_count = named.max().map_or(0, |&seat| seat_index(seat) + 1);
         model.grants = grants.list;
         (model, kept)
+    }
+
+    /// Describes the bookings that have seats in a state, and those that `operations` name.
+    pub fn describe(&self, state: &State, operations: &[Operation]) -> Vec<(String, String)> {
+        let phase = |grant: usize| match state.phases[grant] {
+            Phase::Nothing => "not held yet".to_owned(),
+            Phase::Refused => "refused".to_owned(),
+            Phase::Held => {
+                let until = Duration::from_nanos(self.grants[grant].expiry_ns).as_secs_f64();
+                let log = self.grants[grant].expiry_log_ms.map(|ms| format!(", log time {ms}"));
+                format!("held until at least {until:.3} s{}", log.unwrap_or_default())
+            }
+            Phase::Sold => "sold".to_owned(),
+            Phase::Released => "released".to_owned(),
+            Phase::Lapsed => "expired".to_owned(),
+        };
+        let mut rows = Vec::new();
+        for (grant, Grant { booking, seats, .. }) in self.grants.iter().enumerate() {
+            let is_named =
+                booking.is_some() && operations.iter().any(|op| op.value.booking == *booking);
+            if is_named || state.seats.contains(&Some(grant)) {
+                let booking = booking.as_deref().unwrap_or("unanswered hold");
+                rows.push((format!("seats {seats:?}"), format!("{} ({booking})", phase(grant))));
+            }
+        }
+        rows.push(("other seats".to_owned(), "free".to_owned()));
+        rows
     }
 
     fn may_expire(&self, grant: usize, op: usize, before_ns: u64) -> bool {

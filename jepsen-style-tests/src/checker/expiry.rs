@@ -98,7 +98,7 @@ fn verify(
         || operation.value.refused.as_deref() == Some(BOOKING_EXPIRED);
     let reported = |check: &'static str, what: &str| {
         let what = format!("{what}: {}; held by {}", describe(operation), describe(hold.operation));
-        Some(Violation::new(check, what))
+        Some(Violation::new(check, what).at(return_ns))
     };
     if ended && return_ns < hold.asked_ns.saturating_add(hold.ttl_ns) {
         return reported(CHECK, "a hold expired early");

@@ -137,6 +137,11 @@ impl Evidence {
     }
 }
 
+/// Returns the number of shards that [`check`] looks at.
+pub fn shards(lines: &[Line]) -> usize {
+    lines.iter().map(|line| line.shard).collect::<BTreeSet<_>>().len()
+}
+
 /// Returns the faults of the feed. Shards that nobody followed to `ends`, their last revisions, are reported as such
 /// instead.
 pub fn check(

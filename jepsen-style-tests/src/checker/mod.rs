@@ -16,6 +16,7 @@
 pub mod accounts;
 pub mod analysis;
 pub mod blind;
+pub mod cases;
 pub mod conservation;
 pub mod coverage;
 pub mod crowd;
@@ -38,15 +39,18 @@ pub mod witness;
 
 use std::collections::BTreeMap;
 
+use cases::Cases;
 use feed::Evidence;
 
 use crate::history::faults::FaultLog;
-use crate::history::{Function, Operation};
+use crate::history::{Function, Operation, Outcome};
 
-/// Every check of a real run: its name and the property that it checks.
+/// Names of checks, and the property that each checks.
 pub const CHECKS: &[(&str, &str)] = &[
     ("blind", "each event, or each independent seat, is linearizable by real time alone"),
     ("witness", "each event is linearizable, in the order of the log positions"),
+    (cases::WITNESS_REFUSALS, "refusals fit the order of the log too"),
+    ("ledger", "in simulations, seats, limits and turns add up over the change feed"),
     ("retry", "a request and its repetitions have one effect and one answer"),
     ("expiry", "no hold ends early"),
     ("lateness", "holds expire on time while there are no faults"),
@@ -73,17 +77,71 @@ pub struct Violation {
     pub what: String,
     /// The check gave up: it found neither that all is well nor that something is wrong.
     pub undecided: bool,
+    /// Time in the history at which it showed, if the check knows one.
+    pub at_ns: Option<u64>,
+    /// The state of the check's model at that time, as names and values.
+    pub state: Vec<(String, String)>,
+    /// Of a failed search: the last operations of the longest order that it found.
+    pub fitting: Vec<Operation>,
+    /// Of a failed search: the operations of which none can come next.
+    pub stuck: Vec<Operation>,
 }
 
 impl Violation {
     pub(crate) fn new(check: &'static str, what: String) -> Self {
-        Self { check, what, undecided: false }
+        let (state, fitting, stuck) = Default::default();
+        Self { check, what, undecided: false, at_ns: None, state, fitting, stuck }
+    }
+
+    pub(crate) fn at(self, time_ns: u64) -> Self {
+        Self { at_ns: Some(time_ns), ..self }
+    }
+
+    pub(crate) fn with_state(
+        self,
+        state: impl IntoIterator<Item = (impl ToString, impl ToString)>,
+    ) -> Self {
+        let state = state.into_iter().map(|(name, value)| (name.to_string(), value.to_string()));
+        Self { state: state.collect(), ..self }
     }
 }
 
 impl std::fmt::Display for Violation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {}", self.check, self.what)
+    }
+}
+
+/// Named parts of a model's state.
+pub(crate) type Fields<'a> = Vec<(&'static str, &'a dyn std::fmt::Debug)>;
+
+/// The findings of a check that replays a model step by step.
+pub(crate) struct Findings {
+    check: &'static str,
+    subject: String,
+    pub found: Vec<Violation>,
+    explained: usize,
+}
+
+impl Findings {
+    pub(crate) fn new(check: &'static str, subject: String) -> Self {
+        Self { check, subject, found: Vec::new(), explained: 0 }
+    }
+
+    pub(crate) fn tell(&mut self) -> impl FnMut(String) {
+        |what| self.found.push(Violation::new(self.check, format!("{}: {what}", self.subject)))
+    }
+
+    /// Ends a step: gives its findings their time, and the state of the model after it.
+    pub(crate) fn explain<'a>(&mut self, at_ns: Option<u64>, state: impl Fn() -> Fields<'a>) {
+        for violation in &mut self.found[self.explained..] {
+            violation.at_ns = at_ns;
+            violation.state = state()
+                .iter()
+                .map(|&(name, value)| (name.to_owned(), format!("{value:?}")))
+                .collect();
+        }
+        self.explained = self.found.len();
     }
 }
 
@@ -103,7 +161,7 @@ pub fn check(operations: &[Operation], faults: &FaultLog) -> Vec<Violation> {
 
 /// The same, with the feed's evidence on operations whose callers got no answer.
 pub fn check_with(operations: &[Operation], faults: &FaultLog, feed: &Evidence) -> Vec<Violation> {
-    let mut found = check_without_search(operations, faults, feed);
+    let mut found = check_without_search(operations, faults, feed, &mut Cases::default());
     found.extend(blind::check(operations));
     found
 }
@@ -113,12 +171,30 @@ pub fn check_without_search(
     operations: &[Operation],
     faults: &FaultLog,
     feed: &Evidence,
+    cases: &mut Cases,
 ) -> Vec<Violation> {
+    let mut found = check_answers(operations, faults, cases);
+    found.extend(witness::check_counting(operations, feed, cases));
+    found
+}
+
+/// Runs the checks that need no order of the operations.
+fn check_answers(operations: &[Operation], faults: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
+    let keyed = operations.iter().filter(|op| op.value.request_id.is_some());
+    cases.count("retry", "calls", keyed.count());
+    let is_granted = |op: &&Operation| op.f == Function::Hold && op.outcome == Outcome::Done;
+    let holds = if faults.clocks_wrong { 0 } else { operations.iter().filter(is_granted).count() };
+    cases.count("expiry", "holds", holds);
+    cases.count("lateness", "holds", if faults.recorded { holds } else { 0 });
+    cases.count(
+        "final",
+        "events",
+        by_key(operations).len() - final_state::unread(operations).len(),
+    );
     let mut found = Vec::new();
     found.extend(retry::check(operations));
     found.extend(expiry::check(operations, faults));
     found.extend(final_state::check(operations));
-    found.extend(witness::check_with(operations, feed));
     found
 }
 

@@ -18,8 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 pub use self::end::{Booking, Counts, Last, Money};
-use super::Violation;
 use super::record::{self, Call, End};
+use super::{Findings, Violation};
 
 const CHECK: &str = "office";
 
@@ -173,11 +173,13 @@ fn sent<'a>(event: &Event<'a>) -> Vec<Sent<'a>> {
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let mut found = Vec::new();
     for (name, event) in record::by_event(lines) {
-        let mut tell = |what: String| found.push(Violation::new(CHECK, format!("{name}: {what}")));
+        let mut findings = Findings::new(CHECK, name.to_owned());
         let sent = sent(&event);
-        repeats(&event, &sent, &mut tell);
-        hall::verify(&event, &sent, &mut tell);
-        lifecycles::verify(&event, &sent, &mut tell);
+        repeats(&event, &sent, &mut findings.tell());
+        findings.explain(None, Vec::new);
+        hall::verify(&event, &sent, &mut findings);
+        lifecycles::verify(&event, &sent, &mut findings.tell());
+        found.extend(findings.found);
     }
     found
 }

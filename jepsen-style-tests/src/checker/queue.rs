@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::Violation;
 use super::record::{self, Call, End, Seen};
+use super::{Fields, Findings, Violation};
 
 const CHECK: &str = "queue";
 const MINUTE_MS: u64 = 60_000;
@@ -121,15 +121,16 @@ type Event<'a> = record::Event<'a, Ask, Option<Place>, Change>;
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let mut found = Vec::new();
     for (name, event) in record::by_event(lines) {
-        let mut tell = |what: String| {
-            found.push(Violation::new(CHECK, format!("event {name}: {what}")));
-        };
+        let mut findings = Findings::new(CHECK, format!("event {name}"));
         let mut room = Room::default();
         for seen in &event.seen {
-            room.see(seen, &mut tell);
+            room.see(seen, &mut findings.tell());
+            findings.explain(None, || room.fields());
         }
-        room.promises(&event, &mut tell);
-        callers(&event, room.rules.pass_ms, &mut tell);
+        room.promises(&event, &mut findings.tell());
+        findings.explain(None, || room.fields());
+        callers(&event, room.rules.pass_ms, &mut findings.tell());
+        found.extend(findings.found);
     }
     found
 }
@@ -192,6 +193,15 @@ fn places(seed: &[u8], entries: u32) -> Vec<u32> {
 }
 
 impl<'a> Room<'a> {
+    fn fields(&self) -> Fields<'_> {
+        vec![
+            ("rules", &self.rules),
+            ("in the draw", &self.in_draw),
+            ("line", &self.line),
+            ("passes", &self.passes),
+        ]
+    }
+
     fn see(&mut self, seen: &'a Seen<Change>, tell: &mut impl FnMut(String)) {
         match &seen.change {
             Change::Opened(rules) => self.rules = rules.clone(),

@@ -54,12 +54,11 @@ pub trait Model {
 
 /// Result of the search.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum Verdict<S> {
     /// There is an order.
     Explained,
-    /// There is none. At the furthest point, this many operations were placed and none of `stuck`
-    /// could go next.
-    Impossible { placed: usize, stuck: Vec<usize> },
+    /// There is none. The longest order was `placed`. It led to `state`, in which none of `stuck` could go next.
+    Impossible { placed: Vec<usize>, state: S, stuck: Vec<usize> },
     /// The budget ran out.
     Undecided,
 }
@@ -83,7 +82,7 @@ pub fn scatter(number: u64) -> u128 {
 }
 
 /// Looks for an order, visiting at most `budget` states.
-pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict {
+pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict<M::State> {
     let spans = model.spans();
     let mut known: Vec<usize> =
         (0..spans.len()).filter(|&op| spans[op].return_ns.is_some()).collect();
@@ -100,7 +99,7 @@ pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict {
     // All of `known` before this index is placed: the search for candidates begins here.
     let mut placed_known = 0_usize;
     let mut seen: HashSet<u128> = HashSet::new();
-    let mut furthest = (0, Vec::new());
+    let mut furthest = (Vec::new(), model.start(), Vec::new());
     let (state, placed, by, next) = (model.start(), 0, None, 0);
     let print = model.fingerprint(&state);
     let (candidates, before_ns) = tracks.worth_trying(model, &done, &state, print);
@@ -111,15 +110,15 @@ pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict {
             return Verdict::Explained;
         }
         let depth = levels.len() - 1;
-        let Some(level) = levels.last_mut() else {
-            return Verdict::Impossible { placed: furthest.0, stuck: furthest.1 };
-        };
-        if depth >= furthest.0 && level.next == 0 {
-            furthest = (depth, level.candidates.clone());
-        }
+        let (level, before) = levels.split_last_mut().expect("the first level is never removed");
         let Some(&op) = level.candidates.get(level.next) else {
+            if depth > furthest.0.len() || furthest.0.is_empty() {
+                let placed = before.iter().filter_map(|it| it.by).chain(level.by).collect();
+                furthest = (placed, level.state.clone(), level.candidates.clone());
+            }
             let Some(op) = level.by else {
-                return Verdict::Impossible { placed: furthest.0, stuck: furthest.1 };
+                let (placed, state, stuck) = furthest;
+                return Verdict::Impossible { placed, state, stuck };
             };
             done[op] = false;
             placed_known -= usize::from(spans[op].return_ns.is_some());

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Violation;
 use super::record::{self, Call, Seen};
+use super::{Fields, Findings, Violation};
 
 const CHECK: &str = "waitlist";
 
@@ -112,15 +112,16 @@ type Event<'a> = record::Event<'a, Ask, Vec<Entry>, Change>;
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let mut found = Vec::new();
     for (name, event) in record::by_event(lines) {
-        let mut tell = |what: String| {
-            found.push(Violation::new(CHECK, format!("event {name}: {what}")));
-        };
-        let list = List::replay(&event, &mut tell);
+        let mut findings = Findings::new(CHECK, format!("event {name}"));
+        let list = List::replay(&event, &mut findings);
         for call in &event.calls {
-            list.verify(call, &mut tell);
+            list.verify(call, &mut findings.tell());
+            findings.explain(Some(call.end_ns), Fields::new);
         }
-        list.promises(&event, &mut tell);
-        positions(&event, &mut tell);
+        list.promises(&event, &mut findings.tell());
+        findings.explain(None, || list.fields());
+        positions(&event, &mut findings.tell());
+        found.extend(findings.found);
     }
     found
 }
@@ -144,7 +145,7 @@ struct List<'a> {
 }
 
 impl<'a> List<'a> {
-    fn replay(event: &Event<'a>, tell: &mut impl FnMut(String)) -> Self {
+    fn replay(event: &Event<'a>, findings: &mut Findings) -> Self {
         let mut list = Self::default();
         for call in &event.calls {
             if let Ask::Open { seats } = call.ask {
@@ -165,15 +166,21 @@ impl<'a> List<'a> {
             if seen.index != index
                 && let Some(entry) = list.first_served(list.free())
             {
-                tell(format!(
+                findings.tell()(format!(
                     "entry {entry} waits at index {index} with {} places free",
                     list.free()
                 ));
             }
             index = seen.index;
-            list.see(seen, &offers, tell);
+            findings.explain(None, || list.fields());
+            list.see(seen, &offers, &mut findings.tell());
+            findings.explain(None, || list.fields());
         }
         list
+    }
+
+    fn fields(&self) -> Fields<'_> {
+        vec![("seats", &self.seats), ("owners", &self.owner), ("waiting", &self.waiting)]
     }
 
     fn free(&self) -> usize {

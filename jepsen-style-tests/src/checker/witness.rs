@@ -14,6 +14,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
+use super::cases::{Cases, WITNESS_REFUSALS};
 use super::feed::Evidence;
 use super::record::{Call, Line};
 use super::refusals::{IN_PAYMENT, SEAT_TAKEN};
@@ -68,6 +69,14 @@ pub fn check(operations: &[Operation]) -> Vec<Violation> {
 
 /// The same, with the feed's evidence on operations whose callers got no answer.
 pub fn check_with(operations: &[Operation], feed: &Evidence) -> Vec<Violation> {
+    check_counting(operations, feed, &mut Cases::default())
+}
+
+pub(super) fn check_counting(
+    operations: &[Operation],
+    feed: &Evidence,
+    cases: &mut Cases,
+) -> Vec<Violation> {
     let mut found = places(operations);
     found.extend(distinct(operations));
     for (key, operations) in by_key(operations) {
@@ -80,6 +89,10 @@ pub fn check_with(operations: &[Operation], feed: &Evidence) -> Vec<Violation> {
         let (open, checked): (Vec<_>, Vec<_>) =
             replay(key, &placed, feed).into_iter().partition(|found| found.undecided);
         found.extend(checked);
+        let events = usize::from(placed.iter().any(|op| op.at.is_some()));
+        cases.count(CHECK, "events", events);
+        cases.count(WITNESS_REFUSALS, "events", events);
+        cases.tolerate(WITNESS_REFUSALS, open.len());
         // Each refusal adds possibilities to the search. If they are too many, only what was done is checked.
         if !open.is_empty() {
             placed.retain(|op| op.outcome != Outcome::Refused);
@@ -194,14 +207,17 @@ fn real_time(shard: u32, placed: &mut [Placed], name: &dyn Fn(usize) -> String) 
         let behind = index_behind
             .or_else(|| by_revision.filter(|before| answer.at.revision < before.at.revision));
         if let Some(before) = behind.filter(|_| found.len() < REPORTED_MAX) {
-            found.push(Violation::new(
-                CHECK,
-                format!(
-                    "shard {shard}: out of real-time order: {} returned before {} was called",
-                    name(before.number),
-                    name(answer.number)
-                ),
-            ));
+            found.push(
+                Violation::new(
+                    CHECK,
+                    format!(
+                        "shard {shard}: out of real-time order: {} returned before {} was called",
+                        name(before.number),
+                        name(answer.number)
+                    ),
+                )
+                .at(answer.to_ns),
+            );
         }
     }
     found

@@ -3,6 +3,7 @@
 //! Exit code 0: no finding; 1: a finding, or a run that could not be carried out; 2: wrong usage.
 
 mod sim;
+mod soak;
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
@@ -17,14 +18,15 @@ use rowlock_proto::log;
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
-use crate::checker::analysis::analyze;
-use crate::history::faults::Kind;
+use crate::checker::analysis::Analysis;
+use crate::history::faults::{FaultLog, Kind};
 use crate::history::workloads::{self, Workload};
 use crate::real::nemesis::upgrade::Programs;
 use crate::real::run::{self, Options};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{availability, namespaces, power, supervisor};
-use crate::report::{Outcome, Output, Source, Verdict, folder};
+use crate::report::{Outcome, Output, Source, Verdict, calls, folder, page};
+use crate::workload::standalone;
 use crate::{fuzz, history, model};
 
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
@@ -62,6 +64,8 @@ enum Command {
     Run(RunArgs),
     /// Simulates one cluster for each seed, in virtual time.
     Sim(sim::Args),
+    /// Simulates fresh seeds, and repeats one in fifty in another process to compare their traces.
+    Soak(soak::Args),
     /// Measures request latency while a follower or the leader fails.
     Availability(AvailabilityArgs),
     /// Explores every state of small models of payments and replica moves.
@@ -109,7 +113,7 @@ struct RunArgs {
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
     /// Workloads to run in addition to `cart`. By default the seed picks three.
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
     /// Nodes keep no user in memory (--user-cache-mib 0), and the workload `accounts` is added. The verdict counts loads
     /// and evictions.
@@ -162,6 +166,9 @@ struct CheckArgs {
     /// History files to check.
     #[arg(required = true)]
     files: Vec<PathBuf>,
+    /// Folder for the reports of failures. A fresh one below the system's temporary folder unless given.
+    #[arg(long)]
+    data: Option<PathBuf>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
@@ -171,6 +178,20 @@ struct CheckArgs {
 struct EdnArgs {
     /// History file to convert.
     file: PathBuf,
+}
+
+fn all_workloads() -> impl Iterator<Item = Workload> {
+    Workload::ALL
+        .iter()
+        .copied()
+        .chain(standalone::ALL.iter().map(|it| Workload::Standalone(it.name)))
+}
+
+fn workload(name: &str) -> Result<Workload, String> {
+    all_workloads().find(|it| it.as_str() == name).ok_or_else(|| {
+        let names: Vec<&str> = all_workloads().map(Workload::as_str).collect();
+        format!("must be one of {}", names.join(", "))
+    })
 }
 
 fn programs(dir: &str) -> Result<Programs, String> {
@@ -203,7 +224,7 @@ pub fn main() -> ExitCode {
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| {
         // Logs of simulated nodes about their faults are useful for one seed at most.
-        let quiet = matches!(args.command, Command::Sim(_));
+        let quiet = matches!(args.command, Command::Sim(_) | Command::Soak(_));
         let level = if quiet { "off,rowlock_jepsen::cli=info" } else { "info" };
         EnvFilter::new(level)
     });
@@ -212,7 +233,7 @@ pub fn main() -> ExitCode {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .init();
-    let (output, verdict) = match args.command {
+    let (output, mut verdict) = match args.command {
         Command::Run(args) if args.list => return show_kinds(&args),
         Command::Run(args) => (args.output, run(&args)),
         Command::Availability(args) => {
@@ -231,12 +252,17 @@ pub fn main() -> ExitCode {
             let outcome = fuzz::worker::run(&args);
             return conclude(Output::Json, outcome.map(|it| (true, String::new(), it)));
         }
-        Command::Check(args) => (args.output, check(&args.files)),
+        Command::Check(args) => {
+            (args.output, check(&args.files, &folder(args.data.as_deref(), "check")))
+        }
         Command::Edn(args) => return show_edn(&args.file),
         Command::Model(args) => return explore(args.name.as_deref(), args.search),
+        Command::Sim(args) if args.list => return sim::show_kinds(),
         Command::Sim(args) if args.plan => return sim::show_plan(&args),
         Command::Sim(args) => (args.output, sim::run(&args)),
+        Command::Soak(args) => (args.output, soak::run(&args)),
     };
+    verdict.report_rest(&verdict.histories.clone());
     conclude(output, Ok((verdict.ok, verdict.table(), verdict)))
 }
 
@@ -480,7 +506,7 @@ fn show_kinds(args: &RunArgs) -> ExitCode {
         }
     };
     println!("Workloads:");
-    for workload in Workload::ALL {
+    for workload in all_workloads() {
         println!("{workload}");
     }
     println!("\nFaults:");
@@ -546,24 +572,51 @@ fn fresh(data: &Path, seed: u64) -> anyhow::Result<PathBuf> {
     anyhow::bail!("no unused folder name in {}", data.display())
 }
 
-fn check(files: &[PathBuf]) -> Verdict {
+fn check(files: &[PathBuf], reports: &Path) -> Verdict {
     let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
     let mut verdict = Verdict::new(dir);
-    for file in files {
+    for (number, file) in (1..).zip(files) {
         let name = file.display().to_string();
         let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
-        match analyze(file, &BTreeMap::new()) {
-            Ok(checked) => {
+        match standalone::analyze(file, &BTreeMap::new()) {
+            Ok(mut checked) => {
+                checked.cases.note_failures(&checked.violations);
+                checked.violations.extend(checked.cases.over_limit());
+                verdict.checkers.merge(&checked.cases);
                 verdict.operations += checked.counts.total;
                 for violation in &checked.violations {
                     verdict.fail(&of, &replay, violation);
+                }
+                if !checked.violations.is_empty() {
+                    let page = reports.join(format!("report-{number}.html"));
+                    match write_report(&page, file, &replay, checked) {
+                        Ok(()) => verdict.link(&of, &page),
+                        Err(error) => tracing::error!(%error, "failed to write the HTML report"),
+                    }
                 }
             }
             Err(error) => verdict.give_up(&of, &replay, &error.into()),
         }
     }
     verdict.close();
+    verdict.report_rest(reports);
     verdict
+}
+
+fn write_report(path: &Path, file: &Path, replay: &str, checked: Analysis) -> std::io::Result<()> {
+    let last_ns = checked.asked.iter().map(|it| it.end_ns).max().unwrap_or(0);
+    let about = page::About {
+        text: format!("History {}.", file.display()),
+        replay,
+        length: Duration::from_nanos(last_ns.saturating_add(1)),
+        faults: page::Period::all_of(&FaultLog::read(&FaultLog::path_of(file))?),
+        violations: &checked.violations,
+        cases: checked.cases,
+        calls: calls::read(file, &checked.operations, checked.answered.keys())?,
+        workloads: checked.answered,
+        ..page::About::default()
+    };
+    page::write(path, &checked.asked, &about)
 }
 
 #[cfg(test)]
@@ -629,7 +682,9 @@ mod tests {
 
     #[test]
     fn invalid_history_file_is_reported() {
-        let verdict = check(&["/nowhere.jsonl".into()]);
+        let reports = tempfile::tempdir().unwrap();
+        let verdict = check(&["/nowhere.jsonl".into()], reports.path());
+        assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
         assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
     }
 }

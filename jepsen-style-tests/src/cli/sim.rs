@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use crate::report::{Length, Output, Verdict, folder};
-use crate::sim::{self, Sweep};
+use crate::sim::choice::{Choice, Load};
+use crate::sim::{self, Kind, Sweep, Swept};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -14,16 +16,17 @@ pub(super) struct Args {
     /// First seed; the others count up from it. A seed always gives the same run.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Number of seeds to run in parallel.
-    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=256))]
-    jobs: u64,
+    #[command(flatten)]
+    plans: PlanArgs,
+    /// Virtual minutes of load and faults in each seed, instead of --seconds.
+    #[arg(long, conflicts_with = "seconds", value_parser = clap::value_parser!(u64).range(1..=60))]
+    minutes: Option<u64>,
     /// Injects only these faults, by their numbers in --plan, such as 2,5. Without a value, injects none.
     #[arg(long, value_parser = steps, num_args = 0..=1, default_missing_value = "")]
     steps: Option<Steps>,
-    /// Nodes have room for a few users at most, so that they evict all the time. Users register, sign in and change
-    /// their accounts, and most seeds are short. The verdict counts loads and evictions.
+    /// Lists the workloads and faults, and exits.
     #[arg(long)]
-    tiny_user_cache: bool,
+    pub(super) list: bool,
     /// Shows the plan of the first seed and runs nothing.
     #[arg(long)]
     pub(super) plan: bool,
@@ -34,6 +37,57 @@ pub(super) struct Args {
     /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     pub(super) output: Output,
+}
+
+impl Args {
+    fn sweep(&self) -> Sweep {
+        let mut sweep =
+            self.plans.sweep(self.seed, self.seeds, folder(self.data.as_deref(), "sim"));
+        sweep.choice.length =
+            self.minutes.map(|it| Duration::from_secs(it * 60)).or(sweep.choice.length);
+        Sweep {
+            steps: self.steps.clone().map(|Steps(steps)| steps),
+            keeps_all: self.data.is_some(),
+            ..sweep
+        }
+    }
+}
+
+// Shared with `soak`.
+#[derive(Debug, clap::Args)]
+pub(super) struct PlanArgs {
+    /// Number of seeds to run in parallel.
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=256))]
+    jobs: u64,
+    /// Workloads to run in addition to `cart`; `sim --list` names them. By default the seed picks.
+    #[arg(long, value_delimiter = ',')]
+    workload: Vec<Load>,
+    /// Only these kinds of fault. By default the seed picks.
+    #[arg(long, alias = "faults", value_delimiter = ',')]
+    only: Vec<Kind>,
+    /// Virtual seconds of load and faults in each seed. By default the seed picks 14 to 29.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(5..=3_600))]
+    seconds: Option<u64>,
+    /// Nodes have room for a few users at most, so that they evict all the time. Users register, sign in and change
+    /// their accounts, and most seeds are short. The verdict counts loads and evictions.
+    #[arg(long)]
+    tiny_user_cache: bool,
+}
+
+impl PlanArgs {
+    pub(super) fn sweep(&self, first: u64, seeds: u64, dir: PathBuf) -> Sweep {
+        let choice = Choice {
+            workloads: self.workload.iter().copied().collect(),
+            only: self.only.iter().copied().collect(),
+            length: self.seconds.map(Duration::from_secs),
+        };
+        Sweep {
+            jobs: usize::try_from(self.jobs).unwrap_or(1),
+            tiny_user_cache: self.tiny_user_cache,
+            choice,
+            ..Sweep::new(first, seeds, dir)
+        }
+    }
 }
 
 /// Numbers of faults. May be empty, since some bugs need no fault.
@@ -47,17 +101,12 @@ fn steps(text: &str) -> Result<Steps, std::num::ParseIntError> {
 
 /// Runs the seeds. Returns a verdict even if that fails.
 pub(super) fn run(args: &Args) -> Verdict {
-    let dir = folder(args.data.as_deref(), "sim");
-    let sweep = Sweep {
-        first: args.seed,
-        seeds: args.seeds,
-        jobs: usize::try_from(args.jobs).unwrap_or(1),
-        steps: args.steps.clone().map(|Steps(steps)| steps),
-        tiny_user_cache: args.tiny_user_cache,
-        dir,
-        keeps_all: args.data.is_some(),
-    };
-    let swept = match sim::sweep(&sweep) {
+    let sweep = args.sweep();
+    verdict_of(&sweep, sim::sweep(&sweep))
+}
+
+pub(super) fn verdict_of(sweep: &Sweep, swept: anyhow::Result<Swept>) -> Verdict {
+    let swept = match swept {
         Ok(swept) => swept,
         Err(error) => {
             let mut verdict = Verdict::new(sweep.dir.clone());
@@ -66,26 +115,28 @@ pub(super) fn run(args: &Args) -> Verdict {
             return verdict;
         }
     };
-    if let (1, Some(trace)) = (args.seeds, swept.traces.values().next()) {
+    if let Some(trace) = &swept.verdict.trace {
         tracing::info!(
-            seed = args.seed,
+            seed = sweep.first,
             trace,
             "hash of the run, which is the same on every replay"
         );
     }
-    tracing::info!(
-        payments_charged = swept.charges,
-        inconclusive_checks = swept.undecided,
-        "simulation finished"
-    );
+    tracing::info!(payments_charged = swept.charges, "simulation finished");
     swept.verdict
 }
 
 #[expect(clippy::print_stdout, reason = "the plan is what was asked for")]
 pub(super) fn show_plan(args: &Args) -> ExitCode {
-    let plan = sim::Plan::of(args.seed);
-    let plan = if args.tiny_user_cache { plan.with_tiny_user_cache(args.seed) } else { plan };
-    print!("{plan}");
+    print!("{}", args.sweep().choice.plan(args.seed, args.plans.tiny_user_cache));
+    ExitCode::SUCCESS
+}
+
+#[expect(clippy::print_stdout, reason = "the list is what was asked for")]
+pub(super) fn show_kinds() -> ExitCode {
+    let workloads: Vec<&str> = Load::all().map(Load::as_str).collect();
+    let faults: Vec<&str> = Kind::ALL.iter().map(|kind| kind.as_str()).collect();
+    println!("Workloads:\n{}\n\nFaults:\n{}", workloads.join("\n"), faults.join("\n"));
     ExitCode::SUCCESS
 }
 
@@ -99,12 +150,21 @@ mod tests {
     #[test]
     fn replay_command_of_a_sweep_parses() {
         let sweep = |steps: Option<Vec<usize>>| {
-            let (dir, keeps_all, tiny_user_cache) = (PathBuf::new(), false, steps.is_some());
+            let tiny_user_cache = steps.is_some();
+            let choice = Choice {
+                workloads: Load::all().collect(),
+                only: [Kind::Kill, Kind::Pause].into(),
+                length: Some(Duration::from_secs(90)),
+            };
             let sweep =
-                Sweep { first: 7, seeds: 3, jobs: 1, steps, tiny_user_cache, dir, keeps_all };
+                Sweep { steps, tiny_user_cache, choice, ..Sweep::new(7, 3, PathBuf::new()) };
             let args = cli::Args::try_parse_from(sweep.replay().split(' ')).unwrap();
             let Command::Sim(args) = args.command else { panic!("{args:?}") };
-            assert_eq!((args.seed, args.seeds, args.tiny_user_cache), (7, 3, tiny_user_cache));
+            assert_eq!(
+                (args.seed, args.seeds, args.plans.tiny_user_cache),
+                (7, 3, tiny_user_cache)
+            );
+            assert_eq!(args.sweep().choice, sweep.choice);
             args.steps.map(|Steps(steps)| steps)
         };
         for steps in [None, Some(vec![]), Some(vec![2]), Some(vec![2, 5])] {

@@ -31,6 +31,7 @@ named_enum! {
         Office = "office",
         /// Users register, sign in and out, and change and delete their accounts.
         Accounts = "accounts",
+        ..Standalone
     }
 }
 
@@ -53,7 +54,8 @@ impl Workload {
             | Self::Watch
             | Self::SeatRegister
             | Self::Office
-            | Self::Accounts => false,
+            | Self::Accounts
+            | Self::Standalone(_) => false,
         }
     }
 
@@ -77,6 +79,7 @@ impl Workload {
                 "staff and customers who block, exchange, dispute, admit, and cancel events"
             }
             Self::Accounts => "users who register, sign in and out, use links, and leave again",
+            Self::Standalone(_) => "a standalone workload with its own checker",
         }
     }
 }

@@ -16,7 +16,7 @@ use rowlock_client::{Client, Config};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::checker::analysis::{Analysis, analyze};
+use crate::checker::analysis::Analysis;
 use crate::checker::deadline::CALL_TIMEOUT;
 use crate::checker::{Violation, coverage, final_state, user_cache};
 use crate::history::faults::{FaultLog, Kind};
@@ -30,10 +30,11 @@ use crate::real::nemesis::{self, Played, schedule};
 use crate::real::side_workloads::SideWorkloads;
 use crate::real::supervisor::{self, Cluster, Layout};
 use crate::real::tools::{self, Tool, Tools};
-use crate::report::{NotRun, Outcome, page};
+use crate::report::{NotRun, Outcome, calls, page};
 use crate::workload::cart::{CallerProfile, Carts, Worker};
 use crate::workload::driver::WorkloadEnv;
 use crate::workload::stage::{Bounds, HOLDS_END, Stages};
+use crate::workload::standalone::analyze;
 
 /// Separates the random numbers for events from all others.
 const STAGE_SEED: u64 = 0x7374_6167_6500_0000;
@@ -244,7 +245,7 @@ struct Ended {
 /// Checks a run, and makes its page.
 fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     let Ended { history, findings, missed, ends, user_cache, log, not_run } = ended;
-    let Analysis { operations, mut violations, mut answered, counts, asked } =
+    let Analysis { operations, mut violations, mut answered, counts, mut cases, asked } =
         analyze(&history, &ends)?;
     // The feed is followed in every run, but counts as a workload only if followers come and go.
     let watches = options.workloads.contains(&Workload::Watch);
@@ -258,6 +259,9 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     all.extend(coverage::idle(&options.workloads, &answered));
     all.extend(coverage::slow(rate, options.rate_min));
     all.extend(user_cache.and_then(user_cache::Counts::idle));
+    cases.count("cluster", "runs", 1);
+    cases.note_failures(&all);
+    all.extend(cases.over_limit());
     if all.is_empty()
         && let Err(error) = forget(options)
     {
@@ -265,13 +269,19 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     }
     let page = options.dir.join("report.html");
     let about = page::About {
-        text: &format!("{} {rate} operations a second.", describe(options)),
+        text: format!("{} {rate} operations a second.", describe(options)),
         replay: &options.replay,
         length: options.length,
-        faults: &log.faults,
-        not_run: &not_run,
+        faults: page::Period::all_of(&log),
+        not_run: not_run.clone(),
         violations: &all,
-        workloads: &answered,
+        workloads: answered.clone(),
+        cases: cases.clone(),
+        calls: if all.is_empty() {
+            Vec::new()
+        } else {
+            calls::read(&history, &operations, answered.keys())?
+        },
     };
     page::write(&page, &asked, &about)?;
     Ok(Outcome {
@@ -282,6 +292,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
         faults: log.counts(),
         not_run,
         violations: all,
+        cases,
         history,
         page,
         length: options.length,

@@ -17,7 +17,8 @@ use crate::history::workloads::Workload;
 use crate::workload::driver::{Failed, RunningWorkload, WorkloadEnv};
 use crate::workload::watch::{BACK_MAX, Followers};
 use crate::workload::{
-    accounts, conservation, crowd, money, office, queue, seat_register, user_list, waitlist,
+    accounts, conservation, crowd, money, office, queue, seat_register, standalone, user_list,
+    waitlist,
 };
 
 /// See the module.
@@ -65,6 +66,7 @@ impl SideWorkloads {
                 Workload::SeatRegister => seat_register::start(&env).await?,
                 Workload::Office => office::start(&env).await?,
                 Workload::Accounts => accounts::start(&env)?,
+                Workload::Standalone(name) => (standalone::named(name)?.start)(&env)?,
                 Workload::Money => {
                     let tier = api_tier.as_ref().expect("the money workload is over HTTP");
                     let parts = money::start(&env, &tier.web, &tier.psp).await?;

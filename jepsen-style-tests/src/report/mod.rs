@@ -2,6 +2,7 @@
 //!
 //! The last line of the JSON output is the whole verdict, with the keys that scripts rely on.
 
+pub mod calls;
 pub mod page;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +11,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::checker::cases::{Cases, Count};
 use crate::checker::{Violation, user_cache};
 use crate::history::faults::Kind;
 use crate::history::workloads::Workload;
@@ -59,6 +61,7 @@ pub struct Outcome {
     /// Kinds that did not happen, and why.
     pub not_run: BTreeMap<Kind, NotRun>,
     pub violations: Vec<Violation>,
+    pub cases: Cases,
     pub history: PathBuf,
     /// The run as a page for people.
     pub page: PathBuf,
@@ -91,6 +94,9 @@ pub struct Failure {
     pub of: Source,
     pub what: String,
     pub replay: String,
+    /// The HTML page that shows it, unless that could not be written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub report: Option<PathBuf>,
 }
 
 /// Total duration, in the time of the runs: real or virtual.
@@ -110,6 +116,13 @@ impl std::fmt::Display for Length {
     }
 }
 
+/// The consecutive seeds that were simulated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+pub struct Seeds {
+    pub first: u64,
+    pub count: u64,
+}
+
 /// Result of a command.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Verdict {
@@ -124,6 +137,13 @@ pub struct Verdict {
     pub length: Length,
     pub failures: Vec<Failure>,
     pub histories: PathBuf,
+    #[serde(skip_serializing_if = "Cases::is_empty")]
+    pub checkers: Cases,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub seeds: Option<Seeds>,
+    /// Hash of the run, if only one seed was simulated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trace: Option<String>,
     /// Number of calls done, or feed lines shown, of each workload.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub workloads: BTreeMap<Workload, usize>,
@@ -149,6 +169,9 @@ impl Verdict {
             length: Length::Real { minutes: 0.0 },
             failures: Vec::new(),
             histories,
+            checkers: Cases::default(),
+            seeds: None,
+            trace: None,
             workloads: BTreeMap::new(),
             user_cache: None,
             seconds: 0,
@@ -180,6 +203,37 @@ impl Verdict {
         for violation in &outcome.violations {
             self.fail(of, replay, violation);
         }
+        self.checkers.merge(&outcome.cases);
+        self.link(of, &outcome.page);
+    }
+
+    /// Names the page that shows the failures of one run.
+    pub fn link(&mut self, of: &Source, page: &Path) {
+        for failure in self.failures.iter_mut().filter(|it| it.of == *of) {
+            failure.report = Some(page.to_owned());
+        }
+    }
+
+    /// Writes one page into `dir` for the failures that have none: those of a whole sweep, or of a run without a history.
+    pub fn report_rest(&mut self, dir: &Path) {
+        let rest: Vec<&mut Failure> =
+            self.failures.iter_mut().filter(|it| it.report.is_none()).collect();
+        let Some(first) = rest.first() else { return };
+        let violation =
+            |it: &&mut Failure| Violation::new("verdict", format!("{}: {}", it.of, it.what));
+        let violations: Vec<Violation> = rest.iter().map(violation).collect();
+        let about = page::About {
+            text: format!("{} operations in {}.", self.operations, self.length),
+            replay: &first.replay,
+            violations: &violations,
+            cases: self.checkers.clone(),
+            ..page::About::default()
+        };
+        let path = dir.join("verdict.html");
+        match page::write(&path, &[], &about) {
+            Ok(()) => rest.into_iter().for_each(|it| it.report = Some(path.clone())),
+            Err(error) => tracing::error!(%error, "failed to write the HTML report"),
+        }
     }
 
     pub fn fail(&mut self, of: &Source, replay: &str, violation: &Violation) {
@@ -188,6 +242,7 @@ impl Verdict {
             of: of.clone(),
             what: violation.to_string(),
             replay: replay.to_owned(),
+            report: None,
         });
     }
 
@@ -229,6 +284,9 @@ impl Verdict {
             self.length,
             self.rate.map(|rate| format!(", {rate} a second")).unwrap_or_default()
         );
+        if let Some(Seeds { first, count }) = self.seeds {
+            text.push_str(&format!("  seeds: {count}, beginning with {first}\n"));
+        }
         let workloads: Vec<String> =
             self.workloads.iter().map(|(workload, done)| format!("{workload} {done}")).collect();
         if !workloads.is_empty() {
@@ -241,11 +299,22 @@ impl Verdict {
             text.push_str(&format!("  {kind:<20} {count:>5}\n"));
         }
         text.push_str(&format!("  not run: {}\n", self.not_run.join(", ")));
+        if !self.checkers.is_empty() {
+            text.push_str("  checker             checked  undecided  limit\n");
+        }
+        for (check, Count { unit, checked, undecided, undecided_max }) in self.checkers.counts() {
+            text.push_str(&format!(
+                "  {check:<17} {checked:>9} {undecided:>10} {undecided_max:>6}  {unit}\n"
+            ));
+        }
         for failure in &self.failures {
             text.push_str(&format!(
                 "{}: {}\n  replay: {}\n",
                 failure.of, failure.what, failure.replay
             ));
+            if let Some(report) = &failure.report {
+                text.push_str(&format!("  report: {}\n", report.display()));
+            }
         }
         text.push_str(&format!("histories: {}\n", self.histories.display()));
         text

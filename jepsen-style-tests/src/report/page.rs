@@ -11,27 +11,33 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::NotRun;
+use super::calls::{self, Call};
+use crate::checker::cases::{Cases, Count};
 use crate::checker::{CHECKS, Violation};
-use crate::history::faults::{Fault, Kind};
+use crate::history::faults::{Fault, FaultLog, Kind};
 use crate::history::workloads::Workload;
-use crate::history::{Asked, Outcome};
+use crate::history::{Asked, Function, Operation, Outcome, Value};
 
 const TEMPLATE: &str = include_str!("page.html");
 const DATA: &str = "/*DATA*/";
 const NANOS_PER_TICK: u64 = 100_000;
-const NANOS_PER_SECOND: f64 = 1e9;
+/// Findings of one check that are shown with their calls.
+const DETAILED_MAX: usize = 3;
 
 /// Details that a page shows besides the requests.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct About<'a> {
-    pub text: &'a str,
+    pub text: String,
     pub replay: &'a str,
     pub length: Duration,
-    pub faults: &'a [Fault],
-    pub not_run: &'a BTreeMap<Kind, NotRun>,
+    pub faults: Vec<Period>,
+    pub not_run: BTreeMap<Kind, NotRun>,
     pub violations: &'a [Violation],
+    pub cases: Cases,
+    /// Needed only if there are violations.
+    pub calls: Vec<Call>,
     /// Number of calls done, or feed lines shown, of each workload.
-    pub workloads: &'a BTreeMap<Workload, usize>,
+    pub workloads: BTreeMap<Workload, usize>,
 }
 
 #[derive(Serialize)]
@@ -42,25 +48,88 @@ struct Data<'a> {
     seconds: f64,
     /// Start, counted from the one before, and duration, in tenths of a millisecond; outcome.
     operations: Vec<(u64, u64, u8)>,
-    faults: Vec<Shown<'a>>,
-    failures: Vec<String>,
-    /// Name, findings, what it checks.
-    checks: Vec<(&'a str, usize, &'a str)>,
+    faults: &'a [Period],
+    failures: Vec<Finding<'a>>,
+    cases: BTreeMap<&'static str, Count>,
+    /// The property that each check checks.
+    checks: BTreeMap<&'a str, &'a str>,
     not_run: Vec<(&'a str, &'a str)>,
     workloads: Vec<(&'a str, usize, &'a str)>,
 }
 
-#[derive(Serialize)]
-struct Shown<'a> {
+/// A fault on the timeline, in seconds.
+#[derive(Clone, Debug, Serialize)]
+pub struct Period {
     kind: &'static str,
-    target: &'a str,
+    target: String,
     start: f64,
     end: f64,
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a page shows seconds to three digits")]
-fn seconds(ns: u64) -> f64 {
-    ns as f64 / NANOS_PER_SECOND
+impl Period {
+    pub fn new(kind: &'static str, target: String, start: Duration, end: Duration) -> Self {
+        Self { kind, target, start: start.as_secs_f64(), end: end.as_secs_f64() }
+    }
+
+    pub fn all_of(log: &FaultLog) -> Vec<Self> {
+        let time = Duration::from_nanos;
+        let named = |it: &Fault| {
+            Self::new(it.kind.as_str(), it.target.clone(), time(it.start_ns), time(it.end_ns))
+        };
+        let simulated =
+            |&(start, end)| Self::new("simulated", String::new(), time(start), time(end));
+        log.faults.iter().map(named).chain(log.unrest.iter().map(simulated)).collect()
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Finding<'a> {
+    check: &'a str,
+    what: &'a str,
+    at_ns: Option<u64>,
+    state: &'a [(String, String)],
+    steps: Vec<Step<'a>>,
+    calls: Vec<&'a Call>,
+}
+
+/// An operation at the end of a failed search.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Step<'a> {
+    fits: bool,
+    log_time_ms: Option<u64>,
+    process: u64,
+    f: Function,
+    start_ns: u64,
+    end_ns: Option<u64>,
+    value: &'a Value,
+}
+
+fn findings<'a>(about: &'a About<'_>) -> Vec<Finding<'a>> {
+    let step = |op: &'a Operation, fits| Step {
+        fits,
+        log_time_ms: op.at.map(|at| at.log_time_ms),
+        process: op.process,
+        f: op.f,
+        start_ns: op.invoke_ns,
+        end_ns: op.return_ns.filter(|_| op.outcome != Outcome::Unknown),
+        value: &op.value,
+    };
+    let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
+    let finding = |it: &'a Violation| {
+        let seen = seen.entry(it.check).or_default();
+        *seen += 1;
+        let calls =
+            if *seen <= DETAILED_MAX { calls::related(&about.calls, it) } else { Vec::new() };
+        let fitting = it.fitting.iter().map(|op| step(op, true));
+        let steps = fitting.chain(it.stuck.iter().map(|op| step(op, false))).collect();
+        Finding { check: it.check, what: &it.what, at_ns: it.at_ns, state: &it.state, steps, calls }
+    };
+    // Findings with a state explain most.
+    let mut violations: Vec<&Violation> = about.violations.iter().collect();
+    violations.sort_by_key(|it| (it.state.is_empty(), it.at_ns.unwrap_or(u64::MAX)));
+    violations.into_iter().map(finding).collect()
 }
 
 /// Start, duration and outcome of each operation, by start. The reads that end a run are not shown.
@@ -73,7 +142,7 @@ fn operations(asked: &[Asked], until_ns: u64) -> Vec<(u64, u64, u8)> {
             Outcome::Unknown => 3,
         };
         let start = asked.start_ns / NANOS_PER_TICK;
-        (start, asked.end_ns / NANOS_PER_TICK - start, outcome)
+        (start, (asked.end_ns / NANOS_PER_TICK).saturating_sub(start), outcome)
     };
     let mut found: Vec<_> =
         asked.iter().filter(|asked| asked.start_ns < until_ns).map(shown).collect();
@@ -90,29 +159,20 @@ fn operations(asked: &[Asked], until_ns: u64) -> Vec<(u64, u64, u8)> {
 /// Returns the page of a run.
 pub fn page(asked: &[Asked], about: &About<'_>) -> serde_json::Result<String> {
     let until_ns = u64::try_from(about.length.as_nanos()).unwrap_or(u64::MAX);
-    let count = |name: &str| about.violations.iter().filter(|found| found.check == name).count();
     let data = Data {
-        about: about.text,
+        about: &about.text,
         replay: about.replay,
         seconds: about.length.as_secs_f64(),
         operations: operations(asked, until_ns),
-        faults: about
-            .faults
-            .iter()
-            .map(|fault| Shown {
-                kind: fault.kind.as_str(),
-                target: &fault.target,
-                start: seconds(fault.start_ns),
-                end: seconds(fault.end_ns),
-            })
-            .collect(),
-        failures: about.violations.iter().map(ToString::to_string).collect(),
+        faults: &about.faults,
+        failures: findings(about),
+        cases: about.cases.counts(),
         workloads: about
             .workloads
             .iter()
             .map(|(workload, done)| (workload.as_str(), *done, workload.describe()))
             .collect(),
-        checks: CHECKS.iter().map(|&(name, what)| (name, count(name), what)).collect(),
+        checks: CHECKS.iter().copied().collect(),
         not_run: about.not_run.iter().map(|(kind, why)| (kind.as_str(), why.as_str())).collect(),
     };
     // Text of a node's log may contain something that ends the script.
@@ -120,8 +180,9 @@ pub fn page(asked: &[Asked], about: &About<'_>) -> serde_json::Result<String> {
     Ok(TEMPLATE.replacen(DATA, &data, 1))
 }
 
-/// Writes the page of a run beside its history.
+/// Writes the page of a run, and creates its folder.
 pub fn write(path: &Path, asked: &[Asked], about: &About<'_>) -> std::io::Result<()> {
+    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
     std::fs::write(path, page(asked, about)?)
 }
 
@@ -141,13 +202,13 @@ mod tests {
         assert_eq!(operations(&asked, 2_000_000_000), [(10, 30, 3), (5, 5, 0)]);
         let violations = [Violation::new("cluster", "said </script>".to_owned())];
         let about = About {
-            text: "Seed 1.",
+            text: "Seed 1.".to_owned(),
             replay: "rowlock-jepsen run --seed 1",
             length,
-            faults: &[],
-            not_run: &BTreeMap::from([(Kind::PowerCut, NotRun::Impossible("no root".to_owned()))]),
+            not_run: BTreeMap::from([(Kind::PowerCut, NotRun::Impossible("no root".to_owned()))]),
             violations: &violations,
-            workloads: &BTreeMap::from([(Workload::Queue, 12)]),
+            workloads: BTreeMap::from([(Workload::Queue, 12)]),
+            ..About::default()
         };
         let page = page(&asked, &about).unwrap();
         assert!(

@@ -19,6 +19,7 @@
 //! Invariant: a seed always gives the same run, since nothing here depends on a clock, a thread or a random number of
 //! the real machine. The hash of the run's trace shows it.
 
+pub mod choice;
 pub mod ledger;
 pub mod liveness;
 pub mod money;
@@ -29,6 +30,7 @@ pub mod parts;
 pub mod plan;
 pub mod provider;
 mod quorum;
+mod report;
 pub mod sweep;
 pub mod time;
 mod upgrade;
@@ -51,6 +53,8 @@ use rowlock_raft_store::runtime;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::checker::analysis::Analysis;
+use crate::checker::cases::Cases;
 use crate::checker::deadline::{self, CALL_TIMEOUT, Way};
 use crate::checker::feed::{self, Evidence};
 use crate::checker::{self, Violation, user_cache};
@@ -85,9 +89,7 @@ pub struct Outcome {
     pub operations: usize,
     pub done: usize,
     pub unknown: usize,
-    /// Events for which the blind search reached its limit before it had a verdict, and shards whose feed was gone
-    /// before it was followed.
-    pub undecided: usize,
+    pub cases: Cases,
     /// Number of charges by the payment provider, over all shoppers.
     pub charges: u32,
     pub user_cache: user_cache::Counts,
@@ -100,6 +102,11 @@ pub struct Outcome {
     pub virtual_time: Duration,
     pub entries: Vec<Entry>,
     pub log: FaultLog,
+    /// The faults that were carried out.
+    pub played: Vec<nemesis::Done>,
+    pub records: parts::Records,
+    /// The clock of the history, if the cluster started.
+    pub clock: Option<Clock>,
     /// The change feeds, as replicas have them.
     pub shown: Vec<feed::Line>,
 }
@@ -180,28 +187,35 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         world.find(format!("the cluster did not start: {error}"));
         Outcome::default()
     });
-    let mut violations: Vec<Violation> =
-        world.findings().into_iter().map(|what| Violation::new("cluster", what)).collect();
-    let (gave_up, part_violations): (Vec<_>, Vec<_>) =
-        ran.violations.into_iter().partition(|what| what.undecided);
-    violations.extend(part_violations);
+    let finding = |(what, at): (String, Instant)| {
+        let since = ran.clock.map(|clock| at - clock.at(Duration::ZERO));
+        Violation { at_ns: since.map(nanos), ..Violation::new("cluster", what) }
+    };
+    let mut violations: Vec<Violation> = world.timed_findings().into_iter().map(finding).collect();
+    violations.append(&mut ran.violations);
     violations.extend(deadline::check(&ran.entries, Way::Cluster));
-    ran.undecided = gave_up.len();
+    let cases = &mut ran.cases;
+    cases.count("cluster", "runs", 1);
     match history::operations(&ran.entries) {
         Ok(mut operations) => {
             checker::forget_times(&mut operations, &ran.log);
             let evidence = Evidence::of(&ran.shown);
-            violations.extend(checker::check_without_search(&operations, &ran.log, &evidence));
+            violations.extend(checker::check_without_search(
+                &operations,
+                &ran.log,
+                &evidence,
+                cases,
+            ));
+            cases.count("deadline", "calls", operations.len());
+            cases.count("feed", "shards", feed::shards(&ran.shown));
             // The observer compares how far replicas are in the end, and feeds with holes.
-            let found = feed::check(&ran.shown, &operations, &BTreeMap::new()).into_iter();
-            violations.extend(found.filter(|what| !what.undecided));
+            let found = feed::check(&ran.shown, &operations, &BTreeMap::new());
+            violations.extend(cases.decided("feed", found));
             // A seed that fails already is run again many times: it needs no long search.
             if violations.is_empty() {
                 // If the blind search gives up, the witness has decided all the same.
-                let found = checker::blind::check(&operations).into_iter();
-                let (gave_up, found): (Vec<_>, Vec<_>) = found.partition(|what| what.undecided);
-                ran.undecided += gave_up.len();
-                violations.extend(found);
+                cases.count("blind", "events", checker::by_key(&operations).len());
+                violations.extend(cases.decided("blind", checker::blind::check(&operations)));
             }
             let of = |end| operations.iter().filter(|operation| operation.outcome == end).count();
             ran.operations += operations.len();
@@ -210,6 +224,7 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         }
         Err(error) => violations.push(Violation::new("history", error.to_string())),
     }
+    cases.note_failures(&violations);
     for entry in &ran.entries {
         world.trace_text(&serde_json::to_string(entry).unwrap_or_default());
     }
@@ -220,6 +235,10 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         virtual_time: start.elapsed(),
         ..ran
     }
+}
+
+fn nanos(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
 async fn client(world: &Arc<World>, beside: NodeId, seed: u64) -> Result<Client, Error> {
@@ -297,15 +316,16 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     let entries = carts.recorder.entries();
     let rules = parts.rules.clone();
     let operations = history::operations(&entries).unwrap_or_default();
-    let (violations, calls) = parts.verify(world, &clients[0], &operations, plan.clocks).await;
+    let (mut found, records) = parts.verify(world, &clients[0], &operations, plan.clocks).await;
+    found.cases.count("money", "records", usize::from(desk.is_some()));
     caught_up(world).await;
     observing.abort();
     let shown = {
         let mut observer = lock(&observer);
-        observer.last_look(world, &rules);
+        observer.last_look(world, &rules, &mut found);
         observer.shown(&operations.iter().filter_map(Evidence::key_of).collect())
     };
-    let nanos = |at: Duration| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX);
+    let Analysis { violations, counts: calls, cases, .. } = found;
     let unrest = faults.iter().map(|done| (nanos(done.from), nanos(done.to))).collect();
     let clocks_wrong = plan.clocks == Clocks::Any;
     let log = FaultLog { recorded: true, unrest, clocks_wrong, ..FaultLog::default() };
@@ -321,6 +341,10 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         charges,
         is_finalized,
         faults: happened,
+        played: faults,
+        cases,
+        records,
+        clock: Some(clock),
         violations,
         entries,
         log,

@@ -57,6 +57,8 @@ enum Undo {
 /// A fault that was carried out, in the time of the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Done {
+    /// Number of its step in the plan.
+    pub number: usize,
     pub kind: Kind,
     pub from: Duration,
     pub to: Duration,
@@ -101,10 +103,10 @@ pub async fn play(
                 }
             }
             (_, Some(_)) => {
-                let Some(((at, _), (kind, from, undo))) = open.pop_first() else { continue };
+                let Some(((at, number), (kind, from, undo))) = open.pop_first() else { continue };
                 tokio::time::sleep_until(start + at).await;
                 let happened = nemesis.end(undo).await;
-                done.push(Done { kind, from, to: start.elapsed(), happened });
+                done.push(Done { number, kind, from, to: start.elapsed(), happened });
             }
             _ => break,
         }

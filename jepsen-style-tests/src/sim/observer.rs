@@ -31,6 +31,7 @@ use sha2::{Digest as _, Sha256};
 use super::ledger::{self, ReplicaFeeds, Rules};
 use super::quorum::{Quorums, VERSION};
 use super::world::World;
+use crate::checker::analysis::Analysis;
 use crate::checker::feed::Line;
 use crate::sync::lock;
 
@@ -202,12 +203,17 @@ impl Observer {
 
     /// Checks that the memory of each replica is consistent, that all replicas of a shard are in one state, and that
     /// what happened adds up.
-    pub fn last_look(&mut self, world: &World, rules: &BTreeMap<EventId, Rules>) {
+    pub fn last_look(
+        &mut self,
+        world: &World,
+        rules: &BTreeMap<EventId, Rules>,
+        found: &mut Analysis,
+    ) {
         self.look(world);
         for (shard, changes, whole) in self.feeds.shards() {
-            for what in ledger::verify(changes, rules, whole) {
-                world.find(format!("shard {shard}: {what}"));
-            }
+            found.cases.count("ledger", "shards", 1);
+            found.cases.tolerate("ledger", usize::from(!whole));
+            found.violations.extend(ledger::verify(shard, changes, rules, whole));
         }
         for shard in (0..world.shape().shards).map(ShardId) {
             let mut first: Option<(NodeId, End)> = None;

@@ -83,7 +83,7 @@ impl Kind {
     /// The kinds that a seed picks from.
     pub const DRAWN: &[Self] = Self::ALL.split_last().expect("there are kinds").1;
 
-    const fn breaks_payments(self) -> bool {
+    pub(super) const fn breaks_payments(self) -> bool {
         matches!(self, Self::KillApi | Self::PauseApi)
     }
 }
@@ -152,6 +152,8 @@ pub enum Sabotage {
     LostCalledUnsent,
 }
 
+/// Shoppers in a plan that has payments.
+pub(super) const SHOPPERS: u32 = 4;
 /// Duration of the faults of one seed.
 const LENGTH_S: std::ops::Range<u64> = 14..30;
 /// From the beginning of one fault to that of the next.
@@ -179,10 +181,18 @@ const SHORT_LENGTH: Duration = Duration::from_secs(7);
 
 impl Plan {
     pub fn of(seed: u64) -> Self {
-        let mut plan = Self::with(seed, None);
+        Self::chosen(seed, &[], None)
+    }
+
+    /// The plan of a seed with only these faults, if any are given, and with this length.
+    pub(super) fn chosen(seed: u64, only: &[Kind], length: Option<Duration>) -> Self {
+        let drawn: Vec<Kind> = only.iter().copied().filter(|it| Kind::DRAWN.contains(it)).collect();
+        let mut plan = Self::with(seed, (!only.is_empty()).then_some(&drawn), length);
         plan.parts.extend(seed.is_multiple_of(DATES_EVERY).then_some(Part::Dates));
         plan.parts.extend((seed % SHOPS_EVERY == SHOPS_EVERY - 1).then_some(Part::Shops));
-        if seed.is_multiple_of(UPGRADE_EVERY) {
+        if only.contains(&Kind::RollingUpgrade)
+            || (only.is_empty() && seed.is_multiple_of(UPGRADE_EVERY))
+        {
             plan.with_upgrade(seed)
         } else {
             Self { versions: Versions::Fixed(ClusterVersion::NEWEST), ..plan }
@@ -191,10 +201,10 @@ impl Plan {
 
     /// The plan of a seed with faults of these kinds alone, at cluster version 1.
     pub fn about(seed: u64, kinds: &[Kind]) -> Self {
-        Self::with(seed, Some(kinds))
+        Self::with(seed, Some(kinds), None)
     }
 
-    fn with(seed: u64, kinds: Option<&[Kind]>) -> Self {
+    fn with(seed: u64, kinds: Option<&[Kind]>, length: Option<Duration>) -> Self {
         let mut random = StdRng::seed_from_u64(seed ^ 0x706c_616e_0000);
         let of = |random: &mut StdRng, choices: &[u64]| *choices.choose(random).unwrap_or(&0);
         let nodes = of(&mut random, &[3, 3, 3, 5]);
@@ -220,7 +230,9 @@ impl Plan {
             late_us_max: 100_000,
             ..NetworkFaults::default()
         };
-        let length = Duration::from_secs(random.random_range(LENGTH_S));
+        // Always drawn, so that a seed begins with the same faults at any length.
+        let drawn_length = Duration::from_secs(random.random_range(LENGTH_S));
+        let length = length.unwrap_or(drawn_length);
         let count = random.random_range(KINDS_OF_ONE);
         let drawn: Vec<Kind> = Kind::DRAWN.sample(&mut random, count).copied().collect();
         let is_about_clocks =
@@ -231,7 +243,7 @@ impl Plan {
         let mut steps = Vec::new();
         let mut at = LEAD;
         while at < length {
-            let kind = *kinds.choose(&mut random).unwrap_or(&Kind::Kill);
+            let Some(&kind) = kinds.choose(&mut random) else { break };
             let lasts = Duration::from_millis(random.random_range(LASTS_MS));
             let step = Step { number: steps.len(), kind, at, lasts, pick: random.random() };
             steps.push(step);
@@ -240,7 +252,7 @@ impl Plan {
         // Payments take longest to settle: they are in some seeds only.
         let pays =
             kinds.iter().copied().any(Kind::breaks_payments) || random.random_range(0..4) == 0;
-        let shoppers = if pays { 4 } else { 0 };
+        let shoppers = if pays { SHOPPERS } else { 0 };
         let mut parts: Vec<Part> = Part::DRAWN.choose(&mut random).copied().into_iter().collect();
         // The records of other parts are checked by the end of holds; only the crowd's shows enough without it.
         if clocks == Clocks::Any {

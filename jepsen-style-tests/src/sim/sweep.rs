@@ -5,13 +5,17 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::{Outcome, Plan, simulate};
-use crate::checker::{Violation, coverage, feed, user_cache};
+use super::choice::Choice;
+use super::parts::Part;
+use super::{Outcome, Plan, report, simulate};
+use crate::checker::cases::Cases;
+use crate::checker::{Violation, coverage, feed, record, user_cache};
 use crate::history;
 use crate::history::faults::FaultLog;
-use crate::report::{Length, Source, Verdict};
+use crate::report::{Length, Seeds, Source, Verdict};
 use crate::sync::lock;
 
 /// Most runs for shrinking a failure.
@@ -23,12 +27,14 @@ const REPORTED_MAX: usize = 8;
 #[derive(Clone, Debug)]
 pub struct Sweep {
     pub first: u64,
+    /// `u64::MAX` stands for no limit.
     pub seeds: u64,
     pub jobs: usize,
     /// Only these faults of the plan.
     pub steps: Option<Vec<usize>>,
     /// See [`Plan::with_tiny_user_cache`].
     pub tiny_user_cache: bool,
+    pub choice: Choice,
     /// Folder for histories: those of failures, and of a seed that runs alone.
     pub dir: PathBuf,
     /// True if all histories are kept.
@@ -36,6 +42,20 @@ pub struct Sweep {
 }
 
 impl Sweep {
+    /// Returns a sweep of the seeds' own plans, on one thread.
+    pub fn new(first: u64, seeds: u64, dir: PathBuf) -> Self {
+        Self {
+            first,
+            seeds,
+            jobs: 1,
+            steps: None,
+            tiny_user_cache: false,
+            choice: Choice::default(),
+            dir,
+            keeps_all: false,
+        }
+    }
+
     /// Returns the command that repeats the sweep.
     pub fn replay(&self) -> String {
         again(self, self.first, self.seeds, self.steps.as_deref())
@@ -53,7 +73,8 @@ impl Sweep {
 }
 
 fn again(sweep: &Sweep, first: u64, seeds: u64, steps: Option<&[usize]>) -> String {
-    let mut line = format!("rowlock-jepsen sim --seed {first} --seeds {seeds}");
+    let mut line =
+        format!("rowlock-jepsen sim --seed {first} --seeds {seeds}{}", sweep.choice.flags());
     if sweep.tiny_user_cache {
         line.push_str(" --tiny-user-cache");
     }
@@ -76,8 +97,6 @@ pub struct Swept {
     pub traces: BTreeMap<u64, String>,
     /// Number of charges by payment providers.
     pub charges: u64,
-    /// Number of events on which the blind search gave up.
-    pub undecided: usize,
 }
 
 #[derive(Default)]
@@ -85,7 +104,8 @@ struct Sum {
     operations: usize,
     done: usize,
     unknown: usize,
-    undecided: usize,
+    cases: Cases,
+    reports: BTreeMap<u64, PathBuf>,
     charges: u64,
     user_cache: user_cache::Counts,
     seconds: f64,
@@ -96,20 +116,34 @@ struct Sum {
 
 /// Runs all seeds and checks them together.
 pub fn sweep(sweep: &Sweep) -> anyhow::Result<Swept> {
-    std::fs::create_dir_all(&sweep.dir)?;
+    sweep_while(sweep, || true, |_, _| {})
+}
+
+/// Like [`sweep`], but starts seeds only while `goes_on`. `examine` may add checks of its own to each outcome.
+pub fn sweep_while(
+    sweep: &Sweep,
+    goes_on: impl Fn() -> bool + Sync,
+    examine: impl Fn(u64, &mut Outcome) + Sync,
+) -> anyhow::Result<Swept> {
+    std::fs::create_dir_all(&sweep.dir)
+        .with_context(|| format!("create {}", sweep.dir.display()))?;
     let next = AtomicU64::new(0);
     let sum = Mutex::new(Sum::default());
-    let style = "{bar:40} {pos}/{len} seeds, {elapsed} elapsed, {eta} left {msg}";
+    let style = if sweep.seeds == u64::MAX {
+        "{pos} seeds, {elapsed} elapsed {msg}"
+    } else {
+        "{bar:40} {pos}/{len} seeds, {elapsed} elapsed, {eta} left {msg}"
+    };
     let bar = ProgressBar::new(sweep.seeds).with_style(ProgressStyle::with_template(style)?);
     std::thread::scope(|scope| {
         for _ in 0..sweep.jobs {
             scope.spawn(|| {
-                loop {
+                while goes_on() {
                     let number = next.fetch_add(1, Ordering::Relaxed);
                     if number >= sweep.seeds {
                         return;
                     }
-                    one(sweep, sweep.first.wrapping_add(number), &sum, &bar);
+                    one(sweep, sweep.first.wrapping_add(number), &examine, &sum, &bar);
                     bar.inc(1);
                 }
             });
@@ -117,36 +151,57 @@ pub fn sweep(sweep: &Sweep) -> anyhow::Result<Swept> {
     });
     bar.finish_and_clear();
     let sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let verdict = verdict(sweep, &sum);
-    Ok(Swept { verdict, traces: sum.traces, charges: sum.charges, undecided: sum.undecided })
+    let verdict = verdict(&Sweep { seeds: sum.traces.len() as u64, ..sweep.clone() }, &sum);
+    Ok(Swept { verdict, traces: sum.traces, charges: sum.charges })
 }
 
 fn plan(sweep: &Sweep, seed: u64) -> Plan {
-    let plan = Plan::of(seed);
-    let plan = if sweep.tiny_user_cache { plan.with_tiny_user_cache(seed) } else { plan };
+    let plan = sweep.choice.plan(seed, sweep.tiny_user_cache);
     match &sweep.steps {
         Some(steps) => plan.only(steps),
         None => plan,
     }
 }
 
-fn one(sweep: &Sweep, seed: u64, sum: &Mutex<Sum>, bar: &ProgressBar) {
+fn one(
+    sweep: &Sweep,
+    seed: u64,
+    examine: &impl Fn(u64, &mut Outcome),
+    sum: &Mutex<Sum>,
+    bar: &ProgressBar,
+) {
     let plan = plan(sweep, seed);
-    let outcome = simulate(seed, &plan);
+    let mut outcome = simulate(seed, &plan);
+    let can_shrink = !outcome.violations.is_empty();
+    examine(seed, &mut outcome);
     let mut shrunk = None;
     if sweep.keeps(&outcome.violations) {
         keep(&sweep.dir, seed, &outcome);
     }
-    if !outcome.violations.is_empty() {
+    if can_shrink {
         bar.set_message(format!("(seed {seed} failed; minimising its faults)"));
         shrunk = Some(shrink(seed, &plan));
         bar.set_message("");
+    }
+    if sweep.seeds == 1 || !outcome.violations.is_empty() {
+        let mut replay = again(sweep, seed, 1, sweep.steps.as_deref());
+        if let Some(steps) = &shrunk {
+            replay.push_str(&format!(
+                "\n{}  # the fewest faults that fail",
+                again(sweep, seed, 1, Some(steps))
+            ));
+        }
+        let path = sweep.dir.join(format!("seed-{seed}.html"));
+        match report::write(&path, seed, &plan, &outcome, &replay) {
+            Ok(()) => drop(lock(sum).reports.insert(seed, path)),
+            Err(error) => tracing::error!(%error, "failed to write the HTML report"),
+        }
     }
     let mut sum = lock(sum);
     sum.operations += outcome.operations;
     sum.done += outcome.done;
     sum.unknown += outcome.unknown;
-    sum.undecided += outcome.undecided;
+    sum.cases.merge(&outcome.cases);
     sum.charges += u64::from(outcome.charges);
     sum.user_cache += outcome.user_cache;
     sum.seconds += outcome.virtual_time.as_secs_f64();
@@ -165,6 +220,11 @@ fn keep(dir: &Path, seed: u64, outcome: &Outcome) {
     let write = || -> anyhow::Result<()> {
         history::write(&path, &outcome.entries)?;
         history::write(&feed::path_of(&path), &outcome.shown)?;
+        for (part, lines) in &outcome.records {
+            if let Part::Standalone(name) = part {
+                history::write(&record::path_of(&path, name), lines)?;
+            }
+        }
         Ok(outcome.log.write(&FaultLog::path_of(&path))?)
     };
     if let Err(error) = write() {
@@ -204,13 +264,24 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     verdict.length = Length::Virtual { virtual_hours: sum.seconds / 3_600.0 };
     verdict.operations = sum.operations;
     verdict.faults = sum.faults.iter().map(|(&kind, &count)| (kind.to_owned(), count)).collect();
-    let missing = super::Kind::DRAWN.iter().filter(|kind| !sum.faults.contains_key(kind.as_str()));
+    verdict.checkers = sum.cases.clone();
+    verdict.seeds = Some(Seeds { first: sweep.first, count: sweep.seeds });
+    verdict.trace = sum.traces.get(&sweep.first).filter(|_| sweep.seeds == 1).cloned();
+    let only: Vec<super::Kind> = sweep.choice.only.iter().copied().collect();
+    let wanted = if only.is_empty() { super::Kind::DRAWN } else { &only };
+    let missing = wanted.iter().filter(|kind| !sum.faults.contains_key(kind.as_str()));
     verdict.not_run = missing.map(|kind| kind.as_str().to_owned()).collect();
     for (seed, violations, shrunk) in &sum.failed {
         let replay = again(sweep, *seed, 1, shrunk.as_deref().or(sweep.steps.as_deref()));
         for violation in violations.iter().take(REPORTED_MAX) {
             verdict.fail(&Source::Seed(*seed), &replay, violation);
         }
+    }
+    for (seed, page) in &sum.reports {
+        verdict.link(&Source::Seed(*seed), page);
+    }
+    for what in sum.cases.over_limit() {
+        verdict.fail(&sweep.source(), &sweep.replay(), &what);
     }
     // One seed may get little done because of its faults, but all together must decide enough to show anything.
     let too_little = coverage::of_counts(sum.operations, sum.done, sum.unknown);
@@ -232,8 +303,19 @@ mod tests {
     use crate::history::{Entry, Function, Kind, Value};
 
     fn sweep_of(seeds: u64) -> Sweep {
-        let (steps, dir, keeps_all) = (None, PathBuf::new(), false);
-        Sweep { first: 7, seeds, jobs: 1, steps, tiny_user_cache: false, dir, keeps_all }
+        Sweep::new(7, seeds, PathBuf::new())
+    }
+
+    #[test]
+    fn checker_that_gives_up_fails_the_sweep_with_a_report() {
+        let mut sum = Sum::default();
+        sum.cases.count("office", "records", 20);
+        sum.cases.tolerate("office", 4);
+        let (mut verdict, dir) = (verdict(&sweep_of(20), &sum), tempfile::tempdir().unwrap());
+        verdict.report_rest(dir.path());
+        assert!(!verdict.ok);
+        let page = std::fs::read_to_string(verdict.failures[0].report.as_ref().unwrap()).unwrap();
+        assert!(page.contains("office left 4 of 20 records undecided"));
     }
 
     #[test]

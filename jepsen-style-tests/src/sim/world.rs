@@ -93,7 +93,7 @@ pub struct World {
     turns: Mutex<BTreeSet<u64>>,
     random: Mutex<StdRng>,
     trace: Mutex<Sha256>,
-    findings: Mutex<Vec<String>>,
+    findings: Mutex<Vec<(String, Instant)>>,
     start: Instant,
 }
 
@@ -230,12 +230,17 @@ impl World {
     /// Reports something that must not happen.
     pub fn find(&self, what: String) {
         let mut findings = lock(&self.findings);
-        if !findings.contains(&what) {
-            findings.push(what);
+        if findings.iter().all(|(known, _)| *known != what) {
+            findings.push((what, Instant::now()));
         }
     }
 
     pub fn findings(&self) -> Vec<String> {
+        self.timed_findings().into_iter().map(|(what, _)| what).collect()
+    }
+
+    /// Returns each finding with the time at which it was first made.
+    pub fn timed_findings(&self) -> Vec<(String, Instant)> {
         lock(&self.findings).clone()
     }
 

@@ -1,7 +1,7 @@
 //! Callers that send requests to a cluster, real or simulated, and record the answers.
 //!
 //! Owns: what is asked, and its record. [`cart`] writes the history itself; [`driver`] runs the other workloads, one a
-//! file. Must not: check answers, start a process, or cause a fault.
+//! file. Must not: start a process, cause a fault, or check answers outside [`standalone`].
 
 pub mod accounts;
 pub mod cart;
@@ -18,6 +18,7 @@ pub mod retry;
 pub mod seat_register;
 mod shop;
 pub mod stage;
+pub mod standalone;
 pub mod user_list;
 pub mod waitlist;
 pub mod watch;

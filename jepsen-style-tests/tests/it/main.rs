@@ -15,5 +15,6 @@ mod random_histories;
 mod scenarios;
 mod script;
 mod sim;
+mod testers;
 mod tidy;
 mod tiers;

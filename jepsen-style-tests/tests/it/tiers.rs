@@ -38,7 +38,7 @@ fn modules(file: &Path) -> Vec<PathBuf> {
     let mut found = vec![file.clone()];
     let mut explicit = None;
     for line in fs::read_to_string(&file).unwrap().lines() {
-        let words: Vec<&str> = line.split(' ').collect();
+        let words: Vec<&str> = line.trim_start().split(' ').collect();
         match words[..] {
             ["#[path", "=", path] => explicit = Some(beside.join(path.trim_matches(['"', ']']))),
             ["mod", name] | ["pub" | "pub(crate)" | "pub(super)", "mod", name] => {

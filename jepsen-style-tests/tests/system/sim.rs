@@ -23,9 +23,8 @@ fn what_staff_and_customers_of_a_box_office_change_stays_so() {
 fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
     let _machine = machine::beside_others();
     let folder = tempfile::tempdir().unwrap();
-    let (dir, keeps_all, seeds) = (folder.path().to_owned(), false, TINY_CACHE_SEEDS);
-    let tiny =
-        Sweep { first: 1, seeds, jobs: 1, steps: None, tiny_user_cache: true, dir, keeps_all };
+    let seeds = TINY_CACHE_SEEDS;
+    let tiny = Sweep { tiny_user_cache: true, ..Sweep::new(1, seeds, folder.path().to_owned()) };
     let verdict = sweep(&tiny).unwrap().verdict;
     assert_eq!(verdict.failures, []);
     let counts = verdict.user_cache.unwrap();
@@ -36,16 +35,7 @@ fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
 fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     let _machine = machine::beside_others();
     let folder = tempfile::tempdir().unwrap();
-    let (dir, keeps_all) = (folder.path().to_owned(), false);
-    let seeds = Sweep {
-        first: 1,
-        seeds: SEEDS,
-        jobs: 2,
-        steps: None,
-        tiny_user_cache: false,
-        dir,
-        keeps_all,
-    };
+    let seeds = Sweep { jobs: 2, ..Sweep::new(1, SEEDS, folder.path().to_owned()) };
     let swept = sweep(&seeds).unwrap();
     assert_eq!(swept.verdict.failures, []);
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
@@ -55,7 +45,8 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     let operations = swept.verdict.operations;
     assert!(operations > 500 * count, "{operations} operations");
     assert!(swept.charges > 5 * SEEDS / 2, "{} charges", swept.charges);
-    assert!(swept.undecided < count / 10, "{} events not decided", swept.undecided);
+    let undecided: usize = swept.verdict.checkers.counts().values().map(|it| it.undecided).sum();
+    assert!(undecided < count / 10, "{:?}", swept.verdict.checkers);
 }
 
 #[test]

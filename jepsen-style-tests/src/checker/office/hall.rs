@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Ask, Change, Claim, Event, Held, Last, Lifecycle, Response, Sent, What, end};
 use crate::checker::record::Call;
+use crate::checker::{Fields, Findings};
 
 /// See the module. Names are borrowed from the record.
 pub(super) struct Hall<'a> {
@@ -24,7 +25,7 @@ pub(super) struct Hall<'a> {
 }
 
 /// Goes through changes and answers in the order of their revisions.
-pub(super) fn verify(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut(String)) {
+pub(super) fn verify(event: &Event<'_>, sent: &[Sent<'_>], findings: &mut Findings) {
     let opened = event.calls.iter().find_map(|call| match &call.ask {
         Ask::Open { prices } => Some(prices),
         Ask::Do(_) | Ask::Last => None,
@@ -52,11 +53,16 @@ pub(super) fn verify(event: &Event<'_>, sent: &[Sent<'_>], tell: &mut impl FnMut
     let mut changes = event.seen.iter().map(|seen| &seen.change).peekable();
     for (revision, call) in answers {
         while let Some(change) = changes.next_if(|change| change.revision <= revision) {
-            hall.enter(change, tell);
+            hall.enter(change, &mut findings.tell());
+            findings.explain(None, || hall.fields());
         }
-        hall.compare(call, sent, tell);
+        hall.compare(call, sent, &mut findings.tell());
+        findings.explain(Some(call.end_ns), || hall.fields());
     }
-    changes.for_each(|change| hall.enter(change, tell));
+    for change in changes {
+        hall.enter(change, &mut findings.tell());
+        findings.explain(None, || hall.fields());
+    }
 }
 
 /// Returns the revision at which the answer must be true. `None`: it was true already, without an effect of this
@@ -70,6 +76,18 @@ fn checked_at(event: &Event<'_>, call: &Call<Ask, Response>) -> Option<u64> {
 }
 
 impl<'a> Hall<'a> {
+    fn fields(&self) -> Fields<'_> {
+        vec![
+            ("lifecycle", &self.life),
+            ("prices", &self.prices),
+            ("owners", &self.owners),
+            ("blocked seats", &self.blocked),
+            ("blocked places", &self.places),
+            ("void", &self.void),
+            ("admitted", &self.inside),
+        ]
+    }
+
     fn enter(&mut self, change: &'a Change, tell: &mut impl FnMut(String)) {
         let mut tell = |what: String| tell(format!("{what}: {change:?}"));
         match &change.what {

@@ -19,9 +19,10 @@ mod waitlist;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::BookingState;
-use rowlock_proto::{BookingId, EventId, UserId};
+use rowlock_proto::{BookingId, EventId, ShardId, UserId};
 use rowlock_types::{Change, ChangeKind, SeatsReturned, TermsChange};
 
+use crate::checker::{Fields, Findings, Violation};
 use deadlines::Deadlines;
 pub use replica_feeds::ReplicaFeeds;
 use room::Room;
@@ -70,23 +71,42 @@ struct Ledger {
 
 /// Returns everything impossible in the changes of one shard from its beginning; `whole`: up to now, so that nobody
 /// may be left waiting for free places.
-pub fn verify(changes: &[Change], rules: &BTreeMap<EventId, Rules>, whole: bool) -> Vec<String> {
+pub fn verify(
+    shard: ShardId,
+    changes: &[Change],
+    rules: &BTreeMap<EventId, Rules>,
+    whole: bool,
+) -> Vec<Violation> {
     let mut ledger = Ledger::default();
     for (&event, &rules) in rules {
         ledger.events.insert(event, Event { rules, ..Event::default() });
     }
-    let mut found = Vec::new();
+    let mut findings = Findings::new("ledger", format!("shard {shard}"));
     for (place, change) in changes.iter().enumerate() {
-        let mut tell = |what: String| found.push(format!("revision {}: {what}", change.revision));
+        let mut tell =
+            |what: String| findings.tell()(format!("revision {}: {what}", change.revision));
         ledger.enter(change, changes.get(place + 1), &mut tell);
+        findings.explain(None, || ledger.fields(change));
     }
     for (id, event) in ledger.events.iter().filter(|_| whole) {
-        event.waitlist.end(event.free(), &mut |what| found.push(format!("event {id}: {what}")));
+        event
+            .waitlist
+            .end(event.free(), &mut |what| findings.tell()(format!("event {id}: {what}")));
+        findings.explain(None, || event.fields());
     }
-    found
+    findings.found
 }
 
 impl Ledger {
+    /// Returns a change and the state of the event that it mentions, for a report.
+    fn fields<'a>(&'a self, change: &'a Change) -> Fields<'a> {
+        let text = format!("{:?}", change.kind);
+        let event = self.events.iter().find(|(id, _)| text.contains(&format!("{id:?}")));
+        let mut fields: Fields<'a> = vec![("change", &change.kind)];
+        fields.extend(event.into_iter().flat_map(|(_, event)| event.fields()));
+        fields
+    }
+
     fn enter(&mut self, change: &Change, next: Option<&Change>, tell: &mut impl FnMut(String)) {
         let now_ms = change.time_ms;
         match &change.kind {
@@ -208,6 +228,16 @@ impl Ledger {
 }
 
 impl Event {
+    fn fields(&self) -> Fields<'_> {
+        vec![
+            ("rules", &self.rules),
+            ("owners", &self.owners),
+            ("promoted", &self.promoted),
+            ("waitlist", &self.waitlist),
+            ("waiting room", &self.room),
+        ]
+    }
+
     fn free(&self) -> usize {
         self.rules.seats.saturating_sub(self.owners.len())
     }

@@ -48,7 +48,8 @@ fn found(kinds: Vec<ChangeKind>) -> Vec<String> {
     };
     let changes: Vec<Change> = (1..).zip(kinds).map(change).collect();
     let rules = Rules { seats: 3, per_user_max: 2, uses_max: 1 };
-    verify(&changes, &BTreeMap::from([(EVENT, rules)]), true)
+    let found = verify(ShardId(0), &changes, &BTreeMap::from([(EVENT, rules)]), true);
+    found.into_iter().map(|it| it.what).collect()
 }
 
 #[track_caller]

@@ -23,15 +23,15 @@ use tokio::time::Instant;
 use super::ledger::Rules;
 use super::plan::Clocks;
 use super::world::World;
-use crate::checker::coverage::Counts;
+use crate::checker::analysis::Analysis;
 use crate::checker::deadline::{self, Way};
 use crate::checker::{Violation, accounts, crowd, feed, office, witness};
 use crate::history::Operation;
 use crate::named::named_enum;
-use crate::workload;
 use crate::workload::driver::{Failed, RunningWorkload, WorkloadEnv};
 use crate::workload::record::Record;
 use crate::workload::watch::{BACK_MAX, Followers};
+use crate::workload::{self, standalone};
 
 /// Longest time from the end of all callers until followers have received everything.
 const FOLLOWED_MAX: Duration = Duration::from_secs(60);
@@ -60,6 +60,7 @@ named_enum! {
         Dates = "dates",
         /// Shops that pay, refund and recover through the client's engine.
         Shops = "shops",
+        ..Standalone
     }
 }
 
@@ -68,6 +69,9 @@ impl Part {
     /// [`Self::Dates`] and [`Self::Shops`] are added to some plans.
     pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 3).0;
 }
+
+/// The lines that each part recorded.
+pub type Records = BTreeMap<Part, Vec<serde_json::Value>>;
 
 #[derive(Debug)]
 enum Playing {
@@ -91,7 +95,15 @@ impl Parts {
         env: &WorkloadEnv,
     ) -> Result<Self, String> {
         let mut all = Self::default();
+        let mut drawn = 0;
         for &part in parts {
+            // These parts draw the same users and keys, so each needs its own seed if several are chosen.
+            let is_drawn = Part::DRAWN.contains(&part);
+            let env = &WorkloadEnv {
+                seed: env.seed ^ if is_drawn { drawn << 56 } else { 0 },
+                ..env.clone()
+            };
+            drawn += u64::from(is_drawn);
             let playing = all.open(part, world, env).await;
             let playing = playing.map_err(|it| format!("workload {part} did not start: {it}"))?;
             all.playing.push((part, playing));
@@ -111,6 +123,9 @@ impl Parts {
             Part::Crowd => return workload::crowd::start(env).await.map(Playing::Callers),
             Part::Office => return workload::office::start(env).await.map(Playing::Callers),
             Part::Accounts => return workload::accounts::start(env).map(Playing::Callers),
+            Part::Standalone(name) => {
+                return (standalone::named(name)?.start)(env).map(Playing::Callers);
+            }
             Part::Lists => return Ok(Playing::Callers(lists::open(people).await?)),
             Part::Dates => return Ok(Playing::Callers(dates::open(people).await?)),
             Part::Shops => return Ok(Playing::Callers(shops::open(people).await?)),
@@ -133,20 +148,31 @@ impl Parts {
         }
     }
 
-    /// Checks the final state, once there are no more faults and requests. Also counts the calls of the accounts.
+    /// Checks the final state, once there are no more faults and requests. Counts the calls of the accounts and of
+    /// standalone workloads. Also returns the records.
     pub async fn verify(
         self,
         world: &World,
         client: &Client,
         operations: &[Operation],
         clocks: Clocks,
-    ) -> (Vec<Violation>, Counts) {
-        let (mut found, mut calls) = (Vec::new(), Counts::default());
+    ) -> (Analysis, Records) {
+        let (mut found, mut records) = (Analysis::default(), Records::new());
         for (part, playing) in self.playing {
             let checked = playing.end(world, client).await.and_then(|(record, ends)| {
+                let lines = records.entry(part).or_insert(record.entries());
                 Ok(match part {
+                    Part::Standalone(name) => {
+                        let before = found.violations.len();
+                        (standalone::named(name)?.check)(lines, &mut found)?;
+                        found.violations.split_off(before)
+                    }
                     Part::Crowd => check_crowd(record.lines()?, clocks),
-                    Part::Feed => feed::check(&record.lines()?, operations, &ends),
+                    Part::Feed => {
+                        let lines = record.lines()?;
+                        found.cases.count("feed", "shards", feed::shards(&lines));
+                        feed::check(&lines, operations, &ends)
+                    }
                     Part::Office => {
                         let lines = record.lines()?;
                         [office::check(&lines), witness::calls(&lines)].concat()
@@ -155,7 +181,7 @@ impl Parts {
                         let lines = record.lines()?;
                         for line in &lines {
                             if let accounts::Line::Call(call) = line {
-                                calls.count(call.end.outcome());
+                                found.counts.count(call.end.outcome());
                             }
                         }
                         [accounts::check(&lines), witness::calls(&lines)].concat()
@@ -168,16 +194,21 @@ impl Parts {
                     | Part::Shops => Vec::new(),
                 })
             });
+            let check = part.as_str();
+            // The feed is counted by shards, and so is the ledger, which checks the other three.
+            let is_counted =
+                !matches!(part, Part::Feed | Part::Waitlist | Part::Room | Part::Terms);
+            if is_counted {
+                found.cases.count(check, "records", 1);
+            }
             match checked {
-                Ok(violations) => found.extend(violations),
-                Err(error @ Failed::FeedGone) => found.push(Violation {
-                    undecided: true,
-                    ..Violation::new(part.as_str(), error.to_string())
-                }),
+                Ok(violations) if violations.is_empty() && !is_counted => {}
+                Ok(violations) => found.violations.extend(found.cases.decided(check, violations)),
+                Err(Failed::FeedGone) => found.cases.tolerate(check, 1),
                 Err(error) => world.find(format!("final reads of workload {part} failed: {error}")),
             }
         }
-        (found, calls)
+        (found, records)
     }
 }
 

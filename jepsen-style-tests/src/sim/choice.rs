@@ -1,0 +1,153 @@
+//! The parts of a plan that a tester chooses instead of the seed.
+//!
+//! Invariant: an empty choice leaves every seed's plan as it is.
+
+use std::collections::BTreeSet;
+use std::str::FromStr;
+use std::time::Duration;
+
+use super::parts::Part;
+use super::plan::{Clocks, Kind, Plan, SHOPPERS};
+use crate::workload::standalone;
+
+/// A workload of a simulation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Load {
+    Cart,
+    Money,
+    Part(Part),
+}
+
+impl Load {
+    pub fn all() -> impl Iterator<Item = Self> {
+        let standalone = standalone::ALL.iter().map(|it| Part::Standalone(it.name));
+        let parts = Part::ALL.iter().copied().chain(standalone);
+        [Self::Cart, Self::Money].into_iter().chain(parts.map(Self::Part))
+    }
+
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Cart => "cart",
+            Self::Money => "money",
+            Self::Part(part) => part.as_str(),
+        }
+    }
+}
+
+impl FromStr for Load {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        // Real runs have other names for the workloads on these subjects.
+        let name = match text {
+            "watch" => "feed",
+            "queue" => "room",
+            "conservation" => "terms",
+            "user-list" => "lists",
+            name => name,
+        };
+        Self::all().find(|load| load.as_str() == name).ok_or_else(|| {
+            let names: Vec<&str> = Self::all().map(Self::as_str).collect();
+            format!("must be one of {}", names.join(", "))
+        })
+    }
+}
+
+/// The seed decides whatever is left empty.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Choice {
+    /// Besides the carts.
+    pub workloads: BTreeSet<Load>,
+    pub only: BTreeSet<Kind>,
+    pub length: Option<Duration>,
+}
+
+impl Choice {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub fn plan(&self, seed: u64, tiny_user_cache: bool) -> Plan {
+        let only: Vec<Kind> = self.only.iter().copied().collect();
+        let mut plan = Plan::chosen(seed, &only, self.length);
+        if !self.workloads.is_empty() {
+            // Most workloads are checked by the end of holds, which needs right clocks.
+            plan.clocks = Clocks::One;
+            plan.parts.clear();
+            if !plan.steps.iter().any(|step| step.kind.breaks_payments()) {
+                plan.shoppers = 0;
+            }
+        }
+        for load in &self.workloads {
+            match load {
+                Load::Cart => {}
+                Load::Money => plan.shoppers = SHOPPERS,
+                Load::Part(part) => plan.parts.push(*part),
+            }
+        }
+        if tiny_user_cache {
+            let tiny = plan.clone().with_tiny_user_cache(seed);
+            if self.is_empty() {
+                return tiny;
+            }
+            // That plan is shortened, which would undo the choice.
+            plan.shape.tiny_user_cache = tiny.shape.tiny_user_cache;
+            plan.parts.retain(|part| *part != Part::Accounts);
+            plan.parts.push(Part::Accounts);
+        }
+        plan
+    }
+
+    /// Returns the flags that make this choice, each after a space.
+    pub fn flags(&self) -> String {
+        let workloads: Vec<&str> = self.workloads.iter().map(|it| it.as_str()).collect();
+        let only: Vec<&str> = self.only.iter().map(|it| it.as_str()).collect();
+        let seconds = self.length.map(|it| it.as_secs().to_string()).unwrap_or_default();
+        [
+            (" --workload ", workloads.join(",")),
+            (" --only ", only.join(",")),
+            (" --seconds ", seconds),
+        ]
+        .into_iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(flag, value)| flag.to_owned() + &value)
+        .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_choice_keeps_every_plan() {
+        for seed in 0..200 {
+            assert_eq!(Choice::default().plan(seed, false), Plan::of(seed));
+            assert_eq!(
+                Choice::default().plan(seed, true),
+                Plan::of(seed).with_tiny_user_cache(seed)
+            );
+        }
+    }
+
+    #[test]
+    fn choice_holds_for_every_seed_and_fault() {
+        for (seed, &kind) in (0..200).zip(Kind::ALL.iter().cycle()) {
+            let length = Duration::from_secs(5 + seed);
+            let workloads = [Load::Part(Part::Accounts)].into();
+            let choice = Choice { workloads, only: [kind].into(), length: Some(length) };
+            let plan = choice.plan(seed, seed % 3 == 1);
+            assert_eq!((plan.length, plan.parts), (length, vec![Part::Accounts]));
+            assert_eq!(plan.shoppers > 0, kind.breaks_payments());
+            assert!(plan.steps.iter().all(|step| step.kind == kind && step.at < length));
+            assert!(plan.steps.last().unwrap().at >= length / 2);
+        }
+    }
+
+    #[test]
+    fn every_workload_has_a_name_of_its_own() {
+        for load in Load::all() {
+            assert_eq!(load.as_str().parse(), Ok(load));
+        }
+    }
+}

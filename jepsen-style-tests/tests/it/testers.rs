@@ -1,0 +1,95 @@
+//! The tools for testers: chosen plans, standalone workloads, reports and the soak.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::time::Duration;
+
+use rowlock_core::fault_injection::{self, Bug, RuleBug};
+use rowlock_jepsen::sim::choice::Choice;
+use rowlock_jepsen::sim::sweep::{sweep, sweep_while};
+use rowlock_jepsen::sim::{Kind, Sweep};
+use rowlock_jepsen::workload::standalone;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+fn short_sweep(workload: &str) -> (Sweep, TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let choice = Choice {
+        workloads: [workload.parse().unwrap()].into(),
+        only: [Kind::Kill].into(),
+        length: Some(Duration::from_secs(5)),
+    };
+    (Sweep { choice, ..Sweep::new(1, 1, dir.path().to_owned()) }, dir)
+}
+
+#[test]
+fn every_standalone_workload_passes_under_faults_and_from_its_files() {
+    for workload in standalone::ALL {
+        let (seed, dir) = short_sweep(workload.name);
+        let verdict = sweep(&seed).unwrap().verdict;
+        assert_eq!(verdict.failures, []);
+        let again =
+            standalone::analyze(&dir.path().join("seed-1.jsonl"), &BTreeMap::new()).unwrap();
+        assert_eq!(again.violations, []);
+        for cases in [verdict.checkers, again.cases] {
+            assert_eq!(cases.counts()[workload.name].checked, 1);
+        }
+    }
+}
+
+#[test]
+fn manual_shows_the_example_workload_as_it_is() {
+    let page = include_str!("../../../docs/test/add-a-checker.md");
+    assert!(page.contains(include_str!("../../src/workload/standalone/claims.rs")));
+}
+
+#[test]
+fn claims_with_two_owners_fail_and_with_none_are_undecided() {
+    let check = |end: Value| {
+        let claim = |owner| json!({"call": {"of": "a", "ask": owner, "end": end, "start_ns": 1, "end_ns": 2}});
+        let mut found = Default::default();
+        (standalone::named("claims").unwrap().check)(&["ann", "bob"].map(claim), &mut found)
+            .unwrap();
+        found.violations.remove(0)
+    };
+    assert_eq!(check(json!({"done": null})).state, [("owner".to_owned(), "ann".to_owned())]);
+    assert!(check(json!("unknown")).undecided);
+}
+
+#[test]
+fn failed_seed_has_a_report_with_faults_operations_and_the_state_of_the_model() {
+    let (seed, _dir) = short_sweep("cart");
+    // A bug is injected into one thread, and this runs on the seed's.
+    let inject = || {
+        fault_injection::inject(Some(Bug::Rule(RuleBug::LiveHoldSwept)));
+        true
+    };
+    let failures = sweep_while(&seed, inject, |_, _| {}).unwrap().verdict.failures;
+    assert!(failures.iter().all(|it| it.report == failures[0].report));
+    let page = std::fs::read_to_string(failures[0].report.as_ref().unwrap()).unwrap();
+    let data = page.split_once(r#"type="application/json">"#).unwrap().1;
+    let data: Value = serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap();
+    assert_eq!(data["faults"][0]["kind"], "kill");
+    assert!(data["operations"][0].is_array());
+    let first = &data["failures"][0];
+    assert!(first["state"].to_string().contains("held until"), "{first}");
+    assert!(first["atNs"].is_u64() && first["calls"][0].is_object());
+    assert_eq!(first["steps"].as_array().unwrap().last().unwrap()["fits"], false);
+}
+
+#[test]
+fn soak_repeats_its_first_seed_in_another_process_and_leaves_no_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let line =
+        "soak --seed 1 --seeds 2 --seconds 5 --workload cart --only snapshot --output json --data";
+    let output = Command::new(env!("CARGO_BIN_EXE_rowlock-jepsen"))
+        .args(line.split(' '))
+        .arg(dir.path())
+        .output()
+        .unwrap();
+    let verdict: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(output.status.success(), "{verdict}");
+    assert_eq!(verdict["seeds"], json!({"first": 1, "count": 2}));
+    assert_eq!(verdict["checkers"]["determinism"]["checked"], 1);
+    assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+}
