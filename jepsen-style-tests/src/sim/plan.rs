@@ -327,6 +327,13 @@ impl Plan {
         Self { length: SHORT_LENGTH, workers: 0, shoppers: 0, ..self }
     }
 
+    /// Visitors of different events draw the same keys, which recorded seeds rely on. Returns true if they must not,
+    /// because the feed's check would take two such requests for one that had two effects.
+    pub fn needs_distinct_visitors(&self) -> bool {
+        self.parts.iter().filter(|part| Part::DRAWN.contains(part)).count() > 1
+            || [Part::Feed, Part::Dates, Part::Shops].iter().all(|part| self.parts.contains(part))
+    }
+
     /// Returns the plan with only the faults of these numbers.
     #[must_use]
     pub fn only(mut self, numbers: &[usize]) -> Self {

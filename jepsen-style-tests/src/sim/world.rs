@@ -83,6 +83,8 @@ struct Site {
 pub struct World {
     shape: Shape,
     pub sabotage: Option<Sabotage>,
+    /// See [`Plan::needs_distinct_visitors`].
+    pub has_distinct_visitors: bool,
     initial_version: ClusterVersion,
     first_program: ClusterVersion,
     sites: Mutex<BTreeMap<NodeId, Site>>,
@@ -124,6 +126,7 @@ impl World {
         Arc::new(Self {
             shape,
             sabotage,
+            has_distinct_visitors: plan.needs_distinct_visitors(),
             initial_version,
             first_program: program,
             sites: Mutex::new(sites),

@@ -12,10 +12,10 @@ use rowlock_jepsen::workload::standalone;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-fn short_sweep(workload: &str) -> (Sweep, TempDir) {
+fn short_sweep(workloads: &str) -> (Sweep, TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let choice = Choice {
-        workloads: [workload.parse().unwrap()].into(),
+        workloads: workloads.split(',').map(|name| name.parse().unwrap()).collect(),
         only: [Kind::Kill].into(),
         length: Some(Duration::from_secs(5)),
     };
@@ -34,6 +34,14 @@ fn every_standalone_workload_passes_under_faults_and_from_its_files() {
         for cases in [verdict.checkers, again.cases] {
             assert_eq!(cases.counts()[workload.name].checked, 1);
         }
+    }
+}
+
+#[test]
+fn workloads_beside_the_feed_share_no_request_keys() {
+    for workloads in ["feed,lists", "feed,dates,shops"] {
+        let (seed, _dir) = short_sweep(workloads);
+        assert_eq!(sweep(&Sweep { steps: Some(Vec::new()), ..seed }).unwrap().verdict.failures, []);
     }
 }
 

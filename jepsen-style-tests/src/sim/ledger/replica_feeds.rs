@@ -62,7 +62,9 @@ impl ReplicaFeeds {
                     None if place == known.len() => known.push(change),
                     // No replica that was looked at had the changes before this one.
                     None => {
-                        self.broken.insert(shard, change);
+                        if self.broken.get(&shard).is_none_or(|last| last.revision < revision) {
+                            self.broken.insert(shard, change);
+                        }
                     }
                 }
             }
@@ -71,9 +73,11 @@ impl ReplicaFeeds {
 
     /// Returns the known changes by shard, and true if they are complete up to now.
     pub fn shards(&self) -> impl Iterator<Item = (ShardId, &[Change], bool)> {
-        self.shards
-            .iter()
-            .map(|(&shard, changes)| (shard, changes.as_slice(), !self.broken.contains_key(&shard)))
+        self.shards.iter().map(|(&shard, changes)| {
+            let is_whole =
+                self.broken.get(&shard).is_none_or(|it| it.revision <= changes.len() as u64);
+            (shard, changes.as_slice(), is_whole)
+        })
     }
 
     /// Returns the feeds as a follower would have recorded them: changes behind a gap are in a session of their own.
@@ -150,6 +154,7 @@ mod tests {
         assert!(evidence.knows(2, 3) && !evidence.knows(2, 4));
         replica_feeds.broken.insert(shard, change(3));
         assert_eq!(shown(&replica_feeds), lines, "the hole was filled");
+        assert!(replica_feeds.shards().all(|(_, _, is_whole)| is_whole));
         replica_feeds.broken.insert(shard, change(9));
         let found = feed::check(&shown(&replica_feeds), &[], &BTreeMap::new());
         assert!(found.len() == 1 && found[0].undecided, "{found:?}");

@@ -95,15 +95,7 @@ impl Parts {
         env: &WorkloadEnv,
     ) -> Result<Self, String> {
         let mut all = Self::default();
-        let mut drawn = 0;
         for &part in parts {
-            // These parts draw the same users and keys, so each needs its own seed if several are chosen.
-            let is_drawn = Part::DRAWN.contains(&part);
-            let env = &WorkloadEnv {
-                seed: env.seed ^ if is_drawn { drawn << 56 } else { 0 },
-                ..env.clone()
-            };
-            drawn += u64::from(is_drawn);
             let playing = all.open(part, world, env).await;
             let playing = playing.map_err(|it| format!("workload {part} did not start: {it}"))?;
             all.playing.push((part, playing));

@@ -27,7 +27,8 @@ impl People {
 
     pub(super) fn visitor(&mut self, event: EventId, number: usize) -> Visitor {
         let mut visitor = self.caller(number, event);
-        visitor.random = self.shared.env.random((number as u64 + 1) << 40);
+        let salt = if self.shared.state.has_distinct_visitors { (event.0 >> 64) as u64 } else { 0 };
+        visitor.random = self.shared.env.random(salt ^ ((number as u64 + 1) << 40));
         visitor
     }
 
