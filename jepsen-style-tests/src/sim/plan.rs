@@ -159,6 +159,8 @@ const LENGTH_S: std::ops::Range<u64> = 14..30;
 /// From the beginning of one fault to that of the next.
 const GAP_MS: std::ops::Range<u64> = 300..2_500;
 const LASTS_MS: std::ops::Range<u64> = 200..5_000;
+/// Extra time between pairs of chosen faults.
+const CALM: Duration = Duration::from_secs(7);
 /// The first fault waits until there is something to break.
 const LEAD: Duration = Duration::from_millis(1_500);
 /// Of the seeds with faults of clocks, one in this many has them on most machines.
@@ -188,6 +190,9 @@ impl Plan {
     pub(super) fn chosen(seed: u64, only: &[Kind], length: Option<Duration>) -> Self {
         let drawn: Vec<Kind> = only.iter().copied().filter(|it| Kind::DRAWN.contains(it)).collect();
         let mut plan = Self::with(seed, (!only.is_empty()).then_some(&drawn), length);
+        if !only.is_empty() {
+            plan.space_out();
+        }
         plan.parts.extend(seed.is_multiple_of(DATES_EVERY).then_some(Part::Dates));
         plan.parts.extend((seed % SHOPS_EVERY == SHOPS_EVERY - 1).then_some(Part::Shops));
         if only.contains(&Kind::RollingUpgrade)
@@ -197,6 +202,18 @@ impl Plan {
         } else {
             Self { versions: Versions::Fixed(ClusterVersion::NEWEST), ..plan }
         }
+    }
+
+    /// Adds a calm time after every second fault. Harsh faults alone would leave too few answers to check.
+    fn space_out(&mut self) {
+        let mut delay = Duration::ZERO;
+        for pair in self.steps.chunks_mut(2) {
+            for step in pair {
+                step.at += delay;
+            }
+            delay += CALM;
+        }
+        self.steps.retain(|step| step.at < self.length);
     }
 
     /// The plan of a seed with faults of these kinds alone, at cluster version 1.
