@@ -14,15 +14,12 @@ use crate::checker::deadline::{self, Timed, Way};
 use crate::checker::feed::{self, Evidence};
 use crate::checker::record::{self, Line};
 use crate::checker::{
-    self, Violation, accounts, blind, conservation, crowd, money, office, queue, user_list,
-    waitlist, witness,
+    self, Violation, accounts, blind, conservation, crowd, money, office, queue, tickets,
+    user_list, waitlist, witness,
 };
 use crate::history::faults::FaultLog;
 use crate::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
 use crate::history::{self, Asked, Entry, Operation, Outcome};
-
-/// The check of one workload.
-type Check<A, T, C> = fn(&[Line<A, T, C>]) -> Vec<Violation>;
 
 /// Result of checking a history.
 #[derive(Debug, Default)]
@@ -69,6 +66,8 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
     found.read(path, Workload::UserList, user_list::check, user_list::Ask::is_work)?;
     found.read(path, Workload::Office, office::check, office::Ask::is_work)?;
     found.read(path, Workload::Accounts, accounts::check, |_| true)?;
+    let porcupine = |lines: &[tickets::Line]| tickets::check(lines, path, tickets::SEARCH_MAX);
+    found.read(path, Workload::Tickets, porcupine, |_| true)?;
     let web = record::path_of(path, WEB_CARTS);
     if web.is_file() {
         found.over_http(&web, &faults)?;
@@ -154,7 +153,7 @@ impl Analysis {
         &mut self,
         history: &Path,
         workload: Workload,
-        check: Check<A, T, C>,
+        check: impl Fn(&[Line<A, T, C>]) -> Vec<Violation>,
         is_work: fn(&A) -> bool,
     ) -> std::io::Result<()>
     where
@@ -164,10 +163,15 @@ impl Analysis {
     {
         let path = record::path_of(history, workload.as_str());
         let Some(lines) = history::lines::<Line<A, T, C>>(&path)? else { return Ok(()) };
-        self.cases.count(workload.as_str(), "records", 1);
+        if workload == Workload::Tickets {
+            self.cases.count(tickets::CHECK, "events", record::by_event(&lines).len());
+        } else {
+            self.cases.count(workload.as_str(), "records", 1);
+        }
         self.violations.extend(check(&lines));
-        // A user's list is put together from several shards: it has no position in any of them.
-        if workload != Workload::UserList {
+        // A user's list is put together from several shards: it has no position in any of them. Tickets are
+        // judged by real time alone.
+        if !matches!(workload, Workload::UserList | Workload::Tickets) {
             self.violations.extend(witness::calls(&lines));
         }
         let mut done = 0;

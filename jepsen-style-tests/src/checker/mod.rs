@@ -11,6 +11,7 @@
 //! - [`final_state`]: everything acknowledged is there at the end, and each seat has one owner.
 //! - [`crowd`], [`waitlist`], [`queue`], [`conservation`], [`user_list`], [`office`], [`accounts`]: the answers of other
 //!   workloads, each with a record of its own.
+//! - [`tickets`]: linearizability of the HTTP API, by a checker that others wrote.
 //! - [`coverage`]: enough happened in the run to check it; separate, since this says nothing about safety.
 
 pub mod accounts;
@@ -32,6 +33,7 @@ pub mod record;
 pub mod refusals;
 pub mod retry;
 pub mod search;
+pub mod tickets;
 pub mod user_cache;
 pub mod user_list;
 pub mod waitlist;
@@ -63,6 +65,7 @@ pub const CHECKS: &[(&str, &str)] = &[
     ("user-list", "each user's booking list matches the bookings"),
     ("office", "no change by staff or customers is lost"),
     ("accounts", "no row of a user is lost or stale, and no address is registered twice"),
+    ("porcupine", "holds, payments, transfers, scans and refunds over HTTP are linearizable"),
     ("feed", "each acknowledged write is in the change feed once, the same for all followers"),
     ("deadline", "every call ends by its deadline"),
     ("cluster", "replicas are equal, invariants hold, nodes stop only where they must"),

@@ -112,7 +112,7 @@ struct RunArgs {
     /// Only these kinds of fault. All unless given.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
-    /// Workloads to run in addition to `cart`. By default the seed picks three.
+    /// Workloads to run in addition to `cart`. By default `tickets`, and three that the seed picks.
     #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
     /// Nodes keep no user in memory (--user-cache-mib 0), and the workload `accounts` is added. The verdict counts loads
@@ -206,11 +206,11 @@ fn old_programs(args: &RunArgs) -> Option<Programs> {
     })
 }
 
-/// Returns the length and the faults of each run. A rolling upgrade shares its run only with `kill-api`, so it gets one
-/// more run if there are other faults.
+/// Returns the length and the faults of each run. A rolling upgrade shares its run only with faults of API servers, so
+/// it gets one more run if there are other faults.
 fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration, Vec<Kind>)> {
     let mut kinds = if args.only.is_empty() { Kind::ALL.to_vec() } else { args.only.clone() };
-    let has_others = kinds.iter().any(|kind| ![Kind::RollingUpgrade, Kind::KillApi].contains(kind));
+    let has_others = kinds.iter().any(|&kind| kind != Kind::RollingUpgrade && !kind.hits_api());
     let is_apart = can_upgrade && has_others && kinds.contains(&Kind::RollingUpgrade);
     kinds.retain(|&kind| !is_apart || kind != Kind::RollingUpgrade);
     let runs = lengths(total).into_iter().map(|length| (length, kinds.clone()));
@@ -310,10 +310,14 @@ fn replicas(args: &RunArgs, seed: u64) -> u32 {
 fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
     let mut chosen =
         if args.workload.is_empty() { workloads::of(seed) } else { args.workload.clone() };
+    // Before cluster version 3, the API promises less about repeats than the model of the tickets demands.
+    if args.workload.is_empty() && !args.only.contains(&Kind::RollingUpgrade) {
+        chosen.push(Workload::Tickets);
+    }
     if args.tiny_user_cache && !chosen.contains(&Workload::Accounts) {
         chosen.push(Workload::Accounts);
     }
-    let needs_apis = |kind: &Kind| matches!(kind, Kind::KillApi | Kind::RollingUpgrade);
+    let needs_apis = |kind: &Kind| kind.hits_api() || *kind == Kind::RollingUpgrade;
     if args.only.iter().any(needs_apis) { workloads::over_http(chosen) } else { chosen }
 }
 

@@ -90,6 +90,15 @@ named_enum! {
         RollingUpgrade = "rolling-upgrade",
         /// An API server is killed, at any step of a payment, and started again.
         KillApi = "kill-api",
+        /// SIGSTOP to an API server, then SIGCONT: it carries out requests that were repeated elsewhere meanwhile.
+        PauseApi = "pause-api",
+    }
+}
+
+impl Kind {
+    /// Returns true if it hits an API server, and leaves the nodes alone.
+    pub const fn hits_api(self) -> bool {
+        matches!(self, Self::KillApi | Self::PauseApi)
     }
 }
 
@@ -158,7 +167,7 @@ impl FaultLog {
 
     /// True if no fault of the cluster overlaps the time between `from_ns` and `to_ns`.
     pub fn quiet(&self, from_ns: u64, to_ns: u64) -> bool {
-        let mut faults = self.faults.iter().filter(|fault| fault.kind != Kind::KillApi);
+        let mut faults = self.faults.iter().filter(|fault| !fault.kind.hits_api());
         self.recorded
             && faults.all(|fault| fault.end_ns < from_ns || fault.start_ns > to_ns)
             && self.unrest.iter().all(|&(start_ns, end_ns)| end_ns < from_ns || start_ns > to_ns)

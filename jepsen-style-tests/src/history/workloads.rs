@@ -29,6 +29,8 @@ named_enum! {
         SeatRegister = "seat-register",
         /// Staff and customers of a box office change whatever can be changed.
         Office = "office",
+        /// Callers buy, transfer, scan and refund tickets over HTTP, and repeat their requests.
+        Tickets = "tickets",
         /// Users register, sign in and out, and change and delete their accounts.
         Accounts = "accounts",
         ..Standalone
@@ -36,18 +38,22 @@ named_enum! {
 }
 
 impl Workload {
-    /// Workloads that a seed picks from: all but the carts, and the accounts, which come with a tiny user cache.
+    /// Workloads that a seed picks from: all but the carts and the tickets, which every seed has, and the accounts, which
+    /// come with a tiny user cache.
     pub const OTHERS: &[Self] = match Self::ALL {
-        [Self::Cart, others @ .., Self::Accounts] => others,
-        _ => panic!("the carts come first, and the accounts last"),
+        [Self::Cart, others @ .., Self::Tickets, Self::Accounts] => others,
+        _ => panic!("the carts come first, and the tickets and the accounts last"),
     };
 
     /// Returns true if some of its callers come through API servers.
     pub const fn is_over_http(self) -> bool {
         match self {
-            Self::Waitlist | Self::Queue | Self::Money | Self::Conservation | Self::UserList => {
-                true
-            }
+            Self::Waitlist
+            | Self::Queue
+            | Self::Money
+            | Self::Conservation
+            | Self::UserList
+            | Self::Tickets => true,
             // Some carts and some of the crowd use HTTP too, but only in runs with the money workload.
             Self::Cart
             | Self::Crowd
@@ -78,6 +84,7 @@ impl Workload {
             Self::Office => {
                 "staff and customers who block, exchange, dispute, admit, and cancel events"
             }
+            Self::Tickets => "purchases, transfers, scans and refunds over HTTP, with late repeats",
             Self::Accounts => "users who register, sign in and out, use links, and leave again",
             Self::Standalone(_) => "a standalone workload with its own checker",
         }

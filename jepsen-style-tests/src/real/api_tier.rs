@@ -1,8 +1,8 @@
 //! The API servers of a run, which all callers over HTTP share, and the payment provider behind them.
 //!
-//! Owns: the servers' keys and command lines, killing them, and starting them again. Must not: send them requests.
+//! Owns: the servers' keys and command lines, and their faults. Must not: send them requests.
 //!
-//! Invariant: every killed server is started again, so that all of them run when the callers have finished.
+//! Invariant: every killed server is started again and every paused one resumed, so that all run in the end.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -12,6 +12,7 @@ use std::time::Duration;
 use api_app::tokens::Tokens;
 use api_testing::stripe_double::{API_KEY, Psp, WEBHOOK_SECRET};
 use ed25519_dalek::SigningKey;
+use nix::sys::signal::Signal;
 use rand::RngExt as _;
 use tokio::sync::Mutex;
 
@@ -26,11 +27,11 @@ const SERVERS: u64 = 2;
 /// Seed of the key that signs tokens and tickets: nobody else trusts it.
 const SEED: [u8; 32] = [0x51; 32];
 const START_MAX: Duration = Duration::from_secs(60);
-/// Time until the next server is killed, and until it is started again.
-const ALIVE_MS: Range<u64> = 3_000..9_000;
-const DEAD_MS: Range<u64> = 200..2_500;
-/// In a shorter run no server might die: starting all of them takes a while, and the first kill may come late.
-pub const DEATHS_MIN: Duration = Duration::from_secs(20);
+/// Time without faults in a round of all kinds, and the duration of a fault.
+const CALM_MS: Range<u64> = 3_000..9_000;
+const LASTS_MS: Range<u64> = 200..2_500;
+/// In a shorter run a kind might be left out: starting the servers takes a while, and its turn may come late.
+pub const LENGTH_MIN: Duration = Duration::from_secs(20);
 
 /// Settings of the API servers.
 #[derive(Clone, Debug, Default)]
@@ -39,8 +40,8 @@ pub struct ApiOptions {
     pub dir: PathBuf,
     /// Addresses at which clients dial the nodes.
     pub endpoints: Vec<String>,
-    /// True if they are to be killed now and then.
-    pub kill: bool,
+    /// Faults that hit them now and then.
+    pub faults: Vec<Kind>,
     /// The program that they begin with, if it is not the one beside this program.
     pub program: Option<PathBuf>,
 }
@@ -94,27 +95,38 @@ impl ApiTier {
         Ok(Arc::new(Self { web, psp, servers: Mutex::new(servers) }))
     }
 
-    /// Kills servers at random times: in any step of a request, and whatever other faults are active.
-    pub async fn die(self: Arc<Self>, env: WorkloadEnv) -> Vec<Fault> {
+    /// Causes these faults in turn, at random times: in any step of a request, and whatever other faults are active.
+    pub async fn disturb(self: Arc<Self>, env: WorkloadEnv, kinds: Vec<Kind>) -> Vec<Fault> {
         let mut random = env.random(0x6465_6174_6873);
         let mut faults = Vec::new();
-        loop {
-            let alive = Duration::from_millis(random.random_range(ALIVE_MS));
-            if env.clock.elapsed() + alive >= env.until {
-                return faults;
+        for &kind in kinds.iter().cycle() {
+            let calm = Duration::from_millis(random.random_range(CALM_MS) / kinds.len() as u64);
+            if env.clock.elapsed() + calm >= env.until {
+                break;
             }
-            tokio::time::sleep(alive).await;
+            tokio::time::sleep(calm).await;
             let number = random.random_range(0..self.web.servers());
+            let lasts = Duration::from_millis(random.random_range(LASTS_MS));
             let start_ns = env.clock.now_ns();
-            let killed = self.servers.lock().await[number].kill().await;
-            tokio::time::sleep(Duration::from_millis(random.random_range(DEAD_MS))).await;
-            if let Err(error) = killed.and(self.servers.lock().await[number].start()) {
-                tracing::error!(number, %error, "failed to restart an API server");
-                return faults;
+            if let Err(error) = self.interrupt(number, kind, lasts).await {
+                tracing::error!(number, %kind, %error, "failed to interrupt an API server");
+                break;
             }
-            let (kind, end_ns) = (Kind::KillApi, env.clock.now_ns());
+            let end_ns = env.clock.now_ns();
             faults.push(Fault { kind, target: format!("api {number}"), start_ns, end_ns });
         }
+        faults
+    }
+
+    async fn interrupt(&self, number: usize, kind: Kind, lasts: Duration) -> std::io::Result<()> {
+        if kind == Kind::PauseApi {
+            self.servers.lock().await[number].signal(Signal::SIGSTOP)?;
+            tokio::time::sleep(lasts).await;
+            return Ok(self.servers.lock().await[number].signal(Signal::SIGCONT)?);
+        }
+        let killed = self.servers.lock().await[number].kill().await;
+        tokio::time::sleep(lasts).await;
+        killed.and(self.servers.lock().await[number].start())
     }
 
     /// Kills a server, and starts another program in its place. Waits until that listens.

@@ -104,8 +104,8 @@ pub struct Options {
 #[derive(Default)]
 struct Kinds {
     scheduled: Vec<Kind>,
-    /// API servers are killed all the time, beside the other faults.
-    kill_apis: bool,
+    /// API servers are killed and paused all the time, beside the other faults.
+    of_apis: Vec<Kind>,
     /// The programs from which the cluster is upgraded.
     upgrade: Option<Programs>,
     not_run: BTreeMap<Kind, NotRun>,
@@ -137,9 +137,13 @@ impl Kinds {
                 Some(_) if options.length < upgrade::LENGTH_MIN => return Err(NotRun::NoTime),
                 Some(old) => self.upgrade = Some(old.clone()),
             },
-            Kind::KillApi if !has_apis => return impossible("no workload of this run uses HTTP"),
-            Kind::KillApi if options.length < api_tier::DEATHS_MIN => return Err(NotRun::NoTime),
-            Kind::KillApi => self.kill_apis = true,
+            _ if kind.hits_api() && !has_apis => {
+                return impossible("no workload of this run uses HTTP");
+            }
+            _ if kind.hits_api() && options.length < api_tier::LENGTH_MIN => {
+                return Err(NotRun::NoTime);
+            }
+            _ if kind.hits_api() => self.of_apis.push(kind),
             _ => self.scheduled.push(kind),
         }
         Ok(())
@@ -169,7 +173,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let api = ApiOptions {
         dir: options.dir.clone(),
         endpoints: cluster.client_addresses().values().map(ToString::to_string).collect(),
-        kill: kinds.kill_apis,
+        faults: kinds.of_apis.clone(),
         program: kinds.upgrade.as_ref().map(|old| old.api.clone()),
     };
     let keeps_feed = options.feed_changes.is_none();
@@ -203,7 +207,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let scheduled = steps.iter().map(|step| step.kind);
     let scheduled = scheduled.chain(kinds.upgrade.is_some().then_some(Kind::RollingUpgrade));
     let mut log = FaultLog {
-        scheduled: scheduled.chain(kinds.kill_apis.then_some(Kind::KillApi)).collect(),
+        scheduled: scheduled.chain(kinds.of_apis).collect(),
         faults,
         recorded: true,
         until_ns: u64::try_from(options.length.as_nanos()).ok(),
@@ -412,7 +416,7 @@ mod tests {
             rate_min: 0,
             feed_changes: None,
             tiny_user_cache: false,
-            kinds: vec![Kind::KillApi],
+            kinds: vec![Kind::KillApi, Kind::PauseApi],
             old_programs: None,
             workloads: vec![Workload::Money],
             tools: Tools::none(),
@@ -456,10 +460,10 @@ mod tests {
     }
 
     #[test]
-    fn api_servers_are_killed_only_where_there_is_time() {
+    fn api_servers_are_killed_and_paused_only_where_there_is_time() {
         let short = Kinds::of(&options(19));
-        assert!(!short.kill_apis);
+        assert_eq!(short.of_apis, []);
         assert_eq!(short.not_run[&Kind::KillApi], NotRun::NoTime);
-        assert!(Kinds::of(&options(20)).kill_apis);
+        assert_eq!(Kinds::of(&options(20)).of_apis, [Kind::KillApi, Kind::PauseApi]);
     }
 }

@@ -14,11 +14,11 @@ use tokio::time::Instant;
 use super::api_tier::{ApiOptions, ApiTier};
 use crate::history::faults::Fault;
 use crate::history::workloads::Workload;
-use crate::workload::driver::{Failed, RunningWorkload, WorkloadEnv};
+use crate::workload::driver::{Events, Failed, RunningWorkload, WorkloadEnv};
 use crate::workload::watch::{BACK_MAX, Followers};
 use crate::workload::{
-    accounts, conservation, crowd, money, office, queue, seat_register, standalone, user_list,
-    waitlist,
+    accounts, conservation, crowd, money, office, queue, seat_register, standalone, tickets,
+    user_list, waitlist,
 };
 
 /// See the module.
@@ -28,7 +28,7 @@ pub struct SideWorkloads {
     followers: Followers,
     /// `None` if no workload uses HTTP.
     pub api_tier: Option<Arc<ApiTier>>,
-    deaths: JoinSet<Vec<Fault>>,
+    api_faults: JoinSet<Vec<Fault>>,
 }
 
 impl SideWorkloads {
@@ -44,16 +44,17 @@ impl SideWorkloads {
         let back_max = if keeps_feed { BACK_MAX } else { u64::MAX };
         let followers =
             Followers::start(&env, chosen.contains(&Workload::Watch).then_some(back_max))?;
-        let mut deaths = JoinSet::new();
+        let mut api_faults = JoinSet::new();
         let mut api_tier = None;
         if chosen.iter().any(|workload| workload.is_over_http()) {
             let started = api_tier.insert(ApiTier::start(&env, api).await?);
             env.web = Some(Arc::clone(&started.web));
-            if api.kill {
-                deaths.spawn(Arc::clone(started).die(env.clone()));
+            if !api.faults.is_empty() {
+                api_faults.spawn(Arc::clone(started).disturb(env.clone(), api.faults.clone()));
             }
         }
         let mut workloads_running = Vec::new();
+        let ticket_events = Arc::new(Events::default());
         for &workload in chosen {
             let running = match workload {
                 // Every run has these anyway: the carts, which write the history itself, and followers of the feed.
@@ -67,24 +68,30 @@ impl SideWorkloads {
                 Workload::Office => office::start(&env).await?,
                 Workload::Accounts => accounts::start(&env)?,
                 Workload::Standalone(name) => (standalone::named(name)?.start)(&env)?,
+                Workload::Tickets => {
+                    let tier = api_tier.as_ref().expect("the tickets workload is over HTTP");
+                    tickets::start(&env, &tier.web, &tier.psp, Arc::clone(&ticket_events)).await?
+                }
                 Workload::Money => {
                     let tier = api_tier.as_ref().expect("the money workload is over HTTP");
-                    let parts = money::start(&env, &tier.web, &tier.psp).await?;
+                    let parts =
+                        money::start(&env, &tier.web, &tier.psp, Arc::clone(&ticket_events))
+                            .await?;
                     workloads_running.extend(parts.map(|part| (workload, part)));
                     continue;
                 }
             };
             workloads_running.push((workload, running));
         }
-        Ok(Self { workloads_running, followers, api_tier, deaths })
+        Ok(Self { workloads_running, followers, api_tier, api_faults })
     }
 
-    /// Waits until all callers have gone, and no API server is killed any more. Returns the kills.
+    /// Waits until all callers have gone, and no API server is killed or paused any more. Returns these faults.
     pub async fn leave(&mut self) -> Result<Vec<Fault>, JoinError> {
         for (_, running) in &mut self.workloads_running {
             running.leave().await?;
         }
-        Ok(self.deaths.join_next().await.transpose()?.unwrap_or_default())
+        Ok(self.api_faults.join_next().await.transpose()?.unwrap_or_default())
     }
 
     /// Reads the final state of all workloads, and stops the API servers. Returns failed reads, and what the servers

@@ -123,7 +123,9 @@ pub struct Needs {
 
 pub const fn needs(kind: Kind) -> Needs {
     let (tools, nodes, extra_seconds): (&[Tool], u64, u64) = match kind {
-        Kind::KillLeader | Kind::KillRandom | Kind::Pause | Kind::KillApi => (&[], 1, 0),
+        Kind::KillLeader | Kind::KillRandom | Kind::Pause | Kind::KillApi | Kind::PauseApi => {
+            (&[], 1, 0)
+        }
         Kind::Reorder | Kind::SlowLink | Kind::ResetLinks | Kind::RollingUpgrade => (&[], 1, 0),
         Kind::KillAll | Kind::PauseLeader => (&[], 1, 1),
         Kind::BitFlipWal | Kind::TruncateWal | Kind::BitFlipManifest | Kind::TruncateSst => {

@@ -19,6 +19,7 @@ pub mod seat_register;
 mod shop;
 pub mod stage;
 pub mod standalone;
+pub mod tickets;
 pub mod user_list;
 pub mod waitlist;
 pub mod watch;

@@ -12,7 +12,7 @@
 //!
 //! Invariant: in the end the provider behaves, until every payment is settled or the time for it is up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -28,8 +28,8 @@ use tokio::time::Instant;
 
 use super::cart::booking_state;
 use super::crowd::over_http;
-use super::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
-use super::retry::PAUSE;
+use super::driver::{self, Driver, Events, Failed, Pace, RunningWorkload, WorkloadEnv};
+use super::retry::{PAUSE, insist};
 use super::web::{self, CARD, Held, Web, words};
 use super::{stage, web_cart};
 use crate::checker::deadline::Way;
@@ -63,6 +63,8 @@ const SETTLED_MAX: Duration = Duration::from_secs(150);
 struct Money {
     web: Arc<Web>,
     psp: Arc<Psp>,
+    /// Events of another workload, which checks their part of the ledger itself.
+    foreign: Arc<Events>,
 }
 
 type Shared = driver::Shared<Money>;
@@ -74,8 +76,9 @@ pub async fn start(
     env: &WorkloadEnv,
     web: &Arc<Web>,
     psp: &Arc<Psp>,
+    foreign: Arc<Events>,
 ) -> Result<[RunningWorkload; 3], Failed> {
-    let money = Money { web: Arc::clone(web), psp: Arc::clone(psp) };
+    let money = Money { web: Arc::clone(web), psp: Arc::clone(psp), foreign };
     let mut driver = Driver::new(env, env.record(NAME)?, 0x6d6f_6e65_7900, money);
     psp.fail_randomly(driver.random.random(), MOODS);
     driver.shared.open(env.client(0), driver.random.random()).await?;
@@ -126,10 +129,14 @@ impl Shared {
     async fn settle(&self, client: &Client, events: &[EventId]) -> Result<(), Failed> {
         self.state.psp.fail_randomly(0, &[]);
         let deadline = Instant::now() + SETTLED_MAX;
+        let foreign = self.state.foreign.all();
+        let foreign = insist(deadline, || bookings(client, &foreign)).await?;
+        let foreign: BTreeSet<String> = foreign.into_iter().map(|booking| booking.id).collect();
         let start_ns = self.env.clock.now_ns();
         let (bookings, accounts) = loop {
             let bookings = bookings(client, events).await;
-            let accounts = self.accounts();
+            let mut accounts = accounts(&self.state.psp);
+            accounts.retain(|booking, _| !foreign.contains(booking));
             let settled = |bookings: &[Booking]| {
                 let held = |booking: &Booking| booking.state == history::BookingState::Held;
                 unbalanced(bookings, &accounts).is_empty() && !bookings.iter().any(held)
@@ -146,15 +153,16 @@ impl Shared {
         self.record.ended(Call { start_ns, way: Way::Http, ..Call::new("all", Ask::Books, end) });
         Ok(())
     }
+}
 
-    fn accounts(&self) -> BTreeMap<String, Account> {
-        let accounts = self.state.psp.accounts().into_iter();
-        let same = |(booking, it): (String, api_testing::stripe_double::Account)| {
-            let (charges, charged, refunded) = (it.charges, it.charged, it.refunded);
-            (booking, Account { charges, charged, refunded, set_aside: it.authorised })
-        };
-        accounts.map(same).collect()
-    }
+/// Returns the provider's ledger by booking, as the checker takes it.
+pub(super) fn accounts(psp: &Psp) -> BTreeMap<String, Account> {
+    let accounts = psp.accounts().into_iter();
+    let same = |(booking, it): (String, api_testing::stripe_double::Account)| {
+        let (charges, charged, refunded) = (it.charges, it.charged, it.refunded);
+        (booking, Account { charges, charged, refunded, set_aside: it.authorised })
+    };
+    accounts.map(same).collect()
 }
 
 /// Reads all bookings of the events, as the checker takes them.

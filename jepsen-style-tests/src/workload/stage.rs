@@ -304,12 +304,23 @@ pub async fn make(client: &Client, bounds: Bounds, random: u128) -> Result<Stage
 
 /// Like [`make`], with any map.
 pub async fn publish(client: &Client, map: &SeatMap, random: u128) -> Result<EventId, Error> {
+    publish_with_ttl(client, map, HOLD_TTL_MS, random).await
+}
+
+/// Like [`publish`], with any duration of holds.
+pub async fn publish_with_ttl(
+    client: &Client,
+    map: &SeatMap,
+    hold_ttl_ms: u64,
+    random: u128,
+) -> Result<EventId, Error> {
     let event = EventId(random);
     let owner = UserId(random ^ 1);
     let key = |number: u128| RequestKey(random.wrapping_add(number));
     let bytes = map.encode().map_err(|error| Error::Unavailable { reason: error.to_string() })?;
     let deadline = Instant::now() + MAKE_MAX;
     let spec = spec(insist(deadline, || client.put_seat_map(event.slot(), &bytes, owner)).await?);
+    let spec = EventSpec { hold_ttl_ms, ..spec };
     insist(deadline, || client.create_event(event, spec.clone(), owner, key(1))).await?;
     insist(deadline, || client.publish_event(event, owner, key(2))).await?;
     Ok(event)

@@ -145,7 +145,12 @@ impl Web {
 
     /// Sends a request to the next server in turn. All callers share the turn, so each meets any server.
     pub async fn ask(&self, ask: &Ask<'_>) -> Answer {
-        let server = self.server(self.turn.fetch_add(1, Ordering::Relaxed));
+        self.ask_at(self.turn.fetch_add(1, Ordering::Relaxed), ask).await
+    }
+
+    /// Sends a request to the server with this number.
+    pub async fn ask_at(&self, server: usize, ask: &Ask<'_>) -> Answer {
+        let server = self.server(server);
         let token = self.tokens.access_token(ask.subject, ask.role);
         let body = ask.body.as_ref().map(Value::to_string).unwrap_or_default();
         let request = Request::builder()

@@ -16,5 +16,6 @@ mod scenarios;
 mod script;
 mod sim;
 mod testers;
+mod ticket_histories;
 mod tidy;
 mod tiers;

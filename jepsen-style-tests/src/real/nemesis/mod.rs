@@ -173,8 +173,10 @@ async fn act(cluster: &mut Cluster, kind: Kind, aim: &Aim) -> Targets {
         Kind::RemoveNode => members::remove(cluster, aim).await,
         Kind::LostDisk => members::replace(cluster, aim).await,
         Kind::RollingUpgrade => Err(Error::Tool("an upgrade has a run of its own".to_owned())),
-        // API servers are killed by their own workload, all the time.
-        Kind::KillApi => Err(Error::Tool("kill-api is not a fault of nodes".to_owned())),
+        // API servers have their faults all the time, beside the schedule.
+        Kind::KillApi | Kind::PauseApi => {
+            Err(Error::Tool(format!("{kind} is not a fault of nodes")))
+        }
     }
 }
 
