@@ -147,6 +147,9 @@ pub struct Verdict {
     /// Number of calls done, or feed lines shown, of each workload.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub workloads: BTreeMap<Workload, usize>,
+    /// Of simulations: counts during faults, by command or probe and then by outcome.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub coverage: BTreeMap<&'static str, BTreeMap<&'static str, u64>>,
     /// Present if the user cache was tiny.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_cache: Option<user_cache::Counts>,
@@ -173,6 +176,7 @@ impl Verdict {
             seeds: None,
             trace: None,
             workloads: BTreeMap::new(),
+            coverage: BTreeMap::new(),
             user_cache: None,
             seconds: 0,
             late: BTreeSet::new(),
@@ -291,6 +295,12 @@ impl Verdict {
             self.workloads.iter().map(|(workload, done)| format!("{workload} {done}")).collect();
         if !workloads.is_empty() {
             text.push_str(&format!("  successful calls by workload: {}\n", workloads.join(", ")));
+        }
+        for outcome in self.coverage.values().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
+            let counts = self.coverage.values().filter_map(|counts| counts.get(outcome));
+            let (all, seen) = (counts.clone().count(), counts.filter(|&&times| times > 0).count());
+            let kinds = if *outcome == "reached" { "rare branches" } else { "commands" };
+            text.push_str(&format!("  {kinds} {outcome} during faults: {seen} of {all}\n"));
         }
         if let Some(user_cache::Counts { loads, evictions }) = self.user_cache {
             text.push_str(&format!("  user cache: {loads} loads, {evictions} evictions\n"));

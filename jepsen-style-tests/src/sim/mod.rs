@@ -20,6 +20,7 @@
 //! the real machine. The hash of the run's trace shows it.
 
 pub mod choice;
+pub mod coverage;
 pub mod ledger;
 pub mod liveness;
 pub mod money;
@@ -92,6 +93,7 @@ pub struct Outcome {
     pub cases: Cases,
     /// Number of charges by the payment provider, over all shoppers.
     pub charges: u32,
+    pub coverage: coverage::Coverage,
     pub user_cache: user_cache::Counts,
     /// True if an upgrade was finalised in all shards.
     pub is_finalized: bool,
@@ -228,7 +230,9 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
     for entry in &ran.entries {
         world.trace_text(&serde_json::to_string(entry).unwrap_or_default());
     }
+    let coverage = world.meter().coverage.clone();
     Outcome {
+        coverage,
         user_cache: world.user_cache(),
         violations,
         trace: world.trace_hash(),

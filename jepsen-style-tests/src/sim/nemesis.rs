@@ -89,6 +89,7 @@ pub async fn play(
     let mut open: BTreeMap<(Duration, usize), (Kind, Duration, Undo)> = BTreeMap::new();
     let mut steps = plan.steps.iter().peekable();
     loop {
+        world.meter().is_fault_active = !open.is_empty();
         let next_step = steps.peek().map(|step| step.at);
         let next_end = open.keys().next().map(|&(at, _)| at);
         match (next_step, next_end) {

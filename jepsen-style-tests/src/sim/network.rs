@@ -23,6 +23,7 @@ use rowlock_proto::{NodeId, v1};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::coverage::CommandId;
 use super::plan::Sabotage;
 use super::world::World;
 
@@ -40,6 +41,8 @@ pub struct NetworkFaults {
     pub lost: u32,
     /// Of a thousand messages, the number that come twice.
     pub twice: u32,
+    /// Replaces `twice` for the calls of clients, if it is greater.
+    pub calls_twice: u32,
     /// Of a thousand messages, the number that are late, which lets later ones overtake them.
     pub late: u32,
     pub delay_us_max: u64,
@@ -77,7 +80,8 @@ impl World {
         // A client reaches the node beside it whatever is cut between nodes.
         let cut = network_faults.cut.contains(&(from, to)) && !(client && from == to);
         let lost = chance(network_faults.lost) || cut;
-        let (twice, late) = (chance(network_faults.twice), chance(network_faults.late));
+        let twice = network_faults.twice.max(if client { network_faults.calls_twice } else { 0 });
+        let (twice, late) = (chance(twice), chance(network_faults.late));
         let mut delay_us = random.random_range(20..=network_faults.delay_us_max.max(21));
         if late {
             delay_us += random.random_range(0..=network_faults.late_us_max);
@@ -198,9 +202,14 @@ fn deliver(
 ) -> Option<oneshot::Receiver<Option<Reply>>> {
     let (machine, node) = world.running(to)?;
     let (sender, answer) = oneshot::channel();
+    let (world, command) = (Arc::downgrade(world), CommandId::of(&request));
     drop(tokio::spawn(machine.run(async move {
+        let reply = node.serve(request).await;
+        if let (Some(world), Some(reply)) = (world.upgrade(), &reply) {
+            world.meter().reply(command, reply);
+        }
         // The caller may have stopped waiting.
-        drop(sender.send(node.serve(request).await));
+        drop(sender.send(reply));
     })));
     Some(answer)
 }

@@ -140,6 +140,7 @@ impl Observer {
             if first_seen.is_none() {
                 self.committed.insert((now.shard, index), sum);
                 self.quorums.applied(world, id, now, (index, &row));
+                world.meter().applied(&row);
             }
             if first_seen.is_some_and(|first_seen| first_seen != sum) {
                 let shard = now.shard;
@@ -172,6 +173,8 @@ impl Observer {
             world.find(format!("node {id}: shard {shard} halted: {halted}"));
             return;
         }
+        let start = world.starts(id);
+        world.meter().caches(id, start, shard, &state);
         self.feeds.look(world, id, shard, &state);
         if !self.turns.is_multiple_of(DIGEST_TURNS) {
             return;
@@ -184,6 +187,10 @@ impl Observer {
             && *self.disk_digests.entry((shard, index)).or_insert(digest) != digest
         {
             world.find(format!("node {id}: the rows of shard {shard} differ after entry {index}"));
+        }
+        // Replicas evict different events, so only their rows on disk can be compared then.
+        if state.residency().cold_events > 0 {
+            return;
         }
         // Nothing is applied in between: all of this runs on one thread.
         let (Some(index), Ok(digest)) = (state.applied_index(), state.read(State::events_digest))

@@ -171,6 +171,12 @@ const UPGRADE_EVERY: u64 = 3;
 const DATES_EVERY: u64 = 5;
 /// One seed in this many has shops on the client's engine.
 const SHOPS_EVERY: u64 = 11;
+/// One seed in this many has the scripts of the desk, and another those of the settings.
+const SCRIPTS_EVERY: u64 = 7;
+/// One seed in this many has accounts, and evicts every user and event that it can.
+const NO_CACHES_EVERY: u64 = 20;
+/// Of a thousand calls in these seeds, the number that come twice, so that a sweep repeats even rare commands.
+const RARE_CALLS_TWICE: u32 = 300;
 /// Time for which a node is down while its program is replaced.
 const RESTART_MS: std::ops::Range<u64> = 20..400;
 /// Number of kinds of fault in one seed: few, so that they often coincide.
@@ -195,6 +201,15 @@ impl Plan {
         }
         plan.parts.extend(seed.is_multiple_of(DATES_EVERY).then_some(Part::Dates));
         plan.parts.extend((seed % SHOPS_EVERY == SHOPS_EVERY - 1).then_some(Part::Shops));
+        plan.parts.extend((seed % SCRIPTS_EVERY == 1).then_some(Part::Desk));
+        plan.parts.extend((seed % SCRIPTS_EVERY == 2).then_some(Part::Settings));
+        if seed % NO_CACHES_EVERY == NO_CACHES_EVERY - 1 {
+            (plan.shape.tiny_user_cache, plan.shape.event_cache_mib) = (Some(0), 0);
+            plan.parts.push(Part::Accounts);
+        }
+        if plan.parts.iter().any(|it| matches!(it, Part::Desk | Part::Settings | Part::Accounts)) {
+            plan.network_faults.calls_twice = RARE_CALLS_TWICE;
+        }
         if only.contains(&Kind::RollingUpgrade)
             || (only.is_empty() && seed.is_multiple_of(UPGRADE_EVERY))
         {
@@ -235,6 +250,7 @@ impl Plan {
                 purge_entries: 1,
             },
             tiny_user_cache: None,
+            event_cache_mib: 64,
         };
         let small = |random: &mut StdRng, choices: &[u64]| {
             u32::try_from(*choices.choose(random).unwrap_or(&0)).unwrap_or(0)
@@ -361,7 +377,8 @@ impl Plan {
 
 impl std::fmt::Display for Plan {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Shape { nodes, replicas, shards, log_length, tiny_user_cache } = self.shape;
+        let Shape { nodes, replicas, shards, log_length, tiny_user_cache, event_cache_mib } =
+            self.shape;
         writeln!(
             f,
             "Cluster: {nodes} nodes and a spare, {shards} shard(s) of {replicas} replicas"
@@ -374,6 +391,9 @@ impl std::fmt::Display for Plan {
         if let Some(bytes) = tiny_user_cache {
             writeln!(f, "User cache: {bytes} bytes per shard")?;
         }
+        if event_cache_mib == 0 {
+            writeln!(f, "Event cache: none")?;
+        }
         match self.versions {
             Versions::Fixed(version) => writeln!(f, "Cluster version: {version}")?,
             Versions::Upgraded { from, finalize_from } => {
@@ -381,7 +401,11 @@ impl std::fmt::Display for Plan {
                 writeln!(f, "Cluster version: upgraded from {from}, finalising from {at:.1} s")?;
             }
         }
-        let NetworkFaults { lost, twice, late, delay_us_max, .. } = self.network_faults;
+        let NetworkFaults { lost, twice, calls_twice, late, delay_us_max, .. } =
+            self.network_faults;
+        if calls_twice > 0 {
+            writeln!(f, "Duplicated calls of clients: {calls_twice} of 1,000")?;
+        }
         writeln!(f, "Network delay: up to {:?}", Duration::from_micros(delay_us_max))?;
         writeln!(f, "Of 1000 messages: {lost} lost, {twice} duplicated, {late} late")?;
         let Self { workers, rate, shoppers, length, .. } = self;

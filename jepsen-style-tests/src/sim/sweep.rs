@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::choice::Choice;
+use super::coverage::{Coverage, FULL_SWEEP_SEEDS};
 use super::parts::Part;
 use super::{Outcome, Plan, report, simulate};
 use crate::checker::cases::Cases;
@@ -61,6 +62,14 @@ impl Sweep {
         again(self, self.first, self.seeds, self.steps.as_deref())
     }
 
+    /// True if the sweep runs enough unchanged plans to reach every command and probe.
+    fn is_full(&self) -> bool {
+        self.seeds >= FULL_SWEEP_SEEDS
+            && self.steps.is_none()
+            && !self.tiny_user_cache
+            && self.choice.is_empty()
+    }
+
     fn keeps(&self, found: &[Violation]) -> bool {
         self.keeps_all || self.seeds == 1 || !found.is_empty()
     }
@@ -105,6 +114,7 @@ struct Sum {
     done: usize,
     unknown: usize,
     cases: Cases,
+    coverage: Coverage,
     reports: BTreeMap<u64, PathBuf>,
     charges: u64,
     user_cache: user_cache::Counts,
@@ -202,6 +212,7 @@ fn one(
     sum.done += outcome.done;
     sum.unknown += outcome.unknown;
     sum.cases.merge(&outcome.cases);
+    sum.coverage.add(&outcome.coverage);
     sum.charges += u64::from(outcome.charges);
     sum.user_cache += outcome.user_cache;
     sum.seconds += outcome.virtual_time.as_secs_f64();
@@ -288,6 +299,10 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     if let Some(what) = too_little.filter(|_| sweep.seeds > 1) {
         verdict.fail(&sweep.source(), &sweep.replay(), &what);
     }
+    verdict.coverage = sum.coverage.0.clone();
+    for what in sum.coverage.check().iter().filter(|_| sweep.is_full()) {
+        verdict.fail(&sweep.source(), &sweep.replay(), what);
+    }
     verdict.user_cache = sweep.tiny_user_cache.then_some(sum.user_cache);
     if let Some(what) = verdict.user_cache.and_then(user_cache::Counts::idle) {
         verdict.fail(&sweep.source(), &sweep.replay(), &what);
@@ -346,6 +361,20 @@ mod tests {
         assert_eq!(FaultLog::read(&FaultLog::path_of(&path)).unwrap(), log);
         let checked = analyze(&path, &BTreeMap::new()).unwrap();
         assert_eq!((checked.operations.len(), checked.violations), (1, Vec::new()));
+    }
+
+    #[test]
+    fn zero_without_a_reason_fails_only_a_full_sweep() {
+        let fails = |sweep: &Sweep, zero: &str| {
+            verdict(sweep, &Sum::default()).failures.iter().any(|it| it.what.contains(zero))
+        };
+        let (full, zero) = (sweep_of(FULL_SWEEP_SEEDS), "hold-seats was never refused");
+        assert!(fails(&full, zero) && fails(&full, "cold-event-loaded was never reached"));
+        assert!(
+            !fails(&full, "set-cluster-record") && !fails(&full, "expire-due was never refused")
+        );
+        assert!(!fails(&sweep_of(FULL_SWEEP_SEEDS - 1), zero));
+        assert!(!fails(&Sweep { steps: Some(Vec::new()), ..full }, zero));
     }
 
     #[test]

@@ -21,6 +21,7 @@ use rowlock_raft_store::runtime::Machine;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
+use super::coverage::Meter;
 use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
@@ -49,6 +50,7 @@ pub struct Shape {
     pub log_length: LogLength,
     /// Bytes of each shard's user cache. `None`: it has room for all users.
     pub tiny_user_cache: Option<u64>,
+    pub event_cache_mib: u64,
 }
 
 #[derive(Debug)]
@@ -96,6 +98,7 @@ pub struct World {
     random: Mutex<StdRng>,
     trace: Mutex<Sha256>,
     findings: Mutex<Vec<(String, Instant)>>,
+    meter: Mutex<Meter>,
     start: Instant,
 }
 
@@ -136,6 +139,7 @@ impl World {
             random: Mutex::new(random),
             trace: Mutex::new(Sha256::new()),
             findings: Mutex::default(),
+            meter: Mutex::default(),
             start,
         })
     }
@@ -208,6 +212,10 @@ impl World {
 
     pub fn random(&self) -> MutexGuard<'_, StdRng> {
         lock(&self.random)
+    }
+
+    pub(super) fn meter(&self) -> MutexGuard<'_, Meter> {
+        lock(&self.meter)
     }
 
     fn site<T>(&self, id: NodeId, look: impl FnOnce(&mut Site) -> T) -> T {
@@ -445,7 +453,7 @@ impl World {
             initial_version: self.initial_version,
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
-            event_cache_mib: 64,
+            event_cache_mib: self.shape.event_cache_mib,
             user_cache_bytes: self
                 .shape
                 .tiny_user_cache

@@ -6,6 +6,7 @@ mod bad_histories;
 mod boundaries;
 mod brute;
 mod by_stateright;
+mod coverage;
 mod good_histories;
 mod handover;
 mod layers;

@@ -29,7 +29,7 @@ use room::Room;
 use waitlist::Waitlist;
 
 /// Commands that sell without a payment of their own.
-const BY_HAND: &[&str] = &["confirm-direct", "exchange-places"];
+const BY_HAND: &[&str] = &["confirm-direct", "exchange-places", "import-orders"];
 
 /// Limits that the organiser of an event has set; 0: not checked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -4,9 +4,12 @@
 //! shows; the ledger does that.
 
 mod dates;
+mod desk;
 mod lists;
 mod people;
 mod room;
+mod script;
+mod settings;
 mod shops;
 mod terms;
 mod waitlist;
@@ -60,14 +63,18 @@ named_enum! {
         Dates = "dates",
         /// Shops that pay, refund and recover through the client's engine.
         Shops = "shops",
+        /// Sellers with shared capacities, imports, taxes, tills and refunds.
+        Desk = "desk",
+        /// Organisers who change settings and repeat old requests.
+        Settings = "settings",
         ..Standalone
     }
 }
 
 impl Part {
     /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead, and
-    /// [`Self::Dates`] and [`Self::Shops`] are added to some plans.
-    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 3).0;
+    /// those after it are added to some plans.
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 5).0;
 }
 
 /// The lines that each part recorded.
@@ -121,6 +128,8 @@ impl Parts {
             Part::Lists => return Ok(Playing::Callers(lists::open(people).await?)),
             Part::Dates => return Ok(Playing::Callers(dates::open(people).await?)),
             Part::Shops => return Ok(Playing::Callers(shops::open(people).await?)),
+            Part::Desk => return Ok(Playing::Callers(desk::open(people))),
+            Part::Settings => return Ok(Playing::Callers(settings::open(people))),
             Part::Waitlist => waitlist::open(&mut people).await?,
             Part::Room => room::open(&mut people).await?,
             Part::Terms => terms::open(&mut people).await?,
@@ -183,7 +192,9 @@ impl Parts {
                     | Part::Terms
                     | Part::Lists
                     | Part::Dates
-                    | Part::Shops => Vec::new(),
+                    | Part::Shops
+                    | Part::Desk
+                    | Part::Settings => Vec::new(),
                 })
             });
             let check = part.as_str();
