@@ -98,7 +98,7 @@ impl Choice {
             if self.is_empty() {
                 return tiny;
             }
-            // That plan is shortened, which would undo the choice.
+            // The tiny plan is shortened, which would undo the choice.
             plan.shape.tiny_user_cache = tiny.shape.tiny_user_cache;
             plan.parts.retain(|part| *part != Part::Accounts);
             plan.parts.push(Part::Accounts);
