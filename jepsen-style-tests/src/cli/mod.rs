@@ -25,7 +25,7 @@ use crate::real::nemesis::upgrade::Programs;
 use crate::real::run::{self, Options};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{availability, namespaces, power, supervisor};
-use crate::report::{Outcome, Output, Source, Verdict, calls, folder, page};
+use crate::report::{Outcome, Output, Source, Verdict, calls, findings, folder, page};
 use crate::workload::standalone;
 use crate::{fuzz, history, model};
 
@@ -450,13 +450,15 @@ fn probe(data: &Path, spaces: &Result<(), String>) -> anyhow::Result<Tools> {
 
 #[expect(clippy::print_stdout, reason = "what was explored is what was asked for")]
 fn explore(name: Option<&str>, search: model::Search) -> ExitCode {
-    let mut holds = true;
+    let mut violations = Vec::new();
     for model in model::MODELS.iter().filter(|model| name.is_none_or(|name| name == model.name)) {
         let report = model.explore(search);
         print!("{report}");
-        holds &= report.holds();
+        violations.extend(report.violation());
     }
-    if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let options = violations.first().map(|it| format!("--name {}", it.check));
+    findings::write("model", None, &options.unwrap_or_default(), &violations);
+    if violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 #[expect(clippy::print_stdout, reason = "the history is what was asked for")]

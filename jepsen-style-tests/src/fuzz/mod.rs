@@ -23,7 +23,8 @@ use serde::Serialize;
 use targets::Target;
 use worker::{Finding, Inputs, Outcome};
 
-use crate::report::{Output, folder};
+use crate::checker::Violation;
+use crate::report::{Output, findings, folder};
 
 /// Timeout of one input. Inputs take microseconds, and the slowest, a history, some milliseconds; the rest is for busy
 /// machines.
@@ -132,6 +133,11 @@ pub fn run(args: &Args) -> anyhow::Result<Report> {
         bar.inc(1);
     }
     bar.finish_and_clear();
+    let violation =
+        |it: &Failure| Violation::new(it.target, format!("{} ({})", it.what, it.replay));
+    let violations: Vec<Violation> = report.failures.iter().map(violation).collect();
+    let options = format!("--seed {seed} --seconds {}", args.seconds);
+    findings::write("fuzz", Some(&data), &options, &violations);
     report.ok = report.failures.is_empty();
     if report.ok {
         std::fs::remove_dir_all(&data).ok();

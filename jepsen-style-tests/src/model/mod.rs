@@ -24,6 +24,7 @@ use self::date_change::DateChange;
 use self::explore::{Explored, Model, explore};
 use self::moving::Moving;
 use self::payment::{Payment, Word};
+use crate::checker::Violation;
 
 /// Limit of a search, which takes about a kilobyte a state.
 const STATES_MAX: usize = 4_000_000;
@@ -130,6 +131,20 @@ impl Report {
     /// Returns true if every state was seen and every promise held.
     pub fn holds(&self) -> bool {
         self.explored.broken.is_none() && !self.explored.cut_short
+    }
+
+    /// Returns the failure, if any, with the steps that lead to it.
+    pub(crate) fn violation(&self) -> Option<Violation> {
+        let found = |what| Violation::new(self.model.name, what);
+        let Some(broken) = &self.explored.broken else {
+            return self
+                .explored
+                .cut_short
+                .then(|| found(format!("more than {STATES_MAX} states")));
+        };
+        let steps =
+            broken.way.iter().zip(1..).map(|(step, number)| (format!("step {number}"), step));
+        Some(found(format!("broken: {}", broken.promise)).with_state(steps))
     }
 }
 

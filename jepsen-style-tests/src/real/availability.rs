@@ -26,12 +26,14 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::checker::Violation;
 use crate::checker::deadline::CALL_TIMEOUT;
 use crate::real::nemesis::disks::Tampering;
 use crate::real::proxy::{End, Gate};
 use crate::real::supervisor::{self, Cluster, Layout};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{admin, nemesis};
+use crate::report::findings;
 use crate::sync::lock;
 use crate::workload::stage::{self, Bounds, Stage};
 
@@ -371,12 +373,24 @@ pub async fn measure(options: &Options) -> Result<Report, Error> {
     let healthy = of(&healthy);
     let late = bench.samples.late.load(Ordering::Relaxed);
     let next_write = latencies(outages, 0);
+    let mut found = Vec::new();
     // Calls that waited in vain would raise the healthy latencies that others are compared with.
-    let ok = healthy.failed == 0
-        && follower.values().all(|with| with.p99_ms <= healthy.p99_ms * RATIO_MAX)
-        && next_write.p99_ms <= NEXT_WRITE_MAX_MS
-        && late == 0;
-    let kills = options.kills;
+    if healthy.failed > 0 {
+        found.push(format!("a healthy cluster left {} calls unanswered", healthy.failed));
+    }
+    for (fault, with) in follower.iter().filter(|it| it.1.p99_ms > healthy.p99_ms * RATIO_MAX) {
+        found.push(format!("{fault}: the p99 rose from {} to {} ms", healthy.p99_ms, with.p99_ms));
+    }
+    if next_write.p99_ms > NEXT_WRITE_MAX_MS {
+        found.push(format!("the p99 of a failover is {} ms", next_write.p99_ms));
+    }
+    if late > 0 {
+        found.push(format!("{late} calls outlived their deadline"));
+    }
+    let found: Vec<_> = found.into_iter().map(|it| Violation::new("availability", it)).collect();
+    let (ok, kills, seconds) = (found.is_empty(), options.kills, options.phase.as_secs());
+    let replay = format!("--seed {} --seconds {seconds} --kills {kills}", options.seed);
+    findings::write("availability", Some(&options.dir), &replay, &found);
     Ok(Report { ok, healthy, follower, kills, next_write, calls_past_deadline: late, not_run })
 }
 

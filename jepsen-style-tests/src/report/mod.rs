@@ -3,6 +3,7 @@
 //! The last line of the JSON output is the whole verdict, with the keys that scripts rely on.
 
 pub mod calls;
+pub(crate) mod findings;
 pub mod page;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -30,7 +30,7 @@ use rowlock_raft_store::engine::rocks::Recovery;
 
 use crate::real::namespaces;
 use crate::real::tools::{self, Tool};
-use crate::report::{Output, folder};
+use crate::report::{Output, findings, folder};
 
 pub use report::{Counts, Report, Row};
 
@@ -129,6 +129,8 @@ pub fn run(args: &Args) -> anyhow::Result<Report> {
         // A mode takes many minutes, so its result is shown even if the next one is interrupted.
         tracing::info!("{} is done\n{}", mode.as_str(), report.table());
     }
+    let options = format!("--seed {seed} --cuts {} --flips {}", args.cuts, args.flips);
+    findings::write("power", Some(&dir), &options, &report.violations());
     if report.ok {
         std::fs::remove_dir_all(&dir).ok();
     }

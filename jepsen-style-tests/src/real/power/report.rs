@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::Mode;
 use super::run::Outcome;
+use crate::checker::Violation;
 
 /// Most findings of one mode that are reported.
 const REPORTED_MAX: usize = 5;
@@ -85,6 +86,13 @@ impl Report {
         self.add(mode, outcome, label, is_fine).flips.add(outcome, 1);
     }
 
+    /// Returns the findings that decide the verdict.
+    pub(super) fn violations(&self) -> Vec<Violation> {
+        let shipped = self.modes.get(Mode::Shipped.as_str());
+        let findings = shipped.into_iter().flat_map(|row| &row.findings);
+        findings.map(|what| Violation::new("power", what.clone())).collect()
+    }
+
     /// For people.
     pub fn table(&self) -> String {
         let verdict = if self.ok { "ok" } else { "FAILED" };
@@ -131,5 +139,6 @@ mod tests {
         assert!(report.table().contains("point-in-time: bit 3 of byte 6: kept 3 entries"));
         report.cut(Mode::Shipped, &Outcome::Refused("damaged".to_owned()), 1, "cut 3");
         assert!(!report.ok, "a crash alone must leave a store that opens");
+        assert_eq!(report.violations().len(), 1);
     }
 }
