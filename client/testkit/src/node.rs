@@ -13,7 +13,7 @@ use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
 use rowlock_client::{CLUSTER, key};
 use rowlock_node::clock::Time;
 use rowlock_node::config::{ClusterId, Config, Peers};
-use rowlock_node::host::LogLength;
+use rowlock_node::host::{Limits, LogLength};
 use rowlock_node::simulated::{Node, Reply, Request, RequiredVersion, SimulatedNetwork, World};
 use rowlock_proto::shard::SLOTS;
 use rowlock_proto::version::ClusterVersion;
@@ -135,6 +135,9 @@ impl LocalNode {
             time: Arc::clone(&self.time) as Arc<dyn Time>,
             network: Arc::new(NoPeers),
             log_length: LogLength::default(),
+            limits: Limits::default(),
+            event_cache_bytes: None,
+            placements: None,
             spares: 0,
             version_max: ClusterVersion::NEWEST,
             required: RequiredVersion::default(),

@@ -12,7 +12,7 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_node::config::{ClusterId, Config, Peers};
-use rowlock_node::host::LogLength;
+use rowlock_node::host::{Limits, LogLength};
 use rowlock_node::simulated::{Node, ReplicaStatus, RequiredVersion, World as Given};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
@@ -385,6 +385,9 @@ impl World {
             time,
             network,
             log_length,
+            limits: Limits::default(),
+            event_cache_bytes: None,
+            placements: None,
             spares: 1,
             version_max,
             required,

@@ -16,6 +16,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ShardId, UserId};
 use rowlock_types::accounts::COLLECT_ACCOUNTS_MAX;
 use rowlock_types::{CommandKind, Reply};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -82,10 +83,10 @@ impl Collector {
 /// Collects the page of accounts that begins at `from`. Returns the start of the next page, if the pass goes on.
 async fn collect_page(group: &Group, from: UserId, now_ms: u64) -> Option<UserId> {
     let state = group.state().clone();
-    let page = match tokio::task::spawn_blocking(move || state.account_page(from, now_ms))
-        .await
-        .ok()?
-    {
+    let (sender, page) = oneshot::channel();
+    let read = move || drop(sender.send(state.account_page(from, now_ms)));
+    group.state().run_blocking(read).await;
+    let page = match page.await.ok()? {
         Ok(page) => page,
         Err(error) => {
             tracing::warn!(shard = %group.shard(), %error, "reading accounts for garbage collection failed");

@@ -30,6 +30,7 @@ mod followers;
 mod gather;
 pub(crate) mod leader_transfer;
 mod leadership;
+mod limits;
 mod members;
 pub(crate) mod metrics;
 mod proposer;
@@ -67,6 +68,7 @@ pub(crate) use condition::Condition;
 pub(crate) use consumers::ConsumerLag;
 pub(crate) use feed::{Batch as FeedBatch, Feed};
 pub(crate) use followers::Follower;
+pub use limits::Limits;
 pub(crate) use query::{Found, Query};
 pub(crate) use staleness::Consistency;
 pub(crate) use sweeper::Sweeper;
@@ -79,10 +81,6 @@ use cold_queue::{ColdQueue, cold_queue};
 use leadership::Leadership;
 use staleness::Staleness;
 
-/// Capacity of a group's command queue.
-const QUEUE_MAX: usize = 16_384;
-/// Capacity of a group's query queue.
-const QUERIES_MAX: usize = 16_384;
 /// Pause before a client tries again at a full queue.
 const OVERLOADED_RETRY_MS: u32 = 20;
 /// Pause before a client tries again if no leader is known: an election takes about a second.
@@ -99,6 +97,7 @@ pub(crate) struct Parts {
     pub(crate) clock: Arc<Clock>,
     pub(crate) admission: Arc<dyn Admission>,
     pub(crate) metrics: GroupMetrics,
+    pub(crate) limits: Limits,
 }
 
 /// A shard's replica on this node.
@@ -131,7 +130,8 @@ impl Group {
     /// Starts the group's tasks on the runtime that this is called on. They end some time after
     /// `shutdown`, when their queues are empty.
     pub(crate) fn start(parts: Parts, shutdown: CancellationToken) -> Arc<Self> {
-        let Parts { shard, here, replica, raft, others, state, clock, admission, metrics } = parts;
+        let Parts { shard, here, replica, raft, others, state, clock, admission, metrics, limits } =
+            parts;
         let mut tasks = JoinSet::new();
         let leadership = Arc::new(Leadership::new(here));
         let (staleness, transports) = (Arc::new(Staleness::default()), Arc::clone(&others));
@@ -142,8 +142,8 @@ impl Group {
             let follow = || leadership::follow(leadership, raft, shard, &others, shutdown);
             while panics.catch("leadership", follow()).await {}
         }));
-        let (commands, waiting) = queue::queue(QUEUE_MAX, proposer::subject_of);
-        let (cold, loader) = cold_queue(&state, QUEUE_MAX, &metrics.retries);
+        let (commands, waiting) = queue::queue(limits.queued_calls, proposer::subject_of);
+        let (cold, loader) = cold_queue(&state, limits.queued_calls, &metrics.retries);
         let (again, retries) = (commands.clone(), metrics.retries.clone());
         let propose = move |call| {
             if let Err(retry) = again.put(call) {
@@ -159,11 +159,12 @@ impl Group {
             leadership: Arc::clone(&leadership),
             clock,
             seal: Arc::clone(admission.seal()),
+            batch_commands_max: limits.batch_commands,
             metrics: metrics.clone(),
         };
         tasks.spawn(on_this_machine(proposer.run(waiting, shutdown.clone())));
-        let (queries, asked) = queue::queue(QUERIES_MAX, Query::subject);
-        let (cold, loader) = cold_queue(&state, QUERIES_MAX, &metrics.query_retries);
+        let (queries, asked) = queue::queue(limits.queued_calls, Query::subject);
+        let (cold, loader) = cold_queue(&state, limits.queued_calls, &metrics.query_retries);
         let (from, as_of) = (state.clone(), Arc::clone(&staleness));
         let answer = move |call| reads::answer(&from, shard, &as_of, call);
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), answer)));

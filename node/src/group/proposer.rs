@@ -28,8 +28,6 @@ use crate::base::clock::Clock;
 use crate::group::metrics::GroupMetrics;
 use crate::group::seal::Seal;
 
-/// Maximum number of commands in one entry.
-const BATCH_COMMANDS_MAX: usize = 2048;
 /// Most bytes of one entry, counted by the messages that its commands came in. A single command may exceed it. An
 /// entry that is too large for a message to a follower would never be replicated, nor anything after it.
 const BATCH_BYTES_MAX: usize = 4 << 20;
@@ -56,6 +54,7 @@ pub(super) struct Proposer {
     pub(super) leadership: Arc<Leadership>,
     pub(super) clock: Arc<Clock>,
     pub(super) seal: Arc<Seal>,
+    pub(super) batch_commands_max: usize,
     pub(super) metrics: GroupMetrics,
 }
 
@@ -102,7 +101,7 @@ impl Proposer {
                 }
                 wait_for_more(&mut gather, queue).await;
             }
-            let room = BATCH_COMMANDS_MAX - waiting.len();
+            let room = self.batch_commands_max - waiting.len();
             queue.take_ready(&mut waiting, room);
             self.cold_queue.divert(&mut waiting);
             self.refuse_too_new(&mut waiting).await;
@@ -351,6 +350,7 @@ mod tests {
 
     use super::*;
     use crate::group::AnswerTo;
+    use crate::group::limits::BATCH_COMMANDS_MAX;
     use crate::group::queue::{Sender, queue};
 
     fn call(bytes: usize) -> Call<Command> {

@@ -26,6 +26,7 @@ use crate::base::config::Config;
 use crate::base::meta::{Map, Shard};
 use crate::base::metrics::Metrics;
 use crate::base::version::Versions;
+pub use crate::group::Limits;
 use crate::group::metrics::GroupMetrics;
 use crate::group::{Admission, Group, Groups, Parts};
 use crate::net::{Factory, Peers, Transports};
@@ -33,8 +34,6 @@ use crate::net::{Factory, Peers, Transports};
 const HEARTBEAT_MS: u64 = 100;
 const ELECTION_MS_MIN: u64 = 300;
 const ELECTION_MS_MAX: u64 = 600;
-/// Maximum number of entries in one message to a follower.
-const APPEND_ENTRIES_MAX: u64 = 64;
 
 /// Limits on the length of a group's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,6 +59,7 @@ pub(crate) struct Opener {
     pub(crate) store: Arc<Store>,
     pub(crate) transports: Arc<Transports>,
     pub(crate) raft_config: Arc<openraft::Config>,
+    pub(crate) limits: Limits,
     pub(crate) clock: Arc<Clock>,
     pub(crate) admission: Arc<dyn Admission>,
     pub(crate) metrics: Arc<Metrics>,
@@ -112,6 +112,7 @@ impl Opener {
             clock: Arc::clone(&self.clock),
             admission: Arc::clone(&self.admission),
             metrics: GroupMetrics::new(&self.metrics, shard.0),
+            limits: self.limits,
         };
         let group = Group::start(parts, self.shutdown.child_token());
         self.groups.insert(Arc::clone(&group));
@@ -196,7 +197,10 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
     }
 }
 
-pub(crate) fn raft_config(log_length: LogLength) -> anyhow::Result<Arc<openraft::Config>> {
+pub(crate) fn raft_config(
+    log_length: LogLength,
+    limits: Limits,
+) -> anyhow::Result<Arc<openraft::Config>> {
     let config = openraft::Config {
         heartbeat_interval: HEARTBEAT_MS,
         heartbeat_min_interval: Some(HEARTBEAT_MS * 3 / 4),
@@ -208,7 +212,7 @@ pub(crate) fn raft_config(log_length: LogLength) -> anyhow::Result<Arc<openraft:
         snapshot_policy: SnapshotPolicy::LogsSinceLast(log_length.snapshot_entries),
         max_in_snapshot_log_to_keep: log_length.keep_entries,
         purge_batch_size: log_length.purge_entries,
-        max_payload_entries: APPEND_ENTRIES_MAX,
+        max_payload_entries: limits.append_entries,
         ..openraft::Config::default()
     };
     Ok(Arc::new(config.validate().context("configure raft")?))

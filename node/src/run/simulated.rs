@@ -25,6 +25,7 @@ use rowlock_raft_store::snapshot::Restore;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::{Incarnation, StoredMembership};
+use rowlock_types::{Answer, CommandKind};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -35,11 +36,11 @@ use crate::base::config::Config;
 use crate::base::meta::Map;
 use crate::base::metrics::Metrics;
 use crate::base::version::{VersionStore, Versions};
-use crate::group::{Collector, Groups, Sweeper};
+use crate::group::{Body, Collector, Groups, Sweeper};
 use crate::grpc;
 use crate::grpc::raft::simulated::serve_simulated;
 use crate::health::{Handover, Health};
-use crate::membership::host::{self, LogLength, Opener};
+use crate::membership::host::{self, Limits, LogLength, Opener};
 use crate::membership::moves::{self, ReplicaHosts, advance};
 use crate::membership::upgrade;
 pub use crate::net::simulated::{Reply, Request, SimulatedNetwork};
@@ -78,6 +79,11 @@ pub struct World {
     pub time: Arc<dyn Time>,
     pub network: Arc<dyn SimulatedNetwork>,
     pub log_length: LogLength,
+    pub limits: Limits,
+    /// Size of each shard's event cache. `None`: the configuration decides, in whole MiB.
+    pub event_cache_bytes: Option<u64>,
+    /// The founding nodes of each shard. `None`: those of a new cluster without zones.
+    pub placements: Option<Vec<v1::Placement>>,
     /// Number of nodes, the last ones, that have no vote at first: see [`Node::change_members`].
     pub spares: usize,
     /// The newest cluster version that the node supports. With a lower one, it halts as an earlier program would.
@@ -201,7 +207,7 @@ pub struct Node {
 impl Node {
     /// Opens the node on the data in its engine. Its tasks belong to the machine that this is called on.
     pub async fn open(config: &Config, world: World) -> anyhow::Result<Self> {
-        let map = Arc::new(Map::with_spares(config, world.spares));
+        let map = Arc::new(Map::with_spares(config, world.spares, world.placements));
         let clock = Arc::new(Clock::new(world.time));
         let metrics = Arc::new(Metrics::new());
         let shutdown = CancellationToken::new();
@@ -209,8 +215,9 @@ impl Node {
         let identity = host::identity(config, &map);
         let version_max = world.version_max;
         world.required.get().check(version_max)?;
-        let tuning =
-            Tuning { checked: true, version_max, ..host::tuning(config, identity.replicas.len()) };
+        let tuning = host::tuning(config, identity.replicas.len());
+        let event_cache_bytes = world.event_cache_bytes.unwrap_or(tuning.event_cache_bytes);
+        let tuning = Tuning { checked: true, version_max, event_cache_bytes, ..tuning };
         let (store, rounds) = Store::open_manual(world.engine, identity, tuning)?;
         let store = Arc::new(store);
         let others: Vec<NodeId> = map.others(config.node).map(|(node, _)| node).collect();
@@ -221,7 +228,8 @@ impl Node {
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),
-            raft_config: host::raft_config(world.log_length)?,
+            raft_config: host::raft_config(world.log_length, world.limits)?,
+            limits: world.limits,
             clock: Arc::clone(&clock),
             admission: Arc::<Health>::clone(&health),
             metrics,
@@ -493,6 +501,28 @@ impl Node {
     /// Collects the expired sessions and links that are on disk, as a real node does in the background.
     pub async fn collect_accounts(&self) {
         Collector { groups: Arc::clone(&self.groups), clock: Arc::clone(&self.clock) }.pass().await;
+    }
+
+    /// Runs a real node's collector of sessions and links, until it is dropped.
+    pub async fn run_collector(&self) {
+        let collector =
+            Collector { groups: Arc::clone(&self.groups), clock: Arc::clone(&self.clock) };
+        collector.run(CancellationToken::new()).await;
+    }
+
+    /// Proposes a command that only a leader may propose. `None`: its outcome is unknown, or it was not proposed.
+    pub async fn propose(
+        &self,
+        shard: ShardId,
+        kind: CommandKind,
+        timeout: Duration,
+    ) -> Option<Answer> {
+        let answer = self.groups.get(shard)?.propose_own(kind, 0, timeout);
+        match answer.await.ok()?.body {
+            Body::Reply(reply) => Some(Ok(reply)),
+            Body::Refusal(refusal) => Some(Err(refusal)),
+            Body::Retry(_) | Body::Found(_) => None,
+        }
     }
 
     /// Triggers a snapshot of `shard` and the purge of its log. Returns true if it was triggered.

@@ -35,6 +35,8 @@ pub(crate) struct Deferral {
     /// One more than the greatest index that a reader has waited for.
     wanted_next: AtomicU64,
     apply: AtomicWaker,
+    /// Number of applies that have waited.
+    pub(crate) waits: AtomicU64,
 }
 
 /// An append that is not acknowledged yet. The entry before it is applied when this is dropped.
@@ -79,6 +81,7 @@ impl Deferral {
         if !self.defers(first, last) {
             return;
         }
+        self.waits.fetch_add(1, Ordering::Relaxed);
         let until = Instant::now() + WAIT_MAX;
         let timer = timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(until)));
         timer.as_mut().reset(until);

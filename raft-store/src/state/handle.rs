@@ -155,6 +155,11 @@ impl StateHandle {
         self.group.deferral.begin(index)
     }
 
+    /// Returns the number of applies that were deferred since the store was opened.
+    pub fn deferred_applies(&self) -> u64 {
+        self.group.deferral.waits.load(Ordering::Relaxed)
+    }
+
     /// Returns the cluster version in force, even if the group is halted.
     pub fn version(&self) -> ClusterVersion {
         self.group.read().state.version()

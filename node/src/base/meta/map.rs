@@ -77,7 +77,7 @@ impl Map {
     /// node at position `(s + i) mod N`, which spreads leaders and load. Zones are not known yet: the first record
     /// corrects the placement for them.
     pub(crate) fn at_bootstrap(config: &Config) -> Self {
-        Self::with_spares(config, 0)
+        Self::with_spares(config, 0, None)
     }
 
     /// Returns the map at a start: that of the saved cluster record, or else the initial one.
@@ -89,7 +89,12 @@ impl Map {
     }
 
     /// Like [`Self::at_bootstrap`], but the last `spares` nodes have a replica of every shard that may join it later.
-    pub(crate) fn with_spares(config: &Config, spares: usize) -> Self {
+    /// The shards begin on `placements`, if those are given.
+    pub(crate) fn with_spares(
+        config: &Config,
+        spares: usize,
+        placements: Option<Vec<Placement>>,
+    ) -> Self {
         let all: Vec<NodeId> = config.peers.0.keys().copied().collect();
         let (nodes, spares) = all.split_at(all.len().saturating_sub(spares));
         let on = |shard: u32, node: NodeId| Replica {
@@ -100,7 +105,7 @@ impl Map {
         let placement = |shard| Placement {
             nodes: (0..config.replicas).map(|i| node_at(shard, i).0).collect(),
         };
-        let placements: Vec<Placement> = (0..config.shards).map(placement).collect();
+        let placements = placements.unwrap_or_else(|| (0..config.shards).map(placement).collect());
         let shards = (0..).zip(&placements).map(|(shard, placement)| {
             let founders = placement.nodes.iter().copied().map(NodeId);
             let replicas = founders.chain(spares.iter().copied()).map(|node| on(shard, node));

@@ -401,7 +401,7 @@ mod tests {
     use crate::base::meta::Layout;
     use crate::base::metrics::Metrics;
     use crate::health::Health;
-    use crate::membership::host::{LogLength, raft_config};
+    use crate::membership::host::{Limits, LogLength, raft_config};
 
     const HERE: NodeId = NodeId(4);
     const SHARD: ShardId = ShardId(0);
@@ -415,7 +415,8 @@ mod tests {
             here: HERE,
             store: Arc::new(store::Store::open(config).unwrap()),
             transports: Arc::default(),
-            raft_config: raft_config(LogLength::default()).unwrap(),
+            raft_config: raft_config(LogLength::default(), Limits::default()).unwrap(),
+            limits: Limits::default(),
             clock: Arc::default(),
             admission: Arc::new(Health::new(Duration::from_secs(1), Arc::new(Metrics::new()))),
             metrics: Arc::new(Metrics::new()),
