@@ -141,6 +141,9 @@ impl Live {
                 if wanted {
                     answers.reserve_exact(batch.commands.len());
                 }
+                if group.checked {
+                    self.state.check_declarations();
+                }
                 for command in &batch.commands {
                     version_needed(&command.kind).check(group.version_max)?;
                     // A row may have been evicted again, or be needed only after an earlier command.
@@ -217,6 +220,8 @@ impl StateMachine {
         if let Err(halted) = &result {
             let shard = self.group.id.0;
             tracing::error!(shard, index = halted.index, text = &*halted.text, "group halted");
+            // A failure stops the node by itself.
+            self.group.save_unapplied().and_then(|()| self.group.disk.sync()).ok();
         }
         self.group.progress.send_replace(progress);
         failpoint::pass(Point::Applied);

@@ -25,6 +25,7 @@ use crate::log::log_writer::{LogWriter, Rounds, Totals};
 use crate::log::{GroupLog, Pins};
 use crate::raft::runtime::Random;
 use crate::raft::types::Incarnation;
+use crate::snapshot::{self, Snapshot};
 use crate::state::group;
 use crate::state::handle::StateHandle;
 use crate::state::write_behind::WriteBehind;
@@ -73,8 +74,8 @@ pub struct Tuning {
     /// Memory limit for one group's users, and for the other rows that are read on demand. Changed rows stay until they
     /// are flushed, and may exceed it.
     pub user_cache_bytes: u64,
-    /// Checks the invariants after each entry, and halts a group that breaks one. For simulations and tests: the cost
-    /// grows with an event's seats.
+    /// Halts a group that breaks an invariant, or uses a row that a command did not declare. For simulations and tests:
+    /// the cost grows with an event's seats.
     pub checked: bool,
     /// Files that the engine may keep open.
     pub open_files_max: u32,
@@ -168,6 +169,20 @@ pub struct Group {
     pub log: GroupLog,
     pub machine: StateMachine,
     pub state: StateHandle,
+}
+
+impl Group {
+    fn of(group: Arc<group::Group>) -> Self {
+        let (log, machine) = (group.log.clone(), StateMachine::new(Arc::clone(&group)));
+        Self { log, machine, state: StateHandle::new(group) }
+    }
+
+    /// Replaces the state of a halted replica by one that it has received, and returns the parts for a new Raft. The
+    /// old Raft must have stopped.
+    pub async fn rebuild(state: &StateHandle, snapshot: Snapshot) -> Result<Self, snapshot::Error> {
+        snapshot::rebuild(&state.group, snapshot).await?;
+        Ok(Self::of(Arc::clone(&state.group)))
+    }
 }
 
 /// An open store.
@@ -358,11 +373,7 @@ impl Store {
         })?;
         write_behind().add(&group);
         self.opened().insert(shard, Opened::Open(Arc::downgrade(&group)));
-        Ok(Group {
-            log: group.log.clone(),
-            machine: StateMachine::new(Arc::clone(&group)),
-            state: StateHandle::new(group),
-        })
+        Ok(Group::of(group))
     }
 
     /// Opens all groups of this node, as many at a time as there are processors, since each reads all its events.
@@ -491,6 +502,7 @@ impl Store {
         write_behind.stop();
         for group in write_behind.groups() {
             group.flush()?;
+            group.save_unapplied()?;
         }
         self.disk.sync()
     }

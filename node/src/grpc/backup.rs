@@ -17,6 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
@@ -159,7 +160,7 @@ impl Backup for Service {
         let members = self.members(&group).await?;
         let mut receiver = group.state().receive_snapshot();
         while let Some(part) = next(&mut parts).await? {
-            let (back, is_last) = push(receiver, part).await?;
+            let (back, is_last) = push(receiver, part.chunk).await?;
             receiver = back;
             if is_last {
                 break;
@@ -357,17 +358,17 @@ fn parts(first: v1::SavedPart, reader: SnapshotReader, source: impl Send + 'stat
     stream::once(async move { Ok(first) }).chain(rest).boxed()
 }
 
-async fn next<T>(parts: &mut Streaming<T>) -> Result<Option<T>, Status> {
+pub(super) async fn next<T>(parts: &mut Streaming<T>) -> Result<Option<T>, Status> {
     let next = tokio::time::timeout(CHUNK_WAIT_MAX, parts.message()).await;
     next.map_err(|_| Status::deadline_exceeded("timed out waiting for the next chunk"))?
 }
 
-async fn push(
+pub(super) async fn push(
     mut receiver: SnapshotReceiver,
-    part: v1::RestorePart,
+    chunk: Bytes,
 ) -> Result<(SnapshotReceiver, bool), Status> {
     let pushed = blocking(move || {
-        let pushed = receiver.push(&part.chunk);
+        let pushed = receiver.push(&chunk);
         (receiver, pushed)
     });
     let (receiver, pushed) = pushed.await?;
@@ -378,7 +379,7 @@ fn unsaved(error: &snapshot::Error) -> Status {
     Status::failed_precondition(described(error))
 }
 
-fn damaged(error: &snapshot::Error) -> Status {
+pub(super) fn damaged(error: &snapshot::Error) -> Status {
     match error {
         snapshot::Error::TooNew(_) => Status::failed_precondition(described(error)),
         _ => Status::data_loss(described(error)),

@@ -280,6 +280,7 @@ fn replica_status(group: &Group) -> v1::ReplicaStatus {
         queue_len: group.queue_len() as u64,
         fault,
         halted_index: state.halted().map(|halted| halted.index),
+        unapplied_from: state.unapplied_from(),
         cluster_version: state.version().number(),
     }
 }

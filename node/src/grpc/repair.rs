@@ -7,14 +7,17 @@ use openraft::EntryPayload as Payload;
 use rowlock_core::codec;
 use rowlock_proto::v1;
 use rowlock_proto::v1::repair_server::Repair;
+use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::state_machine::StateHandle;
-use rowlock_raft_store::types::Entry;
+use rowlock_raft_store::types::{Entry, Snapshot};
 use rowlock_types::Command;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response, Status, Streaming};
 
+use super::backup::{damaged, next, push};
 use super::status::{blocking, check_addressee, replica};
 use crate::group::Groups;
 use crate::health::integrity::Integrity;
+use crate::membership::moves::Replicas;
 use crate::net::LocalNode;
 
 /// Entries of one answer.
@@ -26,6 +29,7 @@ pub(crate) struct Service {
     pub(crate) groups: Arc<Groups>,
     pub(crate) here: LocalNode,
     pub(crate) integrity: Arc<Integrity>,
+    pub(crate) replicas: Arc<Replicas>,
 }
 
 impl Service {
@@ -60,6 +64,41 @@ impl Repair for Service {
         emptied.map_err(|error| Status::failed_precondition(error.to_string()))?;
         tracing::warn!(shard, index, "an operator skipped a log entry");
         Ok(Response::new(v1::EmptyEntryReply {}))
+    }
+
+    async fn rebuild_replica(
+        &self,
+        request: Request<Streaming<v1::RebuildPart>>,
+    ) -> Result<Response<v1::RebuildReply>, Status> {
+        let mut parts = request.into_inner();
+        let head = next(&mut parts).await?.filter(|head| head.chunk.is_empty());
+        let head = head.ok_or_else(|| {
+            Status::invalid_argument("the stream must start with the shard alone")
+        })?;
+        let group = replica(&self.groups, head.shard)?;
+        if group.state().halted().is_none() {
+            return Err(Status::failed_precondition("the replica is not halted at an entry"));
+        }
+        let mut receiver = group.state().receive_snapshot();
+        while let Some(part) = next(&mut parts).await? {
+            if group.admission().level() != Level::Normal {
+                return Err(Status::resource_exhausted(
+                    "the disk is almost full: make room for a second copy of the shard",
+                ));
+            }
+            (receiver, _) = push(receiver, part.chunk).await?;
+        }
+        let (meta, snapshot) = receiver.finish().map_err(|error| damaged(&error))?;
+        let applied_index = meta.last_log_id.map_or(0, |last| last.index);
+        let replicas = Arc::clone(&self.replicas);
+        // A task of its own starts the replica again even if the caller goes away.
+        let rebuilt =
+            tokio::spawn(
+                async move { replicas.rebuild(&group, Snapshot { meta, snapshot }).await },
+            );
+        let rebuilt = rebuilt.await.map_err(|error| Status::internal(error.to_string()))?;
+        rebuilt.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
+        Ok(Response::new(v1::RebuildReply { applied_index }))
     }
 
     async fn check(

@@ -87,7 +87,11 @@ impl Opener {
         self.group(shard, self.store.group(shard, replica)?).await
     }
 
-    async fn group(&self, shard: ShardId, stored: store::Group) -> anyhow::Result<Arc<Group>> {
+    pub(super) async fn group(
+        &self,
+        shard: ShardId,
+        stored: store::Group,
+    ) -> anyhow::Result<Arc<Group>> {
         let replica = self.store.identity().replicas.get(&shard).copied();
         let replica = replica.context("a replica that is open has an id")?;
         let store::Group { log, machine, state } = stored;

@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
+use rowlock_core::fault_injection;
 use rowlock_proto::v1::backup_server::BackupServer;
 use rowlock_proto::v1::cluster_server::ClusterServer;
 use rowlock_proto::v1::diagnosis_server::DiagnosisServer;
@@ -161,6 +162,7 @@ impl Node {
             loaded: Arc::clone(&loaded),
         };
         let raft = thread("raft", move |runtime| {
+            fault_injection::inject_named(|| std::env::var("ROWLOCK_INJECTED_BUG").ok());
             let result = runtime.block_on(core.run());
             // The caller that started the node may not be waiting for its end.
             ended_sender.send(()).ok();
@@ -488,7 +490,9 @@ impl Core {
             groups: Arc::clone(&groups),
             here: here.clone(),
             integrity,
+            replicas: Arc::clone(&replicas),
         })
+        .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
         let members = MembersServer::new(grpc::Members {
             here: here.clone(),

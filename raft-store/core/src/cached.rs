@@ -5,7 +5,7 @@
 //!
 //! The code handles these failures:
 //! - A rule uses a key that was not read: it panics, and its shard halts. Reading the key as absent would make the
-//!   replicas differ.
+//!   replicas differ. In tests, so does any key that the command did not declare (`state/rows/declared.rs`).
 //! - An entry is evicted before its change is written: every mutable access pins the entry until the next flush. This
 //!   includes deletions, or the row on disk would come back.
 //! - Requests for keys that don't exist fill the memory: absent entries have a size too, and are evicted like others.
@@ -77,13 +77,23 @@ pub(crate) struct Cached<K, V> {
     large: BTreeSet<K>,
     /// The last key that eviction looked at in this pass.
     hand: Option<K>,
+    /// While a command is checked: the keys that it has declared or overwritten.
+    declared: Option<BTreeSet<K>>,
     bytes: u64,
 }
 
 impl<K, V> Default for Cached<K, V> {
     fn default() -> Self {
         let (entries, large) = (BTreeMap::new(), BTreeSet::new());
-        Self { entries, is_complete: true, pinned: Vec::new(), large, hand: None, bytes: 0 }
+        Self {
+            entries,
+            is_complete: true,
+            pinned: Vec::new(),
+            large,
+            hand: None,
+            declared: None,
+            bytes: 0,
+        }
     }
 }
 
@@ -94,8 +104,23 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
     }
 
     /// Returns true if the key is known to be present or absent.
+    #[track_caller]
     pub(crate) fn knows(&self, key: &K) -> bool {
+        self.assert_declared(key);
         self.is_complete || self.entries.contains_key(key)
+    }
+
+    /// Lets the command that is being checked use a key.
+    pub(crate) fn declare(&mut self, key: K) {
+        if let Some(declared) = &mut self.declared {
+            declared.insert(key);
+        }
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_declared(&self, key: &K) {
+        let is_declared = self.declared.as_ref().is_none_or(|declared| declared.contains(key));
+        assert!(is_declared, "the row of {key:?} is used, but the command did not declare it");
     }
 
     #[track_caller]
@@ -106,6 +131,7 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
     /// Returns a value, and protects it from the next pass of eviction. Panics if the key is not in memory.
     #[track_caller]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        self.assert_declared(key);
         let Some(entry) = self.entries.get(key) else { return self.stored(key) };
         entry.used.0.store(true, Ordering::Relaxed);
         entry.value.as_deref()
@@ -125,7 +151,14 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
 
     /// Returns a value if it is in memory. No rule may use this.
     pub(crate) fn peek(&self, key: &K) -> Option<&V> {
+        self.assert_declared(key);
         self.entries.get(key)?.value.as_deref()
+    }
+
+    /// Like [`Self::peek`]. The entry is not pinned, so its record must stay the same.
+    pub(crate) fn peek_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.assert_declared(key);
+        self.entries.get_mut(key)?.value.as_deref_mut()
     }
 
     /// Panics if the key is not in memory.
@@ -163,6 +196,8 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
     }
 
     fn pin(&mut self, key: K) -> &mut Option<Box<V>> {
+        // A key that was overwritten unread is in memory on every replica.
+        self.declare(key);
         let entry = self.entries.entry(key).or_insert_with(|| Entry::new(None));
         if !entry.pinned {
             (entry.pinned, entry.changed) = (true, true);
@@ -179,8 +214,7 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
 
     /// Adds what was read from disk to a value that is in memory only in part. This is no change of the state.
     pub(crate) fn load_more(&mut self, key: &K, add: impl FnOnce(&mut V)) {
-        if let Some(value) = self.entries.get_mut(key).and_then(|entry| entry.value.as_deref_mut())
-        {
+        if let Some(value) = self.peek_mut(key) {
             add(value);
             self.weigh(*key);
         }
@@ -218,6 +252,7 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cached<K, V> {
 
     /// Returns the values that are in memory, for audits.
     pub(crate) fn in_memory(&self) -> impl Iterator<Item = (&K, &V)> {
+        assert!(self.declared.is_none(), "all rows are used, which no command can declare");
         self.entries.iter().filter_map(|(key, entry)| Some((key, entry.value.as_deref()?)))
     }
 
@@ -262,6 +297,8 @@ pub(crate) trait Cache {
     fn size(&self) -> CacheSize;
     /// Declares that the disk has entries that were not loaded.
     fn set_incomplete(&mut self);
+    /// Begins or ends the check of a command. It begins with no key declared.
+    fn set_checking(&mut self, is_checking: bool);
     /// Unpins all entries, because their records are about to be written.
     fn unpin(&mut self);
     /// Moves the hand of eviction. All records of entries that were unpinned must be on disk.
@@ -277,6 +314,10 @@ impl<K: Ord + Copy + Debug, V: Weigh> Cache for Cached<K, V> {
 
     fn set_incomplete(&mut self) {
         self.is_complete = false;
+    }
+
+    fn set_checking(&mut self, is_checking: bool) {
+        self.declared = is_checking.then(BTreeSet::new);
     }
 
     fn unpin(&mut self) {

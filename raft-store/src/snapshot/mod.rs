@@ -20,6 +20,7 @@
 mod backup;
 mod division;
 mod install;
+mod rebuild;
 mod receive;
 
 use std::sync::atomic::Ordering;
@@ -31,6 +32,7 @@ use bytes::Bytes;
 pub use division::{Divider, Round, Sink};
 pub(crate) use install::install;
 use openraft::RaftSnapshotBuilder;
+pub(crate) use rebuild::rebuild;
 pub use receive::{Received, SnapshotReceiver};
 use rowlock_core::codec;
 use rowlock_proto::shard::ShardId;
@@ -88,6 +90,12 @@ pub enum Error {
     Meta { expected: Box<SnapshotMeta>, found: Box<SnapshotMeta> },
     #[error("the state differs from that of the other replicas")]
     Diverged,
+    #[error("the replica is not halted at an entry")]
+    NotHalted,
+    #[error("the state does not include entry {0}, at which the replica is halted")]
+    BeforeHalt(u64),
+    #[error("adjust the log to the new state")]
+    Log(#[source] io::Error),
     #[error("a received snapshot can't be forwarded")]
     NotBuilt,
     #[error("start a thread to build or load a snapshot")]

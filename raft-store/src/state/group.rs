@@ -13,7 +13,7 @@
 //! - A flush writes records, index rows, feed rows and the matching applied record in one batch.
 //! - The disk is behind memory, never ahead.
 //! - `DiskState` is locked before `Live`, never after it.
-//! - A halted group writes nothing.
+//! - A halted group writes no state.
 //!
 //! A flush holds the state's lock only to capture its records, and encodes them while commands go on. It handles these
 //! cases:
@@ -50,7 +50,7 @@ use crate::state::cut::Cuts;
 use crate::state::deferral::Deferral;
 use crate::state::residency::{self, Cache, load_state};
 use crate::state::write_behind::Waker;
-use crate::state::{index, row_cache};
+use crate::state::{index, row_cache, unapplied};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Corruption {
@@ -168,6 +168,8 @@ pub(crate) struct Group {
     pub(crate) diverged: AtomicBool,
     /// Source of the transfers of snapshots to followers.
     pub(crate) transfers: Transfer,
+    /// No entry from this one on was applied before the group was opened.
+    pub(crate) unapplied_at_open: u64,
     live: RwLock<Live>,
     disk_state: Mutex<DiskState>,
     pub(crate) progress: watch::Sender<Progress>,
@@ -260,6 +262,7 @@ impl Group {
             clock_ms: state.clock_ms(),
             halted: false,
         };
+        let mark = unapplied::take(&disk, id)?.filter(|&from| from >= applied_next);
         Ok(Arc::new(Self {
             id,
             disk,
@@ -277,6 +280,7 @@ impl Group {
             deferral: Arc::default(),
             diverged: AtomicBool::new(false),
             transfers: Transfer::default(),
+            unapplied_at_open: mark.unwrap_or_else(|| log.indexes().end),
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),
                 feed: feed.usage(),

@@ -169,6 +169,11 @@ impl StateHandle {
         self.progress().applied.map(|applied| applied.index)
     }
 
+    /// Returns the first index that this replica is sure never to have applied, even before a crash.
+    pub fn unapplied_from(&self) -> u64 {
+        self.group.unapplied_from()
+    }
+
     /// Returns the id of the last entry in the log, applied or not.
     pub fn last_log_id(&self) -> Option<LogId> {
         self.group.log.last()

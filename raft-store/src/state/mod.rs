@@ -16,4 +16,5 @@ pub mod repair;
 pub mod residency;
 pub mod row_cache;
 pub mod stored_rows;
+pub(crate) mod unapplied;
 pub(crate) mod write_behind;

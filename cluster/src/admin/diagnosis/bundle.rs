@@ -169,6 +169,7 @@ fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
             None => REDACTED.to_owned(),
         },
         halted_index: replica.halted_index,
+        unapplied_from: replica.unapplied_from,
         shard: replica.shard,
         replica: replica.replica,
         role: replica.role,

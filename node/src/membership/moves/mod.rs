@@ -30,7 +30,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::Precondition;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::store;
-use rowlock_raft_store::types::{Incarnation, LogId, ReplicaLocation, TypeConfig};
+use rowlock_raft_store::types::{Incarnation, LogId, ReplicaLocation, Snapshot, TypeConfig};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -77,7 +77,7 @@ pub(crate) fn committed_members(group: &Group) -> Option<v1::ShardMembers> {
     })
 }
 
-/// Creates and deletes replicas on this node, one at a time.
+/// Creates, rebuilds and deletes replicas on this node, one at a time.
 #[derive(Debug)]
 pub(crate) struct Replicas {
     opener: Opener,
@@ -147,13 +147,39 @@ impl Replicas {
     async fn close(&self, shard: ShardId) -> Result<(), store::Error> {
         if let Some(group) = self.opener.groups.remove(shard) {
             tracing::info!(%shard, replica = %group.replica(), "deleting a replica that was removed from its shard");
-            group.shutdown().cancel();
-            group.drained(DRAIN_WAIT_MAX).await;
-            if let Err(error) = group.raft().shutdown().await {
-                tracing::warn!(%shard, %error, "Raft did not shut down cleanly");
-            }
+            stop(&group).await;
         }
         self.opener.store.delete_replica(shard)
+    }
+
+    /// Gives a halted replica the state that it has received from another, and starts it again under the same id.
+    pub(crate) async fn rebuild(
+        &self,
+        group: &Arc<Group>,
+        snapshot: Snapshot,
+    ) -> anyhow::Result<()> {
+        let _guard = self.busy.lock().await;
+        let shard = group.shard();
+        let is_current = self.opener.groups.get(shard).is_some_and(|it| Arc::ptr_eq(&it, group));
+        anyhow::ensure!(is_current, "the replica was rebuilt or removed meanwhile");
+        let member = snapshot.meta.last_membership.get_node(&group.replica().0);
+        anyhow::ensure!(
+            member.is_some_and(|it| it.incarnation == self.opener.store.incarnation()),
+            "the state is of a shard that this replica is no member of"
+        );
+        stop(group).await;
+        let stored = store::Group::rebuild(group.state(), snapshot).await?;
+        self.opener.group(shard, stored).await?.set_condition(group.condition());
+        tracing::warn!(%shard, "an operator rebuilt a halted replica");
+        Ok(())
+    }
+}
+
+async fn stop(group: &Group) {
+    group.shutdown().cancel();
+    group.drained(DRAIN_WAIT_MAX).await;
+    if let Err(error) = group.raft().shutdown().await {
+        tracing::warn!(shard = %group.shard(), %error, "Raft did not shut down cleanly");
     }
 }
 

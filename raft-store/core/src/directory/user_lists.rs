@@ -58,6 +58,8 @@ pub struct UserList {
     ended: BTreeSet<Age>,
     /// If only a part of the list is in memory: the bookings that were looked up, with or without a row.
     part: Option<BTreeSet<BookingId>>,
+    /// While a command is checked that did not declare the whole list: the bookings that it declared.
+    pub(crate) declared: BTreeSet<BookingId>,
     /// Estimated size of the rows' tickets.
     ticket_bytes: usize,
 }
@@ -148,11 +150,17 @@ impl UserList {
     }
 
     fn assert_whole(&self) {
+        assert!(
+            self.declared.is_empty(),
+            "a whole list is used, but the command did not declare it"
+        );
         assert!(self.is_whole(), "a whole list is used, but was not read from disk");
     }
 
     /// Returns the row of a booking. Panics if it is not in memory.
     pub(crate) fn row(&self, booking: BookingId) -> Option<&Row> {
+        let is_declared = self.declared.is_empty() || self.declared.contains(&booking);
+        assert!(is_declared, "the row of {booking} is used, but the command did not declare it");
         assert!(self.knows(booking), "the row of {booking} is used, but was not read from disk");
         self.rows.get(&booking)
     }

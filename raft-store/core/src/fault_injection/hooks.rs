@@ -1,8 +1,10 @@
 //! The hooks that the layers below `state` call. Without an injected bug, none of them has an effect.
 
 use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::CommandKind;
+use rowlock_types::rows::Wanted;
 
-use super::{RuleBug, injected_rule_bug};
+use super::{Bug, RuleBug, injected_rule_bug, is_injected};
 use crate::record_key::RecordKey;
 
 /// Bugs that disable a check, with the error code of that check.
@@ -96,6 +98,25 @@ pub(crate) fn pins_row(is_pinned: bool) -> bool {
 #[inline]
 pub(crate) fn reads_evicted_rows_as_absent() -> bool {
     is_rule_bug_injected(RuleBug::EvictedRowsReadAsAbsent)
+}
+
+/// Calls `want` with the rows that a command declares. Two bugs omit that of `update-user`.
+#[inline]
+pub(crate) fn for_each_row(kind: &CommandKind, mut want: impl FnMut(Wanted)) {
+    let omits_user = (is_injected(Bug::RowUndeclared) || is_injected(Bug::RowUndeclaredUnchecked))
+        && kind.code().name() == "update-user";
+    kind.for_each_row(|wanted| {
+        if !(omits_user && matches!(wanted, Wanted::User(_))) {
+            want(wanted);
+        }
+    });
+}
+
+/// Returns true if commands are checked against their declarations, which test builds do unasked.
+#[inline]
+pub(crate) fn checks_declarations(is_asked: bool) -> bool {
+    (is_asked || cfg!(any(test, feature = "fault-injection")))
+        && !is_injected(Bug::RowUndeclaredUnchecked)
 }
 
 #[inline]

@@ -26,6 +26,10 @@ pub use self::rule_bug::RuleBug;
 pub enum Bug {
     /// A bug in the rules of the inventory.
     Rule(RuleBug),
+    /// `update-user` does not declare the user's row.
+    RowUndeclared,
+    /// The same without the check of declarations, as in a shipped program: only replicas that lack the row halt.
+    RowUndeclaredUnchecked,
     /// A vote counts before it is durable.
     VoteNotAwaited,
     /// An append counts before it is durable.
@@ -77,6 +81,16 @@ fn injected() -> Option<Bug> {
 #[inline]
 const fn injected() -> Option<Bug> {
     None
+}
+
+/// Injects the bug of this name in this thread, for tests of real processes. Without the feature, `name` is not called.
+pub fn inject_named(name: fn() -> Option<String>) {
+    #[cfg(any(test, feature = "fault-injection"))]
+    if name().as_deref() == Some("row-undeclared") {
+        inject(Some(Bug::RowUndeclaredUnchecked));
+    }
+    #[cfg(not(any(test, feature = "fault-injection")))]
+    let _: fn() -> Option<String> = name;
 }
 
 /// Returns true if this thread has injected `bug`.

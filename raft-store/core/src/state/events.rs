@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rowlock_proto::ids::{EventId, SeatMapHash};
+use rowlock_types::Subject;
 
+use super::event_no_of;
 use crate::events::event::Event;
 use crate::record_key::EventNo;
 use crate::request::after;
@@ -23,6 +25,27 @@ pub(super) type Layouts = Arc<BTreeMap<SeatMapHash, (Arc<Layout>, usize)>>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Handle(usize);
 
+/// The events that may be looked up: see `rows/declared.rs`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Declared {
+    /// No command is being checked.
+    #[default]
+    All,
+    None,
+    Id(EventId),
+    Number(EventNo),
+}
+
+impl Declared {
+    pub(super) const fn of(subject: Option<Subject>) -> Self {
+        match subject {
+            None => Self::None,
+            Some(Subject::Event(id) | Subject::EventAlone(id)) => Self::Id(id),
+            Some(Subject::Booking(locator)) => Self::Number(event_no_of(locator)),
+        }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Events {
     /// Events are large, so they are boxed: the slab then grows without moving them.
@@ -32,6 +55,7 @@ pub(super) struct Events {
     by_no: Table<EventNo, Handle>,
     ordered: BTreeMap<EventId, Handle>,
     layouts: Layouts,
+    pub(super) declared: Declared,
 }
 
 impl Events {
@@ -40,11 +64,34 @@ impl Events {
     }
 
     pub(super) fn find(&self, id: EventId) -> Option<Handle> {
-        self.by_id.get(id)
+        self.checked(Declared::Id(id), self.by_id.get(id))
     }
 
     pub(super) fn find_no(&self, no: EventNo) -> Option<Handle> {
-        self.by_no.get(no)
+        self.checked(Declared::Number(no), self.by_no.get(no))
+    }
+
+    /// Finds an event that has timed work. Every replica has it in memory, so no command has to declare it.
+    pub(super) fn find_scheduled(&self, id: EventId) -> Option<Handle> {
+        self.by_id.get(id)
+    }
+
+    #[inline]
+    fn checked(&self, used: Declared, found: Option<Handle>) -> Option<Handle> {
+        if !matches!(self.declared, Declared::All) {
+            self.assert_declared(used, found);
+        }
+        found
+    }
+
+    #[cold]
+    fn assert_declared(&self, used: Declared, found: Option<Handle>) {
+        let event = found.and_then(|found| self.at(found));
+        let names = event.map_or([used; 2], |it| [Declared::Id(it.id), Declared::Number(it.no())]);
+        assert!(
+            names.contains(&self.declared),
+            "event {used:?} is used, but the command did not declare it"
+        );
     }
 
     pub(super) fn at(&self, handle: Handle) -> Option<&Event> {
@@ -107,6 +154,7 @@ impl Events {
 
     /// Returns the IDs of all events, in order.
     pub(super) fn ids(&self) -> Vec<EventId> {
+        self.checked(Declared::All, None);
         self.ordered.keys().copied().collect()
     }
 
@@ -117,6 +165,7 @@ impl Events {
 
     /// Returns the events after `from`, or all events, in the order of their IDs.
     pub(super) fn after(&self, from: Option<EventId>) -> impl Iterator<Item = &Event> {
+        self.checked(Declared::All, None);
         self.ordered.range(after(from)).filter_map(|(_, &handle)| self.at(handle))
     }
 }

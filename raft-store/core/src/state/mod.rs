@@ -37,6 +37,7 @@ use crate::events::catalogue::price_count_mismatch;
 use crate::events::context::{Context, Indexes};
 use crate::events::event::Event;
 use crate::events::venues::Venues;
+use crate::fault_injection::hooks;
 use crate::feed::consumers::Consumers;
 use crate::outbox::Outbox;
 use crate::record_key::{EventNo, RecordKey};
@@ -65,6 +66,8 @@ pub struct State {
     consumers: Consumers,
     cluster: ClusterRecord,
     row_eviction: RowEviction,
+    /// See [`Self::check_declarations`].
+    checks_declarations: bool,
 }
 
 impl State {
@@ -122,11 +125,18 @@ impl State {
         index: u64,
         command: &Command,
     ) -> Applied {
+        let is_checked = hooks::checks_declarations(self.checks_declarations);
+        if is_checked {
+            self.begin_check(&command.kind);
+        }
         self.outbox.begin(stamp_ms, index, command);
         self.cancel_due_events();
         let answer = self.intercept(found, command).unwrap_or_else(|| self.run(found, command));
         // Places that the command gave back go to the waitlist before the next command can take them.
         self.serve_waitlists();
+        if is_checked {
+            self.end_check(&command.kind);
+        }
         Applied { answer, first_index: self.outbox.first_index, revision: self.outbox.revision }
     }
 
@@ -202,6 +212,7 @@ impl State {
 
     /// Returns the layout of a sealed map. All events of a map share one, even if the map was read more than once.
     fn layout(&self, map: SeatMapHash) -> Option<Arc<Layout>> {
+        self.venues.maps.assert_declared(&map);
         let used = self.events.layouts().get(&map).map(|(layout, _)| layout);
         used.or_else(|| self.venues.layout(map)).cloned()
     }

@@ -8,14 +8,20 @@ use rowlock_types::{EXPIRE_MAX, EventState, Reply, TEND_MAX};
 
 use super::State;
 use super::events::Handle;
+use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
 
 impl State {
+    /// Looks up an event that an index of timed work names.
+    pub(super) fn scheduled(&mut self, id: EventId) -> Option<Context<'_>> {
+        self.context_at(self.events.find_scheduled(id))
+    }
+
     /// Returns the holds that are due at `now_ms`, oldest deadline first.
     pub(super) fn due_holds(&self, now_ms: u64) -> impl Iterator<Item = Deadline> {
-        let of =
-            move |id: EventId| self.events.get(&id).into_iter().flat_map(Event::held_deadlines);
+        let event = move |id| self.events.at(self.events.find_scheduled(id)?);
+        let of = move |id: EventId| event(id).into_iter().flat_map(Event::held_deadlines);
         self.indexes.deadlines.merged(of).take_while(move |deadline| deadline.at_ms <= now_ms)
     }
 
@@ -27,7 +33,7 @@ impl State {
         // The feed must list the holds in deadline order, so they can't be grouped by event. Only consecutive holds of
         // one event share a lookup.
         for run in due.chunk_by(|one, next| one.event == next.event) {
-            if let Some(mut context) = run.first().and_then(|first| self.context(first.event)) {
+            if let Some(mut context) = run.first().and_then(|first| self.scheduled(first.event)) {
                 holds.extend(context.expire(run));
             }
         }
@@ -41,7 +47,7 @@ impl State {
         let mut left = max;
         while left > 0
             && let Some(id) = first_due(&self.indexes.lifecycle_due, now_ms)
-            && let Some(mut context) = self.context(id)
+            && let Some(mut context) = self.scheduled(id)
         {
             if context.event.state == EventState::Cancelled {
                 left -= context.refund_next_bookings(left);
@@ -60,7 +66,7 @@ impl State {
     /// costs as much as one `CancelEvent`, and was scheduled by a command of its own.
     pub(super) fn cancel_due_events(&mut self) {
         while let Some(id) = first_due(&self.indexes.cancellations, self.outbox.clock.now_ms)
-            && let Some(mut context) = self.context(id)
+            && let Some(mut context) = self.scheduled(id)
         {
             context.cancel_at_deadline();
         }
@@ -75,7 +81,7 @@ impl State {
             && let Some(id) = self.indexes.deadlines.first_watched(now_ms)
         {
             let retired =
-                self.context(id).map_or(0, |mut context| context.retire_due_within_budget(holds));
+                self.scheduled(id).map_or(0, |mut context| context.retire_due_within_budget(holds));
             // Without progress this would loop for ever. Panic instead: a halted group is noticed, a spinning one is
             // not.
             assert!(retired > 0, "a hold with a deadline can be ended");
@@ -86,7 +92,7 @@ impl State {
         // their turn, so no offer is made until later commands have retired all due holds.
         while offers > 0
             && let Some(id) = first_due(&self.indexes.offers_due, now_ms)
-            && let Some(mut context) = self.context(id)
+            && let Some(mut context) = self.scheduled(id)
             && context.due_holds().next().is_none()
         {
             context.serve_waitlist(&mut offers);

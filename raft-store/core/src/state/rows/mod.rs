@@ -21,6 +21,7 @@
 //!   the host can't flush while it evicts.
 //! - The node crashes: records and index are of the same flush, and the log has the rest.
 
+mod declared;
 mod index;
 mod read;
 mod scans;
@@ -44,6 +45,7 @@ pub use crate::cached::CacheSize;
 use crate::cached::{Cache, Step};
 use crate::clock::Config;
 use crate::events::seat_maps::StoredMap;
+use crate::fault_injection::hooks;
 pub use crate::record_key::CACHED_TAGS;
 
 /// Most entries that one call of [`State::evict_rows`] looks at.
@@ -173,7 +175,7 @@ impl State {
     pub fn missing_for(&self, kind: &CommandKind) -> Vec<Missing> {
         let mut missing =
             Vec::from_iter(kind.subject().and_then(|it| self.missing_for_subject(it)));
-        kind.for_each_row(|wanted| missing.extend(self.missing(wanted)));
+        hooks::for_each_row(kind, |wanted| missing.extend(self.missing(wanted)));
         if missing.len() > 1 {
             missing.sort_unstable();
             missing.dedup();

@@ -83,7 +83,7 @@ fn ignore_clock_bound(call: &mut Call<'_>) -> Option<()> {
     call.state.outbox.clock.config.clock_bound_ms = 0;
     // A state that was just loaded has deadlines that include the bound.
     for deadline in call.state.due_holds(u64::MAX).collect::<Vec<_>>() {
-        let mut context = call.state.context(deadline.event)?;
+        let mut context = call.state.scheduled(deadline.event)?;
         context.remove_deadline(deadline);
         context
             .add_deadline(Deadline { at_ms: deadline.at_ms.saturating_sub(grace_ms), ..deadline });
