@@ -60,6 +60,33 @@ async fn p4_slow_copy_of_a_payment_succeeds_after_a_refund() {
 }
 
 #[tokio::test]
+async fn p4_second_key_of_a_payment_still_succeeds_after_a_refund() {
+    let (psp, server, booking) = booked(false).await;
+    for key in ["first", "second"] {
+        check!(server.pay_with(&booking, "pm_card_visa", key).await => 200);
+    }
+    let other = server.sibling();
+    for (place, status) in [(0, "CONFIRMED"), (1, "REFUNDED")] {
+        http!(server, "organiser" POST "/bookings/{booking}/refund" {"places": [place], "reason": "Illness"} => 200);
+        for key in ["first", "second"] {
+            check!(other.pay_with(&booking, "pm_card_visa", key).await => 200, .status == status);
+        }
+        let new = other.pay_with(&booking, "pm_card_visa", "new").await;
+        new.expect_status(new.status.is_client_error(), &"4xx");
+    }
+    assert_eq!(psp.account(&booking), Account { refunded: 16_000, ..PAID });
+}
+
+#[tokio::test]
+async fn p4_repeated_payment_after_a_refund_is_unknown_while_the_provider_is_down() {
+    let (psp, server, booking) = booked(false).await;
+    check!(server.pay_with(&booking, "pm_card_visa", "k").await => 200);
+    http!(server, "organiser" POST "/bookings/{booking}/refund" {"places": [0], "reason": "Illness"} => 200);
+    psp.set_down(true);
+    check!(server.pay_with(&booking, "pm_card_visa", "k").await => 503 "unknown-outcome");
+}
+
+#[tokio::test]
 async fn declined_card_is_reported_and_never_charged_again() {
     let (psp, server, booking) = booked(true).await;
     for (method, reason) in [

@@ -1,4 +1,9 @@
 //! Handles a request to pay: starts a payment attempt, or joins the one that is running.
+//!
+//! P4: the repeat of a success succeeds, also after a refund or an exchange. The provider stores the key of the request
+//! that paid. Any other request that found the booking paid is recorded in the cluster before it is answered:
+//! - The record may not have been written: the outcome is unknown, and the caller repeats the request.
+//! - The cluster takes no record, before version 3 or while space is low: the request succeeds without one.
 
 use std::time::Duration;
 
@@ -11,9 +16,10 @@ use api_payments::saga::{
     ABANDONED, CANCELED, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN, Outcome,
     PROVIDER_DOWN, ResumeReason, Step, attached_intent_id,
 };
+use rowlock_client::transport::requests;
 use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
 use rowlock_client::{Answered, Error, key};
-use rowlock_proto::{ErrorCode, UserId};
+use rowlock_proto::{ErrorCode, RequestKey, UserId};
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -82,7 +88,14 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
         return Ok(Paid::Done(found));
     }
     check_order(&payment, &found.value)?;
-    let paid = Box::pin(begin_or_join(app, &payment, found)).await;
+    let mut own_attempt = None;
+    let paid = Box::pin(begin_or_join(app, &payment, found, &mut own_attempt)).await;
+    if let Ok(Paid::Done(sold)) = &paid
+        && payment.request.repeatable
+        && own_attempt != Some(sold.value.attempt)
+    {
+        Box::pin(record_success(app, &payment)).await?;
+    }
     // Meanwhile a copy of this request may have paid, and the order may have been refunded or exchanged.
     let code = paid.as_ref().err().map(Problem::code);
     if matches!(code, Some(ErrorCode::BookingStateConflict | ErrorCode::AmountMismatch)) {
@@ -94,21 +107,30 @@ pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Pr
     paid
 }
 
+/// Sets `own_attempt` to the booking's attempt if that is known to have this request's key.
 async fn begin_or_join(
     app: &App,
     payment: &Payment,
     mut found: Answered<Booking>,
+    own_attempt: &mut Option<u32>,
 ) -> Result<Paid, Problem> {
     match (found.value.total, found.value.state) {
-        (0, BookingState::Held) => return confirm_free(app, payment, &found.value).await,
+        (0, BookingState::Held) => {
+            *own_attempt = Some(found.value.attempt);
+            return confirm_free(app, payment, &found.value).await;
+        }
         (0, _) => {}
         (_, _) => check_method(app, &payment.method, &found.value)?,
     }
     if payment.request.repeatable
         && let Some(earlier) = find_earlier_intent(app, payment, &found.value).await?
-        && let Some(reason) = earlier_decline_reason(&earlier, &found.value)
     {
-        return Err(declined_problem(&reason, &found.value));
+        if let Some(reason) = earlier_decline_reason(&earlier, &found.value) {
+            return Err(declined_problem(&reason, &found.value));
+        }
+        let has_paid =
+            found.value.state == BookingState::Confirmed && earlier.id == found.value.intent;
+        *own_attempt = has_paid.then_some(found.value.attempt);
     }
     // The risk check runs before any money moves, but after the retry check above, so that a retry gets its original
     // response.
@@ -169,6 +191,7 @@ async fn begin_or_join(
                     run_saga(app, &attempt, Step::Fail { reason: CANCELED.to_owned() }).await;
                     return Err(changed);
                 }
+                *own_attempt = Some(attempt.number);
                 let ended = run_saga(app, &attempt, Step::Create).await;
                 return result_of_attempt(app, payment, attempt, ended, deadline).await;
             }
@@ -192,7 +215,23 @@ async fn begin_or_join(
     }
 }
 
-/// True if this request has paid for a booking whose state or total has changed since, which would refuse a new one.
+async fn read_record(app: &App, payment: &Payment) -> Result<requests::Attempt, Error> {
+    let key = RequestKey(payment.request.with_body(&payment.fingerprint).id() ^ payment.booking.0);
+    requests::Attempt::begin(&app.inventory, payment.booking.slot(), key).await
+}
+
+async fn record_success(app: &App, payment: &Payment) -> Result<(), Error> {
+    let recorded = match read_record(app, payment).await {
+        Ok(record) if !record.is_replay() => record.finish(&app.inventory, vec![0]).await,
+        read => read.map(drop),
+    };
+    match recorded {
+        Err(error) if error.code().is_none() && !error.is_disk_low() => Err(Error::Unknown),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// True if this request has succeeded for a booking whose state or total has changed since, which would refuse a new one.
 async fn has_paid_before(app: &App, payment: &Payment, booking: &Booking) -> Result<bool, Problem> {
     if !payment.request.repeatable
         || booking.confirmed_ms == 0
@@ -200,9 +239,15 @@ async fn has_paid_before(app: &App, payment: &Payment, booking: &Booking) -> Res
     {
         return Ok(false);
     }
+    if read_record(app, payment).await?.is_replay() {
+        return Ok(true);
+    }
     if booking.extras.charged == 0 {
         // The cluster answers the key of the sale, and refuses any other.
-        return Ok(confirm_free(app, payment, booking).await.is_ok());
+        return match confirm_free(app, payment, booking).await {
+            Err(problem) if problem.code().http_status() >= 500 => Err(problem),
+            answer => Ok(answer.is_ok()),
+        };
     }
     let earlier = find_earlier_intent(app, payment, booking).await?;
     Ok(earlier.is_some_and(|intent| intent.id == booking.intent))
@@ -437,9 +482,15 @@ async fn find_earlier_intent(
     let last = last_own_intent(app, booking);
     let earlier = match with_timeout(app.provider.find_intents(&name, last)).await {
         Ok(earlier) => earlier,
-        // A paid booking can be answered without the provider.
-        Err(_) if booking.state == BookingState::Confirmed => return Ok(None),
+        // A paid booking can be answered without the provider, unless only the request that paid would succeed.
+        Err(_)
+            if booking.state == BookingState::Confirmed
+                && check_order(payment, booking).is_ok() =>
+        {
+            return Ok(None);
+        }
         // This same request may have begun the payment, and may have been charged.
+        Err(_) if booking.confirmed_ms != 0 => return Err(Error::Unknown.into()),
         Err(_) if matches!(booking.state, BookingState::Paying | BookingState::Capturing) => {
             return Err(unknown_outcome_problem());
         }
