@@ -669,9 +669,18 @@ async fn get_intent(
     State(psp): State<Psp>,
     headers: HeaderMap,
     Path(id): Path<String>,
+    RawQuery(query): RawQuery,
 ) -> Response {
+    let expands = query.is_some_and(|it| it.contains("latest_charge"));
     psp.answer("read", &headers, move |ledger| match ledger.find(&id) {
-        Some(number) => (200, ledger.intents[number].to_json()),
+        Some(number) => {
+            let mut shown = ledger.intents[number].to_json();
+            if expands && ledger.intents[number].method.contains("riskLevelElevated") {
+                shown["latest_charge"] =
+                    json!({"id": "ch_1", "outcome": {"risk_level": "elevated"}});
+            }
+            (200, shown)
+        }
         None => error_reply(404, "invalid_request_error", "resource_missing", None),
     })
     .await

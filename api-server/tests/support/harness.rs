@@ -16,9 +16,12 @@ use api_documents::tickets::Signer;
 use api_payments::provider::Provider;
 use api_payments::sandbox::Sandbox;
 use api_search::{Identity, Index};
+pub(crate) use api_testing::bodies::{changed, event_body, plan, venue_body, venue_with_floor};
+use api_testing::transcript::Call;
+pub(crate) use api_testing::transcript::Reply;
 use axum::Router;
 use axum::body::Body;
-use axum::http::{HeaderMap, Method, Request, StatusCode};
+use axum::http::{Method, Request};
 use ed25519_dalek::SigningKey;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::{BookingId, BookingState, ShardId, User, UserId};
@@ -32,7 +35,6 @@ use tower::ServiceExt;
 
 use crate::cluster::Cluster;
 use crate::psp::Psp;
-use crate::support::transcript::Call;
 
 pub(crate) const TOKEN_SEED: [u8; 32] = [1; 32];
 pub(crate) const TICKET_SEED: [u8; 32] = [2; 32];
@@ -54,33 +56,6 @@ pub(crate) struct Server {
     dir: tempfile::TempDir,
     stop: CancellationToken,
     committer: JoinHandle<()>,
-}
-
-/// Response to a request.
-#[derive(Debug)]
-pub(crate) struct Reply {
-    /// The request, for the message of a failure.
-    pub(crate) request: String,
-    pub(crate) status: StatusCode,
-    pub(crate) headers: HeaderMap,
-    pub(crate) text: String,
-    pub(crate) json: Value,
-}
-
-impl Reply {
-    pub(crate) fn header(&self, name: &str) -> &str {
-        self.headers[name].to_str().unwrap()
-    }
-    pub(crate) fn at(&self, pointer: &str) -> &Value {
-        self.json.pointer(pointer).unwrap_or(&Value::Null)
-    }
-    pub(crate) fn text_at(&self, pointer: &str) -> &str {
-        self.at(pointer).as_str().unwrap_or("")
-    }
-    #[track_caller]
-    pub(crate) fn list(&self, pointer: &str) -> &[Value] {
-        self.at(pointer).as_array().expect(&self.text)
-    }
 }
 
 impl Server {
@@ -322,9 +297,12 @@ impl Server {
         let response = self.router().oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
         let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap();
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        let json = serde_json::from_str(&text).unwrap_or(Value::Null);
-        Reply { request: line, status: parts.status, headers: parts.headers, text, json }
+        Reply::new(line, parts, &bytes)
+    }
+
+    pub(crate) async fn send_call(&self, call: Call) -> Reply {
+        let (request, line) = call.into_request();
+        Reply { request: line, ..self.raw(request).await }
     }
 
     /// A call as `who` (empty: nobody), with an idempotency key (empty: none).
@@ -374,8 +352,8 @@ impl Server {
     ) -> Reply {
         let call = Call::new(method, "/api/v1", path, token).key(key);
         match body {
-            Some(body) => call.json_text(body).send(self).await,
-            None => call.send(self).await,
+            Some(body) => self.send_call(call.json_text(body)).await,
+            None => self.send_call(call).await,
         }
     }
 
@@ -389,9 +367,12 @@ impl Server {
 
     /// Creates an account for `who`: tokens that are made by the tests have none.
     pub(crate) async fn add_user(&self, who: &str) -> UserId {
-        let id = subject::user_id(who);
+        self.add_account(subject::user_id(who), format!("{who}@example.com")).await
+    }
+
+    pub(crate) async fn add_account(&self, id: UserId, email: String) -> UserId {
         let doc = User {
-            email: format!("{who}@example.com"),
+            email,
             password_hash: "x".to_owned(),
             first_name: String::new(),
             last_name: String::new(),
@@ -601,12 +582,6 @@ pub(crate) async fn listen() -> (TcpListener, String) {
     (listener, url)
 }
 
-/// Returns `body` with the members of `changes` in place of its own.
-pub(crate) fn changed(mut body: Value, changes: &Value) -> Value {
-    body.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
-    body
-}
-
 /// Moves tokio's clock forward for all tasks that wait.
 pub(crate) async fn pass(time: Duration) {
     tokio::time::pause();
@@ -622,62 +597,4 @@ pub(crate) fn visa(amount: impl serde::Serialize) -> Value {
 /// The body of a sale for cash at the desk.
 pub(crate) fn cash(amount: impl serde::Serialize) -> Value {
     json!({"tender": "cash", "amount": amount, "reference": "till-1"})
-}
-
-/// A venue whose hall has a floor for four people to stand on.
-pub(crate) fn venue_with_floor() -> Value {
-    let mut body = venue_body();
-    body["seatMapCompanion"] = json!({
-        "version": 1,
-        "focus": {"x": 150, "y": 200},
-        "areas": [{"name": "Pit", "category": "Floor", "capacity": 4,
-            "x": 0, "y": 120, "width": 300, "height": 60}],
-        "wheelchair": [{"section": "BALCONY", "row": "A", "seats": ["1"]}],
-    });
-    body
-}
-
-/// Two sections of one row each; three seats at 80.00, two at 250.00.
-pub(crate) fn plan() -> Value {
-    let seat = |number: u32, guid: &str, category: &str| {
-        json!({
-            "seat_number": number.to_string(),
-            "seat_guid": guid,
-            "position": {"x": number * 50, "y": 0},
-            "category": category,
-        })
-    };
-    json!({
-        "name": "Small hall",
-        "categories": [
-            {"name": "Balcony", "color": "#2196F3"},
-            {"name": "Floor", "color": "#F44336"},
-        ],
-        "zones": [
-            {"name": "BALCONY", "position": {"x": 0, "y": 0}, "rows": [{
-                "position": {"x": 0, "y": 0}, "row_number": "A", "row_number_position": "start",
-                "seats": [seat(1, "b1", "Balcony"), seat(2, "b2", "Balcony"), seat(3, "b3", "Balcony")],
-            }]},
-            {"name": "FLOOR", "position": {"x": 0, "y": 100}, "rows": [{
-                "position": {"x": 0, "y": 0}, "row_number": "B", "row_number_position": "start",
-                "seats": [seat(1, "f1", "Floor"), seat(2, "f2", "Floor")],
-            }]},
-        ],
-        "size": {"width": 300, "height": 200},
-    })
-}
-
-pub(crate) fn venue_body() -> Value {
-    json!({
-        "name": "Town Hall", "city": "New York", "country": "US", "address": "1 Main Street",
-        "latitude": 40.7505, "longitude": -73.9934, "seatMap": plan(),
-    })
-}
-
-pub(crate) fn event_body(venue: &str) -> Value {
-    json!({
-        "name": "Dvořák: New World", "description": "A symphony", "category": "music",
-        "venueId": venue, "date": "2099-12-15T19:00:00Z", "saleStartDate": "2020-01-01T00:00:00Z",
-        "currency": "USD", "prices": {"Balcony": 80.00, "Floor": 250.00},
-    })
 }

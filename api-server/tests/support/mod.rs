@@ -1,9 +1,7 @@
 //! The harness and the fixtures that `tests/it` and `tests/system` share.
 #![allow(dead_code, unused_imports, reason = "each of the two test binaries uses a part")]
 
-// First, so that the other modules see its macros.
-#[macro_use]
-pub(crate) mod transcript;
+pub(crate) use api_testing::{mime, pdf, transcript};
 
 pub(crate) mod brands;
 pub(crate) mod cancellations;
@@ -15,11 +13,9 @@ pub(crate) mod external_users;
 pub(crate) mod guests;
 pub(crate) mod harness;
 pub(crate) mod issuer_sign_in;
-pub(crate) mod mime;
 pub(crate) mod multi_day_events;
 pub(crate) mod orders;
 pub(crate) mod own_shop;
-pub(crate) mod pdf;
 pub(crate) mod rate_limits;
 pub(crate) mod route_cases;
 pub(crate) mod saga;

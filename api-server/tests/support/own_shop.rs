@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 
+pub(crate) use api_testing::bodies::seat;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::subject;
 use serde_json::{Value, json};
@@ -62,11 +63,6 @@ impl OwnShop {
         let held = self.charging(server, seat).await;
         http!(server, "shop" POST "/bookings/{held}/attempts/1/confirm" => 200, .state == "SOLD")
     }
-}
-
-/// One of the balcony's three seats, which cost 80.00.
-pub(crate) fn seat(number: u32) -> Value {
-    json!({"section": "BALCONY", "row": "A", "number": number.to_string()})
 }
 
 pub(crate) fn order(number: u32) -> Value {

@@ -2,6 +2,8 @@
 #![cfg(test)]
 
 #[macro_use]
+extern crate api_testing;
+
 #[path = "../support/mod.rs"]
 mod support;
 

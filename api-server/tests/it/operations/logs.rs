@@ -95,7 +95,7 @@ async fn send(server: &Server, method: Method, path: &str, token: &str, body: Op
         call = call.json(&body);
     }
     // A problem may say which field is wrong, and never what was in it, if that is a secret.
-    check!(call.send(server).await => lacks CARDS, header["x-request-id"] lacks CARDS);
+    check!(server.send_call(call).await => lacks CARDS, header["x-request-id"] lacks CARDS);
 }
 
 #[tokio::test]

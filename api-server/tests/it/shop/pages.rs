@@ -26,7 +26,7 @@ impl<'a> Browser<'a> {
         if let Some(form) = form {
             call = call.header("content-type", "application/x-www-form-urlencoded").raw(form);
         }
-        let reply = call.header("cookie", &cookies.join("; ")).send(self.server).await;
+        let reply = self.server.send_call(call.header("cookie", &cookies.join("; "))).await;
         for cookie in reply.headers.get_all(header::SET_COOKIE) {
             let cookie = check!(cookie.to_str().unwrap() => has ["HttpOnly", "SameSite=Lax"]);
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();

@@ -1,9 +1,10 @@
 //! Compares every account of the money with the model.
 
 use serde_json::Value;
+use tokio::time::Instant;
 
-use super::history::{History, cents, items, printed_cents};
-use super::model::{Order, Tax};
+use super::history::{History, cents, items, keep_waiting, printed_cents};
+use super::model::{Order, Origin, Sale, Tax};
 use crate::pdf;
 
 fn sum<'a>(rows: impl IntoIterator<Item = &'a Value>, field: &str) -> i64 {
@@ -46,18 +47,49 @@ impl History<'_> {
             }
         }
         self.check_reports().await;
-        let ledger = std::fs::read_to_string(self.theatre.server.ledger()).unwrap();
-        let lines: Vec<Value> =
-            ledger[self.ledger_bytes..].lines().filter_map(|it| it.parse().ok()).collect();
-        let total = |op: &str| {
-            lines.iter().filter(|it| it["op"] == op).map(|it| count(&it["amount"])).sum::<i64>()
-        };
-        let on_card: i64 = self.orders.iter().map(|it| it.on_card).sum();
-        assert_eq!(
-            total("succeed") - total("refund") + self.shop_balance,
-            on_card,
-            "the provider's ledger"
-        );
+        assert_eq!(self.overcharged(), 0, "cents too many in the provider's ledger");
+    }
+
+    fn overcharged(&self) -> i64 {
+        let balance = self.theatre.servers.card_balance(&self.order_ids()) - self.opening_balance;
+        balance + self.shop_balance - self.orders.iter().map(|it| it.on_card).sum::<i64>()
+    }
+
+    /// Waits for the refunds that follow a step in the background. If time runs out, the checks name the difference.
+    pub(super) async fn await_refunds(&mut self) {
+        let (theatre, since) = (self.theatre, Instant::now());
+        loop {
+            if self.origin == Origin::Shop {
+                self.pay_refunds_of_shop().await;
+            }
+            theatre.servers.reconcile(&self.order_ids()).await;
+            let is_due = theatre.has_faults() && self.is_refund_due().await;
+            if !is_due || !keep_waiting(since, theatre.servers.lag_max()).await {
+                return;
+            }
+        }
+    }
+
+    async fn pay_refunds_of_shop(&mut self) {
+        let (theatre, key) = (self.theatre, &self.theatre.shop.key);
+        let owed = http!(theatre, bearer(key) GET "/organisations/me/owed-refunds" => 200);
+        for refund in owed.list("/refunds") {
+            self.shop_balance -= refund["amountMinor"].as_i64().unwrap();
+            let (id, number) = (refund["bookingId"].as_str().unwrap(), &refund["number"]);
+            http!(theatre, bearer(key) POST "/bookings/{id}/refunds/{number}/settle" {"reference": refund["key"]} => 200);
+        }
+    }
+
+    async fn is_refund_due(&self) -> bool {
+        for order in &self.orders {
+            let seen = self.get(&format!("/bookings/{}", order.id)).await.json;
+            let owed = items(&seen["refunds"]).iter().filter(|it| it["status"] == "OWED");
+            let is_cancelled = self.dates[order.date].sale == Sale::Cancelled;
+            if sum(owed, "amount") > order.owed || (is_cancelled && seen["status"] != "REFUNDED") {
+                return true;
+            }
+        }
+        self.overcharged() > 0
     }
 
     async fn check_order(&self, order: &Order) {

@@ -4,15 +4,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 /// An email, or one of its parts.
-pub(crate) struct Part {
+#[derive(Debug)]
+pub struct Part {
     /// The header lines, unfolded.
     head: String,
-    pub(crate) bytes: Vec<u8>,
+    pub bytes: Vec<u8>,
     parts: Vec<Self>,
 }
 
 impl Part {
-    pub(crate) fn parse(text: &str) -> Self {
+    pub fn parse(text: &str) -> Self {
         let (head, body) = text.split_once("\r\n\r\n").expect("an empty line");
         let mut part =
             Self { head: head.replace("\r\n ", " "), bytes: Vec::new(), parts: Vec::new() };
@@ -32,31 +33,31 @@ impl Part {
     }
 
     /// Returns a header's value; empty if there is none.
-    pub(crate) fn header(&self, name: &str) -> &str {
+    pub fn header(&self, name: &str) -> &str {
         let value = self.head.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(": "));
         value.unwrap_or("")
     }
 
     /// Returns the parts, at any depth, whose media type begins with `kind`.
-    pub(crate) fn all(&self, kind: &str) -> Vec<&Self> {
+    pub fn all(&self, kind: &str) -> Vec<&Self> {
         let own = self.header("Content-Type").starts_with(kind).then_some(self);
         own.into_iter().chain(self.parts.iter().flat_map(|part| part.all(kind))).collect()
     }
 
     /// Returns the content of the one part of this type.
     #[track_caller]
-    pub(crate) fn text(&self, kind: &str) -> String {
+    pub fn text(&self, kind: &str) -> String {
         let found = self.all(kind);
         assert_eq!(found.len(), 1, "{kind} in {}", self.head);
         String::from_utf8_lossy(&found[0].bytes).into_owned()
     }
 
-    pub(crate) fn data_url(&self) -> String {
+    pub fn data_url(&self) -> String {
         format!("data:{};base64,{}", self.header("Content-Type"), STANDARD.encode(&self.bytes))
     }
 
     /// Returns the HTML with its attached pictures in place.
-    pub(crate) fn page(&self) -> String {
+    pub fn page(&self) -> String {
         self.all("image/").iter().fold(self.text("text/html"), |html, picture| {
             let id = picture.header("Content-ID").trim_matches(['<', '>']);
             html.replace(&format!("cid:{id}"), &picture.data_url())

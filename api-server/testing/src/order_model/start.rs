@@ -3,10 +3,10 @@
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 
-use super::history::{ANN, History, dollars};
+use super::Stop;
+use super::history::{History, dollars};
 use super::model::{Date, Holder, Kind, Order, Origin, RETURN_FEE, Tax, Terms, Ticket};
-use crate::harness::{changed, event_body};
-use crate::support::own_shop::seat;
+use crate::bodies::{changed, event_body, seat};
 
 pub(super) fn start_time(day: u32) -> String {
     format!("2099-12-{day}T19:00:00Z")
@@ -25,7 +25,7 @@ impl Order {
 }
 
 impl History<'_> {
-    pub(super) async fn start(&mut self) {
+    pub(super) async fn start(&mut self) -> Result<(), Stop> {
         self.origin = self.pick([
             Origin::Guest,
             Origin::Account,
@@ -38,18 +38,19 @@ impl History<'_> {
         let count = self.pick([2, 3, 3]);
         let kinds = self.kinds(count);
         let address = match self.origin {
-            Origin::Account => ANN.to_owned(),
+            Origin::Account => self.theatre.address("ann"),
             Origin::Guest | Origin::Desk | Origin::Imported | Origin::Shop => {
-                format!("buyer{}@example.org", self.seed)
+                self.theatre.address(&format!("buyer{}", self.seed))
             }
         };
         let order = match self.origin {
-            Origin::Guest | Origin::Account => self.buy(kinds, &address).await,
+            Origin::Guest | Origin::Account => self.buy(kinds, &address).await?,
             Origin::Shop => self.sell_in_own_shop(kinds, &address).await,
             Origin::Desk => self.sell(&kinds, &address).await,
             Origin::Imported => self.import(kinds, &address).await,
         };
         self.orders.push(Order { paid: order.total(), address: Some(address), ..order });
+        Ok(())
     }
 
     async fn create_run(&mut self) {
@@ -147,7 +148,7 @@ impl History<'_> {
         order
     }
 
-    async fn buy(&mut self, kinds: Vec<Kind>, address: &str) -> Order {
+    async fn buy(&mut self, kinds: Vec<Kind>, address: &str) -> Result<Order, Stop> {
         let mut cart = self.cart(0, &kinds);
         cart["eventId"] = json!(self.dates[0].id);
         let mut token = self.theatre.ann.clone();
@@ -188,12 +189,23 @@ impl History<'_> {
         }
         order.on_card = order.total();
         let paying = json!({"paymentMethodId": card, "amount": dollars(order.total())});
-        self.ask(&token, "POST /bookings/{}/payment", &id, paying).await;
-        order
+        let mut paid = self.ask(&token, "POST /bookings/{}/payment", &id, paying.clone()).await;
+        // A second tab pays under a key of its own, and is charged nothing.
+        if self.seed.is_multiple_of(2) {
+            paid = self.ask(&token, "POST /bookings/{}/payment", &id, paying).await;
+        }
+        // The provider is asked once, after the sale, and the sale stands without its answer.
+        if self.theatre.has_faults()
+            && order.is_under_review
+            && paid.at("/tickets/0/status") == "VALID"
+        {
+            return Err(Stop::Undecided("the provider's risk score was lost".to_owned()));
+        }
+        Ok(order)
     }
 
     async fn sell_in_own_shop(&mut self, kinds: Vec<Kind>, address: &str) -> Order {
-        let (key, event) = (self.theatre.server.token_of("shop"), self.dates[0].id.clone());
+        let (key, event) = (self.theatre.shop.key.clone(), self.dates[0].id.clone());
         let seats = (1..).zip(&kinds).filter(|it| !it.1.is_standing).map(|(number, kind)| {
             changed(seat(number), &json!({"ticketType": kind.ticket_type()}))
         });

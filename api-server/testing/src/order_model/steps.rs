@@ -15,7 +15,7 @@ impl History<'_> {
     pub(super) async fn step(&mut self) {
         self.before.clone_from(&self.orders);
         let pause_ms = self.pick([1, 1_000, 120_000]);
-        self.theatre.server.cluster.advance(pause_ms);
+        self.theatre.servers.advance(pause_ms);
         let logged = self.log.len();
         for _ in 0..DRAWS_MAX {
             let at = self.any(0..self.orders.len()).unwrap();
@@ -285,9 +285,11 @@ impl History<'_> {
         let mut token = self.buyer_token(&order)?;
         let has_account = self.origin == Origin::Account;
         let (route, body, to) = match ticket.holder {
-            Holder::Buyer if has_account && self.one_in(2) => {
-                ("POST /tickets/{}/transfer", json!({"userId": "bob"}), Holder::Bob)
-            }
+            Holder::Buyer if has_account && self.one_in(2) => (
+                "POST /tickets/{}/transfer",
+                json!({"userId": self.theatre.subject("bob")}),
+                Holder::Bob,
+            ),
             Holder::Buyer => (
                 "POST /tickets/{}/send",
                 json!({"email": self.address(&order, Holder::Friend)}),
@@ -296,7 +298,11 @@ impl History<'_> {
             Holder::Friend => ("POST /tickets/{}/take-back", Value::Null, Holder::Buyer),
             Holder::Bob => {
                 token.clone_from(&self.theatre.bob);
-                ("POST /tickets/{}/transfer", json!({"userId": "ann"}), Holder::Buyer)
+                (
+                    "POST /tickets/{}/transfer",
+                    json!({"userId": self.theatre.subject("ann")}),
+                    Holder::Buyer,
+                )
             }
         };
         let is_forbidden =
@@ -326,7 +332,7 @@ impl History<'_> {
             self.staff("DELETE /bookings/{}/buyer", &order.id, Value::Null).await;
             self.orders.iter_mut().for_each(|order| order.address = None);
         } else {
-            let address = format!("buyer{}.{}@example.org", self.seed, self.log.len());
+            let address = self.theatre.address(&format!("buyer{}.{}", self.seed, self.log.len()));
             let recalls = self.one_in(3);
             let keeps_codes = !recalls
                 && matches!(self.origin, Origin::Desk | Origin::Imported)
@@ -384,8 +390,7 @@ impl History<'_> {
         match (ticket.is_inside, self.one_in(3)) {
             (false, true) if !ticket.has_left => {
                 scan["scanId"] = json!(format!("scan-{}", self.log.len()));
-                scan["scannedAt"] =
-                    json!(api_base::time::rfc3339(self.theatre.server.cluster.clock_ms()));
+                scan["scannedAt"] = json!(api_base::time::rfc3339(self.theatre.servers.now_ms()));
                 self.on_date("POST /events/{}/scans", order.date, json!({"scans": [scan]})).await;
             }
             (false, _) => drop(self.staff("POST /tickets/redeem", "", scan).await),

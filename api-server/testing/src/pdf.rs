@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::str::Chars;
 
 /// Its text, line by line. All blanks look alike.
-pub(crate) fn text(file: &str) -> String {
+pub fn text(file: &str) -> String {
     let (mut out, mut fonts, mut font) = (String::new(), BTreeMap::new(), "");
     for line in file.lines() {
         if let Some((name, _)) = line.strip_suffix(" Tf").and_then(|line| line.split_once(' ')) {

@@ -1,74 +1,18 @@
-//! The server, and the state of one history: its model, its random numbers, and the requests so far.
+//! The state of one history: its model, its random numbers, and the requests so far.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use api_app::money::payment::reconcile::reconcile_booking;
-use api_app::notify::{Notifier, Transport};
-use api_base::email::{Email, Failure, Mailer};
-use futures_util::future::BoxFuture;
+use api_base::email::Email;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt as _, SeedableRng as _};
-use rowlock_client::consume::Handle as _;
-use rowlock_client::types::ShardId;
+use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::model::{Date, Holder, Order, Origin};
-use crate::harness::{Reply, Server, until, venue_with_floor};
-use crate::support::own_shop::OwnShop;
-
-pub(super) const ANN: &str = "ann@example.com";
-const BOB: &str = "bob@example.com";
-
-#[derive(Debug, Default)]
-struct Inbox(Mutex<Vec<Email>>);
-
-impl Mailer for Inbox {
-    fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>> {
-        self.0.lock().unwrap().push(email);
-        Box::pin(async { Ok(()) })
-    }
-}
-
-pub(super) struct Theatre {
-    pub(super) server: Server,
-    pub(super) venue: String,
-    pub(super) shop: OwnShop,
-    /// Access tokens.
-    pub(super) staff: String,
-    pub(super) ann: String,
-    pub(super) bob: String,
-    inbox: Arc<Inbox>,
-    email_permits: u32,
-}
-
-impl Theatre {
-    pub(super) async fn open() -> Self {
-        let inbox = Arc::new(Inbox::default());
-        let server = Server::with(|it| it.mailer = Arc::<Inbox>::clone(&inbox)).without_search();
-        let email_permits = server.app.email_permits.available_permits().try_into().unwrap();
-        for who in ["organiser", "ann", "bob"] {
-            server.add_user(who).await;
-        }
-        let mut hall = venue_with_floor();
-        let seat = |it: u32| {
-            json!({"seat_number": it.to_string(), "seat_guid": format!("b{it}"),
-                "position": {"x": it * 10, "y": 0}, "category": "Balcony"})
-        };
-        hall["seatMap"]["zones"][0]["rows"][0]["seats"] = (1..=30).map(seat).collect();
-        hall["seatMapCompanion"]["areas"][0]["capacity"] = json!(40);
-        hall["seatMapCompanion"]["wheelchair"] = json!([]);
-        let venue = http!(server, "organiser" POST "/venues" with hall => 201).id();
-        let organisation = OwnShop::organisation(&server, "organiser").await;
-        http!(server, "organiser" PATCH "/organisations/{organisation}" {"legalName": "Apex Ltd", "address": "1 Road"} => 200);
-        let own = http!(server, "organiser" POST "/venues" {..hall, "organisationId": organisation} => 201);
-        let shop = OwnShop { organisation, venue: own.id(), ..OwnShop::default() };
-        // The owner is told of the new key.
-        until("the email about the key", async || inbox.0.lock().unwrap().pop().is_some()).await;
-        let [staff, ann, bob] = ["organiser", "ann", "bob"].map(|who| server.token_of(who));
-        Self { server, venue, shop, staff, ann, bob, inbox, email_permits }
-    }
-}
+use super::theatre::Theatre;
+use crate::transcript::{Call, Reply};
 
 #[derive(Clone, Debug)]
 pub(super) struct Request {
@@ -81,7 +25,7 @@ pub(super) struct Request {
 }
 
 pub(super) struct History<'a> {
-    pub(super) theatre: &'a Theatre,
+    pub(super) theatre: &'a Theatre<'a>,
     pub(super) seed: u64,
     random: Xoshiro256PlusPlus,
     pub(super) origin: Origin,
@@ -98,11 +42,14 @@ pub(super) struct History<'a> {
     pub(super) must_be_silent: bool,
     /// The amount and the tax of each receipt, by its number.
     pub(super) receipts: BTreeMap<String, (i64, i64)>,
-    /// The length of the provider's ledger before this history.
-    pub(super) ledger_bytes: usize,
+    /// The provider's balance before this history.
+    pub(super) opening_balance: i64,
     /// Charges less refunds at the shop's own provider.
     pub(super) shop_balance: i64,
-    emailed_revision: u64,
+    /// The emails since the last step.
+    pub(super) emails: Vec<Email>,
+    /// Under faults, all earlier states of the orders: a late email may describe any of them.
+    pub(super) earlier: Vec<Order>,
 }
 
 pub(super) fn dollars(cents: i64) -> Value {
@@ -124,7 +71,9 @@ pub(super) fn items(list: &Value) -> &[Value] {
 }
 
 impl<'a> History<'a> {
-    pub(super) async fn new(theatre: &'a Theatre, seed: u64) -> Self {
+    pub(super) async fn new(theatre: &'a Theatre<'a>, seed: u64) -> Self {
+        // These are about the theatre, or the end of the previous history.
+        theatre.servers.take_emails().await;
         Self {
             theatre,
             seed,
@@ -138,9 +87,10 @@ impl<'a> History<'a> {
             due_emails: Vec::new(),
             must_be_silent: false,
             receipts: BTreeMap::new(),
-            ledger_bytes: std::fs::read(theatre.server.ledger()).unwrap().len(),
+            opening_balance: theatre.servers.card_balance(&[]),
             shop_balance: 0,
-            emailed_revision: theatre.server.cluster.revision().await,
+            emails: Vec::new(),
+            earlier: Vec::new(),
         }
     }
 
@@ -161,8 +111,8 @@ impl<'a> History<'a> {
     pub(super) fn address(&self, order: &Order, holder: Holder) -> Option<String> {
         match holder {
             Holder::Buyer => order.address.clone(),
-            Holder::Friend => Some(format!("friend{}@example.org", self.seed)),
-            Holder::Bob => Some(BOB.to_owned()),
+            Holder::Friend => Some(self.theatre.address(&format!("friend{}", self.seed))),
+            Holder::Bob => Some(self.theatre.address("bob")),
         }
     }
 
@@ -180,16 +130,15 @@ impl<'a> History<'a> {
     }
 
     pub(super) async fn get(&self, path: &str) -> Reply {
-        http!(self.theatre.server, bearer(self.theatre.staff) GET path => 200)
+        http!(self.theatre, bearer(self.theatre.staff) GET path => 200)
     }
 
     pub(super) async fn send(&mut self, request: &Request) -> Reply {
         let Request { token, line, key, body, .. } = request;
         let (method, path) = line.split_once(' ').unwrap();
-        let json = Some(body.clone()).filter(|it| !it.is_null());
-        let sending =
-            self.theatre.server.call_with(method.parse().unwrap(), path, token, key, json);
-        let reply = Box::pin(sending).await;
+        let call = Call::new(method.parse().unwrap(), "/api/v1", path, token).key(key);
+        let call = if body.is_null() { call } else { call.json(body) };
+        let reply = Box::pin(self.theatre.send_call(call)).await;
         let who = if *token == self.theatre.staff { "staff" } else { "customer" };
         let (status, code) = (reply.status.as_u16(), reply.text_at("/detail"));
         self.log.push(format!("{key} {who}: {line} {body} => {status} {code}"));
@@ -235,29 +184,17 @@ impl<'a> History<'a> {
         self.ask(&self.theatre.staff, route, ids, body).await
     }
 
-    /// Does the server's background work, and returns the emails since the last call.
-    pub(super) async fn settle(&mut self) -> Vec<Email> {
-        let Theatre { server, inbox, email_permits, .. } = self.theatre;
-        if self.origin == Origin::Shop {
-            for refund in
-                http!(server, "shop" GET "/organisations/me/owed-refunds" => 200).list("/refunds")
-            {
-                self.shop_balance -= refund["amountMinor"].as_i64().unwrap();
-                let (id, number) = (refund["bookingId"].as_str().unwrap(), &refund["number"]);
-                http!(server, "shop" POST "/bookings/{id}/refunds/{number}/settle" {"reference": refund["key"]} => 200);
-            }
-        }
-        for order in &self.orders {
-            let id = order.id.parse().unwrap();
-            assert!(
-                Box::pin(reconcile_booking(&server.app, id, |_| panic!("a payment is open"))).await
-            );
-        }
-        let changes = server.cluster.changes(self.emailed_revision).await;
-        self.emailed_revision = changes.last().map_or(self.emailed_revision, |it| it.revision);
-        let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
-        notifier.changes(ShardId(0), &changes).await.unwrap();
-        drop(server.app.email_permits.acquire_many(*email_permits).await.unwrap());
-        std::mem::take(&mut inbox.0.lock().unwrap())
+    pub(super) fn order_ids(&self) -> Vec<BookingId> {
+        self.orders.iter().map(|it| it.id.parse().unwrap()).collect()
     }
+}
+
+/// Pauses a wait that began at `since`, longer as it goes on. Returns false instead if it has lasted for `limit`.
+pub(super) async fn keep_waiting(since: Instant, limit: Duration) -> bool {
+    let has_time = since.elapsed() < limit;
+    if has_time {
+        let pause = (since.elapsed() / 4).clamp(Duration::from_millis(50), Duration::from_secs(1));
+        tokio::time::sleep(pause).await;
+    }
+    has_time
 }

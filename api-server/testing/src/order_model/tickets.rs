@@ -1,20 +1,11 @@
 //! Compares what people are shown with the model. They know only the links and codes that were sent to them.
 
-use api_app::auth::orders::booking_of_token;
-use api_base::email::Email;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::history::{History, items, printed_cents};
-use super::model::{Holder, Order, Origin, Ticket};
+use super::model::{Holder, Order, Origin};
 
-const PICTURE: &str = "data:image/png;base64,";
-
-/// Returns the words that follow `start`.
-fn words_after<'a>(text: &'a str, start: &'a str) -> impl Iterator<Item = &'a str> {
-    text.split(start).skip(1).filter_map(|rest| rest.split([' ', '\n', '?', '/']).next())
-}
+pub(super) const PICTURE: &str = "data:image/png;base64,";
 
 /// Adds up the amounts that precede `end`.
 fn sum_before(text: &str, end: &str) -> i64 {
@@ -23,46 +14,19 @@ fn sum_before(text: &str, end: &str) -> i64 {
         .sum()
 }
 
-fn pictures(email: &Email) -> impl Iterator<Item = String> {
-    let codes = email.attachments.iter().filter(|it| it.name.starts_with("ticket-"));
-    codes.map(|it| format!("{PICTURE}{}", STANDARD.encode(&it.bytes)))
-}
-
 impl History<'_> {
     pub(super) async fn check_tickets(&mut self) {
-        let emails = self.settle().await;
-        for email in &emails {
-            self.log.push(format!("  email to {}: {}", email.to, email.subject));
-            self.follow_links(email).await;
-        }
         for at in 0..self.orders.len() {
             self.check_holders(at).await;
             self.check_page(at).await;
             self.check_door(&self.orders[at]).await;
         }
         self.check_door_lists().await;
-        self.check_emails(&emails);
-        self.due_emails.clear();
-    }
-
-    async fn follow_links(&mut self, email: &Email) {
-        for token in words_after(&email.text, "/orders/") {
-            let id = booking_of_token(token).expect(token).to_string();
-            let order = self.orders.iter_mut().find(|it| it.id == id).unwrap();
-            assert_eq!(order.address.as_ref(), Some(&email.to), "the recipient of an order's link");
-            order.link = Some(token.to_owned());
-        }
-        for token in words_after(&email.text, "/t/").filter(|_| email.to.starts_with("friend")) {
-            let seen = http!(self.theatre.server, anyone GET "/ticket-links/{token}" => 200);
-            let order =
-                self.orders.iter_mut().find(|it| it.reference == seen.text_at("/bookingReference"));
-            order.unwrap().friend_links.push(token.to_owned());
-        }
     }
 
     /// Returns the tickets that the API shows to a holder; `None` if they have no way to ask.
-    async fn seen_by(&self, order: &Order, holder: Holder) -> Option<Vec<Value>> {
-        let server = &self.theatre.server;
+    pub(super) async fn seen_by(&self, order: &Order, holder: Holder) -> Option<Vec<Value>> {
+        let server = self.theatre;
         let token = match holder {
             Holder::Buyer => self.buyer_token(order)?,
             Holder::Bob => {
@@ -97,7 +61,7 @@ impl History<'_> {
             order.id
         );
         for link in &order.ended_links {
-            http!(self.theatre.server, bearer(link) GET ("/bookings/{}", order.id) => 401);
+            http!(self.theatre, bearer(link) GET ("/bookings/{}", order.id) => 401);
         }
         for holder in [Holder::Buyer, Holder::Friend, Holder::Bob] {
             let Some(seen) = self.seen_by(&order, holder).await else { continue };
@@ -124,7 +88,7 @@ impl History<'_> {
         let Some(token) = self.buyer_token(order) else { return };
         let name = if self.origin == Origin::Account { "session" } else { "order" };
         let cookie = format!("__Host-rowlock_{name}={token}");
-        let page = http!(self.theatre.server, anyone GET root ("/bookings/{}", order.id) ["cookie": cookie] => 200);
+        let page = http!(self.theatre, anyone GET root ("/bookings/{}", order.id) ["cookie": cookie] => 200);
         let shown = order.live().filter(|it| it.holder == Holder::Buyer && order.is_valid(it));
         let shown = Vec::from_iter(shown.map(|it| &it.code.as_ref().unwrap().1));
         assert_eq!(
@@ -158,7 +122,7 @@ impl History<'_> {
 
     /// Scans every code that was ever shown, and undoes the admissions.
     async fn check_door(&self, order: &Order) {
-        let server = &self.theatre.server;
+        let server = self.theatre;
         let scan = async |body: Value| http!(server, bearer(self.theatre.staff) POST "/tickets/redeem" {..body, "door": "South"});
         for ticket in &order.tickets {
             for code in &ticket.old_codes {
@@ -199,77 +163,6 @@ impl History<'_> {
             seen.sort_unstable();
             expected.sort_unstable();
             assert_eq!(seen, expected, "the door list");
-        }
-    }
-
-    /// Returns each valid ticket with the address of its holder.
-    fn valid_tickets<'a>(&self, orders: &'a [Order]) -> Vec<(String, &'a Ticket)> {
-        let all = orders.iter().flat_map(|order| order.live().map(move |it| (order, it)));
-        let valid = all.filter(|(order, it)| order.is_valid(it));
-        valid.filter_map(|(order, it)| Some((self.address(order, it.holder)?, it))).collect()
-    }
-
-    fn check_emails(&self, emails: &[Email]) {
-        assert!(!self.must_be_silent || emails.is_empty(), "a repeat or a refusal sent an email");
-        let before = self.valid_tickets(&self.before);
-        let now = self.valid_tickets(&self.orders);
-        let picture = |ticket: &Ticket| ticket.code.clone().unwrap().1;
-        let sent_to = |address: &str| Vec::from_iter(emails.iter().filter(|it| it.to == address));
-        for email in emails {
-            let orders = self.before.iter().chain(&self.orders);
-            let mut people = orders.flat_map(|order| {
-                order
-                    .tickets
-                    .iter()
-                    .map(|it| it.holder)
-                    .chain([Holder::Buyer])
-                    .filter_map(|it| self.address(order, it))
-            });
-            assert!(people.any(|it| it == email.to), "an email to a stranger, {}", email.to);
-            let held =
-                Vec::from_iter(now.iter().filter(|it| it.0 == email.to).map(|it| picture(it.1)));
-            assert!(
-                pictures(email).all(|it| held.contains(&it)),
-                "{} got a code that is not theirs",
-                email.to
-            );
-            let says_valid = email.text.contains("Your tickets stay valid")
-                || (email.text.contains("stay valid") && !email.text.contains("sent on"));
-            assert!(!held.is_empty() || !says_valid, "{} holds nothing that stays valid", email.to);
-        }
-        for (address, ticket) in &now {
-            let is_new =
-                !self.before.iter().flat_map(|it| &it.tickets).any(|it| it.code == ticket.code);
-            let is_sent =
-                || sent_to(address).into_iter().flat_map(pictures).any(|it| it == picture(ticket));
-            assert!(!is_new || is_sent(), "{address} did not get the new code of {}", ticket.id);
-        }
-        for (address, ticket) in &before {
-            let is_lost = !self
-                .orders
-                .iter()
-                .any(|order| order.live().any(|it| it.id == ticket.id && order.is_valid(it)));
-            assert!(
-                !is_lost || !sent_to(address).is_empty(),
-                "{address} was not told that {} has ended",
-                ticket.id
-            );
-        }
-        for (address, words) in &self.due_emails {
-            let has_words = |it: &&Email| it.text.contains(words) || it.subject.contains(words);
-            assert!(sent_to(address).iter().any(has_words), "no email to {address} says {words:?}");
-        }
-        if !self.before.is_empty() && self.orders.iter().all(|it| it.address.is_some()) {
-            let on_card = |orders: &[Order]| orders.iter().map(|it| it.on_card).sum::<i64>();
-            let told = emails
-                .iter()
-                .flat_map(|it| words_after(&it.text, "We have refunded "))
-                .map(printed_cents);
-            assert_eq!(
-                told.sum::<i64>(),
-                on_card(&self.before) - on_card(&self.orders),
-                "refunds to the card in emails"
-            );
         }
     }
 }

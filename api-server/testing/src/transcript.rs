@@ -48,17 +48,16 @@ use std::fmt::{self, Display};
 
 use axum::body::Body;
 use axum::extract::ConnectInfo;
-use axum::http::{Method, Request, request};
+use axum::http::{HeaderMap, Method, Request, StatusCode, request, response};
 use serde_json::Value;
 
-use crate::harness::{Reply, Server};
-
-/// Sends a request, checks the response, and returns it.
+/// Sends a request with the server's method `send_call`, checks the response, and returns it.
+#[macro_export]
 macro_rules! http {
     (@text $text:literal) => { &format!($text) };
     (@text ($text:literal, $($argument:tt)+)) => { &format!($text, $($argument)+) };
     (@text $text:expr) => { &$text };
-    (@object ..$base:expr, $($members:tt)+) => { $crate::harness::changed($base, &http!(@object $($members)+)) };
+    (@object ..$base:expr, $($members:tt)+) => { $crate::bodies::changed($base, &http!(@object $($members)+)) };
     (@object $($members:tt)*) => { ::serde_json::json!({$($members)*}) };
     (@form) => { "" };
     (@form $fields:tt) => { http!(@text $fields) };
@@ -73,19 +72,19 @@ macro_rules! http {
         $(key $key:tt)? $(peer $peer:tt)? $([$($name:literal: $value:expr),+])?
         $({$($object:tt)*})? $(with $json:expr)? $(=> $($expected:tt)+)?
     ) => {{
-        let call = $crate::support::transcript::Call::new(http!(@method $method), $base, http!(@text $path), $token)
+        let call = $crate::transcript::Call::new(http!(@method $method), $base, http!(@text $path), $token)
             $(.key(&$key))? $(.peer(http!(@text $peer)))? $($(.header($name, &$value))+)?
             $(.json(&http!(@object $($object)*)))? $(.json(&::serde_json::json!($json)))?;
-        check!(call.send(&$server).await => $($($expected)+)?)
+        check!($server.send_call(call).await => $($($expected)+)?)
     }};
     (
         @send $server:expr, $token:expr, $base:literal, $method:tt $path:tt
         $(key $key:tt)? $(peer $peer:tt)? $([$($name:literal: $value:expr),+])?
         raw $bytes:expr $(=> $($expected:tt)+)?
     ) => {{
-        let call = $crate::support::transcript::Call::new(http!(@method $method), $base, http!(@text $path), $token)
+        let call = $crate::transcript::Call::new(http!(@method $method), $base, http!(@text $path), $token)
             $(.key(&$key))? $(.peer(http!(@text $peer)))? $($(.header($name, &$value))+)?;
-        check!(call.raw($bytes).send(&$server).await => $($($expected)+)?)
+        check!($server.send_call(call.raw($bytes)).await => $($($expected)+)?)
     }};
     ($browser:expr, GET $path:tt $(=> $($expected:tt)+)?) => {
         check!($browser.open(http!(@text $path)).await => $($($expected)+)?)
@@ -100,6 +99,7 @@ macro_rules! http {
 }
 
 /// Checks a response, a JSON value or a text. A variable is borrowed; any other expression is returned.
+#[macro_export]
 macro_rules! check {
     // Takes the next expectation.
     (@next $it:ident) => {};
@@ -139,7 +139,7 @@ macro_rules! check {
     (@test $it:ident $field:tt != $($rest:tt)+) => { check!(@test $it $field differs $($rest)+) };
     (@test $it:ident ($($field:tt)+) $word:ident $value:tt $(, $($rest:tt)+)?) => {
         {
-            use $crate::support::transcript::Subject as _;
+            use $crate::transcript::Subject as _;
             $it.$($field)+.$word(&::serde_json::json!($value));
         }
         check!(@next $it $($($rest)+)?)
@@ -161,7 +161,8 @@ macro_rules! check {
 }
 
 /// The request of a transcript line.
-pub(crate) struct Call {
+#[derive(Debug)]
+pub struct Call {
     head: Box<request::Builder>,
     body: Body,
     /// The JSON body, for the message of a failure.
@@ -170,7 +171,7 @@ pub(crate) struct Call {
 
 impl Call {
     /// An empty token is left out.
-    pub(crate) fn new(method: Method, base: &str, path: &str, token: &str) -> Self {
+    pub fn new(method: Method, base: &str, path: &str, token: &str) -> Self {
         let head = Box::new(Request::builder().method(method).uri(format!("{base}{path}")));
         let call = Self { head, body: Body::empty(), shown: String::new() };
         if token.is_empty() {
@@ -181,43 +182,44 @@ impl Call {
     }
 
     /// An empty key is left out.
-    pub(crate) fn key(self, key: &str) -> Self {
+    pub fn key(self, key: &str) -> Self {
         if key.is_empty() { self } else { self.header("idempotency-key", key) }
     }
 
-    pub(crate) fn peer(mut self, address: &str) -> Self {
+    pub fn peer(mut self, address: &str) -> Self {
         *self.head =
             self.head.extension(ConnectInfo(address.parse::<std::net::SocketAddr>().unwrap()));
         self
     }
 
-    pub(crate) fn header(mut self, name: &str, value: &str) -> Self {
+    pub fn header(mut self, name: &str, value: &str) -> Self {
         *self.head = self.head.header(name, value);
         self
     }
 
-    pub(crate) fn json(self, body: &Value) -> Self {
+    pub fn json(self, body: &Value) -> Self {
         self.json_text(body.to_string())
     }
 
-    pub(crate) fn json_text(mut self, body: String) -> Self {
+    pub fn json_text(mut self, body: String) -> Self {
         self.shown = format!(" {body:.500}");
         self.header("content-type", "application/json").raw(body)
     }
 
-    pub(crate) fn raw(self, body: impl Into<Body>) -> Self {
+    pub fn raw(self, body: impl Into<Body>) -> Self {
         Self { body: body.into(), ..self }
     }
 
-    pub(crate) async fn send(self, server: &Server) -> Reply {
-        let mut reply = server.raw(self.head.body(self.body).unwrap()).await;
-        reply.request += &self.shown;
-        reply
+    /// Returns the request, and its description for the message of a failure.
+    pub fn into_request(self) -> (Request<Body>, String) {
+        let request = self.head.body(self.body).unwrap();
+        let line = format!("{} {}{}", request.method(), request.uri(), self.shown);
+        (request, line)
     }
 }
 
 /// A value that `check!` can examine.
-pub(crate) trait Subject {
+pub trait Subject {
     fn whole_text(&self) -> Field;
 
     fn header_field(&self, name: &str) -> Field {
@@ -274,22 +276,53 @@ impl Subject for Reply {
     }
 }
 
+/// Response to a request.
+#[derive(Debug)]
+pub struct Reply {
+    /// The request, for the message of a failure.
+    pub request: String,
+    pub status: StatusCode,
+    pub headers: HeaderMap,
+    pub text: String,
+    pub json: Value,
+}
+
 impl Reply {
+    pub fn new(request: String, head: response::Parts, body: &[u8]) -> Self {
+        let text = String::from_utf8_lossy(body).into_owned();
+        let json = serde_json::from_str(&text).unwrap_or(Value::Null);
+        Self { request, status: head.status, headers: head.headers, text, json }
+    }
+
+    pub fn header(&self, name: &str) -> &str {
+        self.headers[name].to_str().unwrap()
+    }
+    pub fn at(&self, pointer: &str) -> &Value {
+        self.json.pointer(pointer).unwrap_or(&Value::Null)
+    }
+    pub fn text_at(&self, pointer: &str) -> &str {
+        self.at(pointer).as_str().unwrap_or("")
+    }
+    #[track_caller]
+    pub fn list(&self, pointer: &str) -> &[Value] {
+        self.at(pointer).as_array().expect(&self.text)
+    }
+
     /// Returns the strings at a pointer such as `/seats/*/id`.
     #[track_caller]
-    pub(crate) fn texts(&self, pointer: &str) -> Vec<String> {
+    pub fn texts(&self, pointer: &str) -> Vec<String> {
         serde_json::from_value(select(&self.json, pointer)).expect(&self.text)
     }
 
     /// Returns the id of the booking or other resource that the response describes.
     #[track_caller]
-    pub(crate) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         self.only_one_of(&["/bookingId", "/id"]).to_owned()
     }
 
     /// Returns the token of a session, of a guest's order, or of an API key.
     #[track_caller]
-    pub(crate) fn token(&self) -> &str {
+    pub fn token(&self) -> &str {
         self.only_one_of(&["/accessToken", "/orderToken", "/key"])
     }
 
@@ -305,13 +338,13 @@ impl Reply {
     }
 
     #[track_caller]
-    pub(crate) fn expect_status(&self, holds: bool, expected: &dyn Display) {
+    pub fn expect_status(&self, holds: bool, expected: &dyn Display) {
         assert!(holds, "expected status {expected}, saw {}\n{}", self.status, self.exchange());
     }
 
     /// Asserts a problem document of this status and code.
     #[track_caller]
-    pub(crate) fn problem(&self, status: u16, code: &str) {
+    pub fn problem(&self, status: u16, code: &str) {
         check!(self => status status, header["content-type"] == "application/problem+json");
         check!(self => .code == code, .status == status);
         check!(self => .type is "non-empty string", .title is "non-empty string", .detail is "non-empty string");
@@ -326,7 +359,8 @@ impl Display for Reply {
 }
 
 /// A value that was seen. Each public method is a word of the format.
-pub(crate) struct Field {
+#[derive(Debug)]
+pub struct Field {
     name: String,
     seen: Value,
     context: String,
@@ -334,22 +368,22 @@ pub(crate) struct Field {
 
 impl Field {
     #[track_caller]
-    pub(crate) fn equals(&self, expected: &Value) {
+    pub fn equals(&self, expected: &Value) {
         self.require(self.seen == *expected, "==", expected);
     }
 
     #[track_caller]
-    pub(crate) fn differs(&self, expected: &Value) {
+    pub fn differs(&self, expected: &Value) {
         self.require(self.seen != *expected, "!=", expected);
     }
 
     #[track_caller]
-    pub(crate) fn len(&self, expected: &Value) {
+    pub fn len(&self, expected: &Value) {
         self.require(self.seen.as_array().is_some_and(|it| *expected == it.len()), "len", expected);
     }
 
     #[track_caller]
-    pub(crate) fn is(&self, expected: &Value) {
+    pub fn is(&self, expected: &Value) {
         let holds = match expected.as_str() {
             Some("object") => self.seen.is_object(),
             Some("array") => self.seen.is_array(),
@@ -362,27 +396,27 @@ impl Field {
     }
 
     #[track_caller]
-    pub(crate) fn has(&self, expected: &Value) {
+    pub fn has(&self, expected: &Value) {
         self.require_each("has", expected, |text, part| text.contains(part));
     }
 
     #[track_caller]
-    pub(crate) fn lacks(&self, expected: &Value) {
+    pub fn lacks(&self, expected: &Value) {
         self.require_each("lacks", expected, |text, part| !text.contains(part));
     }
 
     #[track_caller]
-    pub(crate) fn starts(&self, expected: &Value) {
+    pub fn starts(&self, expected: &Value) {
         self.require_each("starts", expected, |text, part| text.starts_with(part));
     }
 
     #[track_caller]
-    pub(crate) fn ends(&self, expected: &Value) {
+    pub fn ends(&self, expected: &Value) {
         self.require_each("ends", expected, |text, part| text.ends_with(part));
     }
 
     #[track_caller]
-    pub(crate) fn omits(&self, name: &Value) {
+    pub fn omits(&self, name: &Value) {
         self.require(
             self.seen.as_object().is_some_and(|it| it.keys().all(|key| name != key)),
             "omits",
@@ -391,7 +425,7 @@ impl Field {
     }
 
     #[track_caller]
-    pub(crate) fn counts(&self, expected: &Value) {
+    pub fn counts(&self, expected: &Value) {
         for (part, count) in expected.as_object().expect("parts and their counts") {
             let holds = self.seen.as_str().is_some_and(|it| *count == it.matches(part).count());
             self.require(holds, "counts", expected);
