@@ -287,6 +287,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         feed_pinned_mib: 64,
         feed_changes: 500_000,
         check: rowlock_node::config::CheckPace::default(),
+        test_limits: rowlock_node::config::TestLimits::default(),
         placement: rowlock_node::config::Placement::default(),
         tls: None,
     }

@@ -465,6 +465,7 @@ impl World {
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: rowlock_node::config::CheckPace::default(),
+            test_limits: rowlock_node::config::TestLimits::default(),
             placement: rowlock_node::config::Placement::default(),
             tls: None,
         }

@@ -48,7 +48,7 @@ const NAMED_BY: &[(&str, &[&str])] = &[
     ("rocksdb", &["rowlock-raft-store"]),
     ("bincode", &["rowlock-proto", "rowlock-types", "rowlock-core"]),
     ("openraft", &["rowlock-raft-store", "rowlock-node"]),
-    // The admin CLI and the registry speak services that the client does not wrap.
+    // The admin CLI, the registry and the fault suite speak services that the client does not wrap.
     (
         "tonic",
         &[
@@ -58,6 +58,7 @@ const NAMED_BY: &[(&str, &[&str])] = &[
             "rowlock-client",
             "rowlock-registry",
             "rowlock-cluster",
+            "rowlock-jepsen",
         ],
     ),
     ("tantivy", &["rowlock-api-server-search"]),

@@ -11,7 +11,7 @@ use rowlock_tls::Files;
 
 use super::config::{
     CheckPace, ClusterId, Config, DiskLimits, EVENT_CACHE_MIB_MAX, Error, FEED_PINNED_MIB_MAX,
-    NODES_MAX, Peers, Placement, REPLICAS_MAX, SHARDS_MAX, TlsConfig,
+    NODES_MAX, Peers, Placement, REPLICAS_MAX, SHARDS_MAX, TestLimits, TlsConfig,
 };
 use crate::base::meta::stored_shards;
 
@@ -97,6 +97,8 @@ pub struct Args {
     pub disk: DiskLimits,
     #[command(flatten)]
     pub check: CheckPace,
+    #[command(flatten)]
+    pub test_limits: TestLimits,
     #[command(flatten)]
     pub placement: Placement,
     /// PEM file with the certificate of the CA that signs the certificates of nodes, API servers and operators.
@@ -193,6 +195,7 @@ impl TryFrom<Args> for Config {
             feed_changes: args.feed_changes,
             archive_pinned_mib: args.archive_pinned_mib,
             check: args.check,
+            test_limits: args.test_limits,
             placement: args.placement,
             tls,
         })

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -85,6 +86,27 @@ impl Default for CheckPace {
     fn default() -> Self {
         Self { check_interval_seconds: 60, check_mib_per_second: 8 }
     }
+}
+
+/// Lower values of internal limits, so that the fault suite reaches them on the shipped program. They are not for
+/// operators, and may change in any release.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::Args)]
+pub struct TestLimits {
+    /// Entries between two snapshots. Half as many are kept behind a snapshot.
+    #[arg(long, hide = true, env = "ROWLOCK_TEST_SNAPSHOT_ENTRIES")]
+    pub test_snapshot_entries: Option<NonZeroU16>,
+    /// Commands in one entry.
+    #[arg(long, hide = true, env = "ROWLOCK_TEST_BATCH_COMMANDS")]
+    pub test_batch_commands: Option<NonZeroU16>,
+    /// Entries in one message to a follower.
+    #[arg(long, hide = true, env = "ROWLOCK_TEST_APPEND_ENTRIES")]
+    pub test_append_entries: Option<NonZeroU16>,
+    /// Capacity of a shard's queues of commands and queries.
+    #[arg(long, hide = true, env = "ROWLOCK_TEST_QUEUED_CALLS")]
+    pub test_queued_calls: Option<NonZeroU16>,
+    /// Replaces `--event-cache-mib`, whose minimum has room for hundreds of small events.
+    #[arg(long, hide = true, env = "ROWLOCK_TEST_EVENT_CACHE_KIB")]
+    pub test_event_cache_kib: Option<u16>,
 }
 
 /// Settings for the placement of replicas.
@@ -210,6 +232,7 @@ pub struct Config {
     pub feed_changes: u64,
     pub archive_pinned_mib: u32,
     pub check: CheckPace,
+    pub test_limits: TestLimits,
     pub placement: Placement,
     /// `None`: there is no TLS.
     pub tls: Option<TlsConfig>,
@@ -244,6 +267,7 @@ impl Config {
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: CheckPace::default(),
+            test_limits: TestLimits::default(),
             placement: Placement::default(),
             tls: None,
         }

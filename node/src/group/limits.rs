@@ -1,4 +1,4 @@
-//! Limits on a group's queues and batches. Only simulations lower them, so that a light load reaches them.
+//! Limits on a group's queues and batches. Only tests lower them, so that a light load reaches them.
 
 /// Maximum number of commands in one entry.
 pub(super) const BATCH_COMMANDS_MAX: usize = 2048;

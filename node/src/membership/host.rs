@@ -4,6 +4,7 @@
 //! what a process needs, and `run/simulated.rs` what a simulation needs.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -22,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::base::change_bytes::change_bytes;
 use crate::base::clock::Clock;
-use crate::base::config::Config;
+use crate::base::config::{Config, TestLimits};
 use crate::base::meta::{Map, Shard};
 use crate::base::metrics::Metrics;
 use crate::base::version::Versions;
@@ -190,15 +191,35 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
         pinned_bytes_max: config.feed_pinned_mib << 20,
         ..feed::Retention::default()
     };
+    let event_cache_kib =
+        config.test_limits.test_event_cache_kib.map_or(config.event_cache_mib << 10, u64::from);
     store::Tuning {
         feed,
         reserve: Some(config.disk.reserve()),
         change_bytes: ChangeBytes(change_bytes),
-        event_cache_bytes: (config.event_cache_mib << 20) / groups,
+        event_cache_bytes: (event_cache_kib << 10) / groups,
         user_cache_bytes: config.user_cache_bytes / groups,
         inventory: rowlock_core::Config { clock_bound_ms },
         ..store::Tuning::default()
     }
+}
+
+/// Returns the limits of a node's groups. A test can lower them, but not raise them.
+pub(crate) fn limits(test: TestLimits) -> (LogLength, Limits) {
+    fn lower<T: Ord + Copy + From<u16>>(limit: &mut T, to: Option<NonZeroU16>) {
+        *limit = to.map_or(*limit, |to| T::from(to.get()).min(*limit));
+    }
+    let (mut log, mut limits) = (LogLength::default(), Limits::default());
+    lower(&mut log.snapshot_entries, test.test_snapshot_entries);
+    log.keep_entries = log.keep_entries.min(log.snapshot_entries.div_ceil(2));
+    log.purge_entries = log.purge_entries.min(log.keep_entries);
+    lower(&mut limits.batch_commands, test.test_batch_commands);
+    lower(&mut limits.append_entries, test.test_append_entries);
+    lower(&mut limits.queued_calls, test.test_queued_calls);
+    if test != TestLimits::default() {
+        tracing::warn!(?test, "internal limits are lowered for a test");
+    }
+    (log, limits)
 }
 
 pub(crate) fn raft_config(

@@ -55,7 +55,7 @@ use crate::health::integrity::{self, Integrity, repair};
 use crate::health::leader_rebalance::Rebalancer;
 use crate::health::remote::Remote;
 use crate::health::{Handover, Health};
-use crate::membership::host::{self, LogLength, Opener};
+use crate::membership::host::{self, Opener};
 use crate::membership::map_sync::MapSync;
 use crate::membership::moves::{Mover, Replicas};
 use crate::membership::record_keeper::RecordKeeper;
@@ -265,13 +265,14 @@ impl Core {
         let sync_seconds = metrics.log_sync_seconds.clone();
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
+        let (log_length, limits) = host::limits(config.test_limits);
         let opener = Opener {
             can_have_peers: true,
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),
-            raft_config: host::raft_config(LogLength::default(), host::Limits::default())?,
-            limits: host::Limits::default(),
+            raft_config: host::raft_config(log_length, limits)?,
+            limits,
             clock: Arc::clone(&clock),
             admission: Arc::<Health>::clone(&health),
             metrics: Arc::clone(&metrics),

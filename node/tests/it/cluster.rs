@@ -97,6 +97,7 @@ impl Cluster {
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: CheckPace { check_interval_seconds: 1, ..CheckPace::default() },
+            test_limits: rowlock_node::config::TestLimits::default(),
             placement: rowlock_node::config::Placement::default(),
             tls: None,
         }
