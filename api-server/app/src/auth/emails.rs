@@ -2,12 +2,16 @@
 //!
 //! A request for an email does not reveal whether the account exists: the response is sent before the lookup.
 
+use std::time::Duration;
+
 use api_base::email::Email;
 use api_base::i18n::{Language, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::time;
 use api_domain::owner::buyer_email;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use http::Uri;
 use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
 use rowlock_client::organisations::{MemberRole, Organisation};
@@ -33,6 +37,8 @@ const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Limit of booking links in one email, newest first.
 const LINKS_MAX: usize = 20;
+/// Pauses between the attempts to write an email in the background: five minutes in all.
+const RETRY_PAUSES_S: [u64; 11] = [1, 2, 4, 8, 15, 30, 30, 30, 60, 60, 60];
 
 /// Sends an email for resetting a forgotten password, if there is such an account. After the reset, the user is
 /// redirected to the shop path `next`.
@@ -78,7 +84,11 @@ pub fn require_mailer(app: &App) -> Result<(), Problem> {
     Err(Problem::new(ErrorCode::Unavailable, "email is not configured on this server"))
 }
 
-pub(crate) fn send_in_background<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
+/// Runs a job that sends at most one email. Its request has been answered, so it is repeated while the cluster is down.
+pub(crate) fn send_in_background<F>(
+    app: &App,
+    job: impl FnOnce(App) -> F + Clone + Send + 'static,
+) -> Result<(), Problem>
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
@@ -89,8 +99,9 @@ where
     let permit = permit.map_err(|_| {
         Problem::new(ErrorCode::Overloaded, "too many emails are being sent; try again later")
     })?;
+    let app = app.clone();
     // Uses the request's language, since the requester is most likely the recipient.
-    let job = Language::current().scope(job(app.clone()));
+    let job = Language::current().scope(retry(Box::new(move || job.clone()(app.clone()).boxed())));
     let sending = async move {
         if let Err(problem) = job.await {
             // Never log the recipient.
@@ -99,8 +110,21 @@ where
         drop(permit);
     };
     // Boxed, so that tokio's task code is not compiled again for each kind of job.
-    tokio::spawn(futures_util::FutureExt::boxed(sending));
+    tokio::spawn(sending.boxed());
     Ok(())
+}
+
+type Attempt = BoxFuture<'static, Result<(), Problem>>;
+
+async fn retry(mut attempt: Box<dyn FnMut() -> Attempt + Send>) -> Result<(), Problem> {
+    for pause_s in RETRY_PAUSES_S {
+        match attempt().await {
+            Err(problem) if problem.code().http_status() >= 500 => {}
+            result => return result,
+        }
+        tokio::time::sleep(Duration::from_secs(pause_s)).await;
+    }
+    attempt().await
 }
 
 async fn send_link(
@@ -261,15 +285,15 @@ pub fn send_taken_back(app: &App, to: String, event: &Event, by_staff: bool) {
 
 /// Tells the former holders of a booking's tickets that the organiser has recalled them.
 pub(crate) fn send_recalled(app: &App, booking: &Booking, addresses: Vec<String>) {
-    let booking = booking.clone();
-    drop(send_in_background(app, move |app| async move {
-        if !sold_by::notifies(&app, &booking).await? {
-            return Ok(());
-        }
-        let event = app.cached_event(booking.event).await?;
-        let (name, brand) = (&event.spec.name, app.brand(event.spec.organisation).await);
-        let language = language::order_language(&app, &event, &booking).await;
-        for to in addresses {
+    for to in addresses {
+        let booking = booking.clone();
+        drop(send_in_background(app, move |app| async move {
+            if !sold_by::notifies(&app, &booking).await? {
+                return Ok(());
+            }
+            let event = app.cached_event(booking.event).await?;
+            let (name, brand) = (&event.spec.name, app.brand(event.spec.organisation).await);
+            let language = language::order_language(&app, &event, &booking).await;
             let email = language.sync_scope(|| {
                 let subject = t!("Your ticket was taken back: {0}", name);
                 let text = t!(
@@ -280,10 +304,9 @@ pub(crate) fn send_recalled(app: &App, booking: &Booking, addresses: Vec<String>
                 let email = Email { to, subject, text, ..Email::default() };
                 email_body::with_html(email, &brand, &app.public_url)
             });
-            app.email_queue.submit_for(Some(seller_of(&event)), email).await?;
-        }
-        Ok(())
-    }));
+            app.email_queue.submit_for(Some(seller_of(&event)), email).await
+        }));
+    }
 }
 
 /// Sends the links of all guest bookings with this address, if there are any.
@@ -402,37 +425,32 @@ pub(crate) fn send_review_request(
 }
 
 /// Emails all owners of an organisation, in the background and in its language. `write` returns subject and text.
-fn send_to_owners<F>(app: &App, organisation: &Organisation, write: impl FnOnce(App) -> F)
-where
+fn send_to_owners<F>(
+    app: &App,
+    organisation: &Organisation,
+    write: impl FnOnce(App) -> F + Clone + Send + 'static,
+) where
     F: Future<Output = (String, String)> + Send + 'static,
 {
     if !app.mailer.is_configured() {
         return;
     }
     let owners = organisation.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
-    let owners: Vec<UserId> = owners.map(|(user, _)| *user).collect();
     let language = Language::parse(&organisation.language).unwrap_or_else(Language::current);
-    let writing = write(app.clone());
-    let send = || {
-        send_in_background(app, move |app| async move {
-            let (subject, text) = writing.await;
-            let mut outcome: Result<(), Problem> = Ok(());
-            for owner in owners {
-                let sent = match app.inventory.user(owner).await {
-                    Ok(found) => {
-                        send_email(&app, found.value.user.email, &subject, text.clone()).await
-                    }
-                    // Users of external OIDC issuers have no stored email address.
-                    Err(Error::Refused(_)) => Ok(()),
-                    Err(error) => Err(error.into()),
-                };
-                // A failure with one owner must not keep the others from being told.
-                outcome = outcome.and(sent);
-            }
-            outcome
-        })
-    };
-    drop(language.sync_scope(send));
+    for &(owner, _) in owners {
+        let write = write.clone();
+        let job = move |app: App| async move {
+            let to = match app.inventory.user(owner).await {
+                Ok(found) => found.value.user.email,
+                // Users of external OIDC issuers have no stored email address.
+                Err(Error::Refused(_)) => return Ok(()),
+                Err(error) => return Err(error.into()),
+            };
+            let (subject, text) = write(app.clone()).await;
+            send_email(&app, to, &subject, text).await
+        };
+        drop(language.sync_scope(|| send_in_background(app, job)));
+    }
 }
 
 /// Invites somebody to an organisation. To join, the recipient must be signed in with the invited address.

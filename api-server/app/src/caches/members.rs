@@ -35,12 +35,23 @@ impl OrganisationCache {
         inventory: &Client,
         id: OrganisationId,
     ) -> Result<Option<Arc<Organisation>>, Error> {
+        self.get_since(inventory, id, None).await
+    }
+
+    /// Like [`Self::get`], but the result has every change that was made before `since`.
+    pub(crate) async fn get_since(
+        &self,
+        inventory: &Client,
+        id: OrganisationId,
+        since: Option<Instant>,
+    ) -> Result<Option<Arc<Organisation>>, Error> {
         let (cached, invalidations) = {
             let entries = self.0.read().unwrap_or_else(PoisonError::into_inner);
             (entries.by_id.get(&id).cloned(), entries.invalidations)
         };
         if let Some((organisation, read)) = cached
             && read.elapsed() < TTL
+            && Some(read) > since
         {
             return Ok(organisation);
         }

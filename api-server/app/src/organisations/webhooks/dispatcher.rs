@@ -95,7 +95,7 @@ impl Dispatcher {
         messages: &[Arc<Message>],
         until: Instant,
     ) -> Result<Vec<DeliveryTask>, Error> {
-        let organisation = self.app.members.get(&self.app.inventory, id).await?;
+        let organisation = self.reader.organisation(id).await?;
         let mut tasks = Vec::new();
         for (webhook, known) in organisation.iter().flat_map(|it| &it.webhooks) {
             let endpoint = &known.endpoint;

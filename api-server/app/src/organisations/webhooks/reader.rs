@@ -5,8 +5,10 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use rowlock_client::Error;
 use rowlock_client::messages::{self, About, of_sale};
+use rowlock_client::organisations::Organisation;
 use rowlock_client::types::{Change, ChangeKind, EventId, OrganisationId, ShardId};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use super::delivery::is_subscribed;
 use super::shop_messages;
@@ -21,11 +23,22 @@ type Addressed = (OrganisationId, Arc<Message>);
 pub(super) struct Reader {
     app: App,
     changes: messages::Reader,
+    /// The time at which the latest changes came in.
+    received: Option<Instant>,
 }
 
 impl Reader {
     pub(super) fn new(app: App) -> Self {
-        Self { changes: messages::Reader::new(app.inventory.clone()), app }
+        Self { changes: messages::Reader::new(app.inventory.clone()), app, received: None }
+    }
+
+    /// Returns an organisation as it was after the latest changes. An older copy could lack an endpoint that another
+    /// server has added, whose messages would then be lost.
+    pub(super) async fn organisation(
+        &self,
+        id: OrganisationId,
+    ) -> Result<Option<Arc<Organisation>>, Error> {
+        self.app.members.get_since(&self.app.inventory, id, self.received).await
     }
 
     async fn owner_of(&self, event: EventId) -> Result<Option<OrganisationId>, Error> {
@@ -42,6 +55,7 @@ impl Reader {
         shard: ShardId,
         changes: &[Change],
     ) -> Result<Vec<Addressed>, Error> {
+        self.received = Some(Instant::now());
         let mut converted = Vec::new();
         for change in changes {
             converted.extend(self.of_sale(shard, change).await?);
@@ -61,7 +75,7 @@ impl Reader {
     }
 
     async fn is_wanted(&self, owner: OrganisationId, kind: &str) -> Result<bool, Error> {
-        let organisation = self.app.members.get(&self.app.inventory, owner).await?;
+        let organisation = self.organisation(owner).await?;
         let mut webhooks = organisation.iter().flat_map(|it| it.webhooks.iter());
         Ok(webhooks.any(|(_, it)| it.endpoint.enabled && is_subscribed(&it.endpoint.kinds, kind)))
     }
