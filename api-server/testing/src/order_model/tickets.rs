@@ -87,7 +87,8 @@ impl History<'_> {
         let order = &self.orders[at];
         let Some(token) = self.buyer_token(order) else { return };
         let name = if self.origin == Origin::Account { "session" } else { "order" };
-        let cookie = format!("__Host-rowlock_{name}={token}");
+        // The name has the prefix only if the public URL has TLS.
+        let cookie = format!("__Host-rowlock_{name}={token}; rowlock_{name}={token}");
         let page = http!(self.theatre, anyone GET root ("/bookings/{}", order.id) ["cookie": cookie] => 200);
         let shown = order.live().filter(|it| it.holder == Holder::Buyer && order.is_valid(it));
         let shown = Vec::from_iter(shown.map(|it| &it.code.as_ref().unwrap().1));
