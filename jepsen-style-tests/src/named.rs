@@ -1,14 +1,14 @@
 //! Enums whose variants have names in flags, files and verdicts.
 
 /// Declares an enum with `ALL`, `as_str`, `Display`, `FromStr` and its serialised form, from one list of names. A last
-/// variant `..Other` holds a name from another list, which `ALL` and `FromStr` don't know.
+/// variant `..Other` holds a name from another list, which `ALL` and `FromStr` don't know. `..Other(T)` also holds a `T`.
 macro_rules! named_enum {
-    ($(#[$doc:meta])* pub enum $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ $(..$other:ident)? }) => {
+    ($(#[$doc:meta])* pub enum $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ $(..$other:ident $(($more:ty))?)* }) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Serialize, serde::Deserialize)]
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Deserialize)]
         pub enum $name {
             $($(#[$about])* #[serde(rename = $text)] $variant,)+
-            $(#[serde(untagged, skip_deserializing)] $other(&'static str),)?
+            $(#[serde(skip)] $other(&'static str $(, $more)?),)*
         }
 
         impl $name {
@@ -18,8 +18,14 @@ macro_rules! named_enum {
             pub const fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text,)+
-                    $(Self::$other(name) => name,)?
+                    $(Self::$other(name, ..) => name,)*
                 }
+            }
+        }
+
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                to.serialize_str(self.as_str())
             }
         }
 

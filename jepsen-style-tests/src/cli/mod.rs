@@ -26,7 +26,7 @@ use crate::real::run::{self, Options};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{availability, namespaces, power, supervisor};
 use crate::report::{Outcome, Output, Source, Verdict, calls, findings, folder, page};
-use crate::workload::standalone;
+use crate::workload::{http, standalone};
 use crate::{fuzz, history, model};
 
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
@@ -112,7 +112,7 @@ struct RunArgs {
     /// Only these kinds of fault. All unless given.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
-    /// Workloads to run in addition to `cart`. By default `tickets`, and three that the seed picks.
+    /// Workloads to run in addition to `cart`. By default `tickets`, `orders`, `engine`, `delivery`, and three that the seed picks.
     #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
     /// Nodes keep no user in memory (--user-cache-mib 0), and the workload `accounts` is added. The verdict counts loads
@@ -185,6 +185,7 @@ fn all_workloads() -> impl Iterator<Item = Workload> {
         .iter()
         .copied()
         .chain(standalone::ALL.iter().map(|it| Workload::Standalone(it.name)))
+        .chain(http::workloads())
 }
 
 fn workload(name: &str) -> Result<Workload, String> {
@@ -313,6 +314,7 @@ fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
     // Before cluster version 3, the API promises less about repeats than the model of the tickets demands.
     if args.workload.is_empty() && !args.only.contains(&Kind::RollingUpgrade) {
         chosen.push(Workload::Tickets);
+        chosen.extend(http::workloads());
     }
     if args.tiny_user_cache && !chosen.contains(&Workload::Accounts) {
         chosen.push(Workload::Accounts);

@@ -34,6 +34,7 @@ named_enum! {
         /// Users register, sign in and out, and change and delete their accounts.
         Accounts = "accounts",
         ..Standalone
+        ..Http(&'static str)
     }
 }
 
@@ -53,7 +54,8 @@ impl Workload {
             | Self::Money
             | Self::Conservation
             | Self::UserList
-            | Self::Tickets => true,
+            | Self::Tickets
+            | Self::Http(..) => true,
             // Some carts and some of the crowd use HTTP too, but only in runs with the money workload.
             Self::Cart
             | Self::Crowd
@@ -87,6 +89,7 @@ impl Workload {
             Self::Tickets => "purchases, transfers, scans and refunds over HTTP, with late repeats",
             Self::Accounts => "users who register, sign in and out, use links, and leave again",
             Self::Standalone(_) => "a standalone workload with its own checker",
+            Self::Http(_, about) => about,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The API servers of a run, which all callers over HTTP share, and the payment provider behind them.
+//! The API servers of a run, which all callers over HTTP share, and the payment provider and mail server behind them.
 //!
 //! Owns: the servers' keys and command lines, and their faults. Must not: send them requests.
 //!
@@ -22,6 +22,7 @@ use crate::real::supervisor;
 use crate::workload::driver::WorkloadEnv;
 use crate::workload::retry::PAUSE;
 use crate::workload::web::Web;
+use crate::workload::web::mail_server::MailServer;
 
 const SERVERS: u64 = 2;
 /// Seed of the key that signs tokens and tickets: nobody else trusts it.
@@ -52,6 +53,7 @@ pub struct ApiTier {
     pub web: Arc<Web>,
     /// Answers correctly unless it is told otherwise.
     pub psp: Arc<Psp>,
+    pub mail: Arc<MailServer>,
     servers: Mutex<Vec<Process>>,
 }
 
@@ -59,6 +61,8 @@ impl ApiTier {
     /// Starts the provider and the servers.
     pub async fn start(env: &WorkloadEnv, options: &ApiOptions) -> anyhow::Result<Arc<Self>> {
         let psp = Arc::new(Psp::start().await?);
+        let mail =
+            Arc::new(MailServer::start(env.clock, env.random(0x6d61_696c), env.until).await?);
         let key = |name: &str| options.dir.join(format!("{name}.key"));
         for (name, text) in
             [("signing", &*hex::encode(SEED)), ("provider", API_KEY), ("webhooks", WEBHOOK_SECRET)]
@@ -78,6 +82,12 @@ impl ApiTier {
                 "--rate-limit=false".to_owned(),
                 format!("--token-key={}", key("signing").display()),
                 format!("--ticket-key={}", key("signing").display()),
+                format!("--data={}", options.dir.join(format!("api-{number}")).display()),
+                format!("--smtp-url={}", mail.url),
+                "--mail-from=shop@shop.example".to_owned(),
+                "--public-url=http://shop.example".to_owned(),
+                format!("--webhook-key={}", key("signing").display()),
+                "--webhook-anywhere".to_owned(),
                 "--payment=stripe".to_owned(),
                 format!("--stripe-key-file={}", key("provider").display()),
                 format!("--stripe-url={}", psp.url),
@@ -92,7 +102,7 @@ impl ApiTier {
         }
         let tokens = Tokens::new(&SigningKey::from_bytes(&SEED));
         let web = Arc::new(Web::new(tokens, addresses)?);
-        Ok(Arc::new(Self { web, psp, servers: Mutex::new(servers) }))
+        Ok(Arc::new(Self { web, psp, mail, servers: Mutex::new(servers) }))
     }
 
     /// Causes these faults in turn, at random times: in any step of a request, and whatever other faults are active.

@@ -14,10 +14,10 @@ use tokio::time::Instant;
 use super::api_tier::{ApiOptions, ApiTier};
 use crate::history::faults::Fault;
 use crate::history::workloads::Workload;
-use crate::workload::driver::{Events, Failed, RunningWorkload, WorkloadEnv};
+use crate::workload::driver::{Failed, RunningWorkload, WorkloadEnv};
 use crate::workload::watch::{BACK_MAX, Followers};
 use crate::workload::{
-    accounts, conservation, crowd, money, office, queue, seat_register, standalone, tickets,
+    accounts, conservation, crowd, http, money, office, queue, seat_register, standalone, tickets,
     user_list, waitlist,
 };
 
@@ -54,7 +54,13 @@ impl SideWorkloads {
             }
         }
         let mut workloads_running = Vec::new();
-        let ticket_events = Arc::new(Events::default());
+        let services = api_tier.as_ref().map(|tier| http::Services {
+            web: Arc::clone(&tier.web),
+            psp: Arc::clone(&tier.psp),
+            mail: Arc::clone(&tier.mail),
+            foreign: Arc::default(),
+        });
+        let services = || services.as_ref().expect("a workload over HTTP has API servers");
         for &workload in chosen {
             let running = match workload {
                 // Every run has these anyway: the carts, which write the history itself, and followers of the feed.
@@ -68,15 +74,14 @@ impl SideWorkloads {
                 Workload::Office => office::start(&env).await?,
                 Workload::Accounts => accounts::start(&env)?,
                 Workload::Standalone(name) => (standalone::named(name)?.start)(&env)?,
+                Workload::Http(name, _) => (http::named(name)?.start)(&env, services()).await?,
                 Workload::Tickets => {
-                    let tier = api_tier.as_ref().expect("the tickets workload is over HTTP");
-                    tickets::start(&env, &tier.web, &tier.psp, Arc::clone(&ticket_events)).await?
+                    let http::Services { web, psp, foreign, .. } = services();
+                    tickets::start(&env, web, psp, Arc::clone(foreign)).await?
                 }
                 Workload::Money => {
-                    let tier = api_tier.as_ref().expect("the money workload is over HTTP");
-                    let parts =
-                        money::start(&env, &tier.web, &tier.psp, Arc::clone(&ticket_events))
-                            .await?;
+                    let http::Services { web, psp, foreign, .. } = services();
+                    let parts = money::start(&env, web, psp, Arc::clone(foreign)).await?;
                     workloads_running.extend(parts.map(|part| (workload, part)));
                     continue;
                 }

@@ -1,7 +1,7 @@
 //! Callers that send requests to a cluster, real or simulated, and record the answers.
 //!
 //! Owns: what is asked, and its record. [`cart`] writes the history itself; [`driver`] runs the other workloads, one a
-//! file. Must not: start a process, cause a fault, or check answers outside [`standalone`].
+//! file. Must not: start a process, cause a fault, or check answers outside [`standalone`] and [`http`].
 
 pub mod accounts;
 pub mod cart;
@@ -9,6 +9,7 @@ pub mod conservation;
 pub mod crowd;
 pub mod driver;
 mod final_read;
+pub mod http;
 pub mod money;
 pub mod office;
 pub mod pay;

@@ -51,7 +51,7 @@ const HOLD_TTL_MS: u64 = 60 * 60 * 1_000;
 
 struct Tickets {
     web: Arc<Web>,
-    events: Arc<Events>,
+    foreign: Arc<Events>,
     users: Vec<String>,
     next_key: AtomicU64,
     known: Mutex<BTreeMap<EventId, Known>>,
@@ -92,12 +92,12 @@ struct Open {
 type Shared = driver::Shared<Tickets>;
 type Caller = driver::Caller<Tickets, Open>;
 
-/// Starts the callers. They add their events to `events`.
+/// Starts the callers. They add their events to `foreign`.
 pub async fn start(
     env: &WorkloadEnv,
     web: &Arc<Web>,
     psp: &Arc<Psp>,
-    events: Arc<Events>,
+    foreign: Arc<Events>,
 ) -> Result<RunningWorkload, Failed> {
     let mut users = Vec::new();
     for number in 0..USERS {
@@ -105,7 +105,7 @@ pub async fn start(
     }
     let state = Tickets {
         web: Arc::clone(web),
-        events,
+        foreign,
         users,
         next_key: AtomicU64::new(1),
         known: Mutex::default(),
@@ -146,18 +146,18 @@ impl Caller {
     async fn work(mut self, group: usize) {
         let mut payments = JoinSet::new();
         while !self.is_over() {
-            if self.shared.state.events.is_used_up(STEPS_MAX)
+            if self.shared.events.is_used_up(STEPS_MAX)
                 && self.shared.open(&self.client, self.random.random()).await.is_err()
             {
-                self.shared.state.events.use_up(STEPS_MAX);
+                self.shared.events.use_up(STEPS_MAX);
             }
-            let events = self.shared.state.events.all();
+            let events = self.shared.events.all();
             let event = *events[group..]
                 .iter()
                 .step_by(OPEN_EVENTS)
                 .next_back()
                 .expect("each group has an event");
-            self.shared.state.events.use_up(1);
+            self.shared.events.use_up(1);
             for request in self.shared.state.choose(event, &mut self.random) {
                 let is_new = !lock(&self.shared.state.known)[&event].changes.contains(&request);
                 if is_new && matches!(request.action, Action::Pay { .. }) {
@@ -220,7 +220,8 @@ impl Shared {
         let map = stage::plain_map(u32::try_from(SEATS).expect("there are few seats"));
         let event = stage::publish_with_ttl(client, &map, HOLD_TTL_MS, random).await?;
         lock(&self.state.known).insert(event, Known::default());
-        self.state.events.add(event);
+        self.state.foreign.add(event);
+        self.events.add(event);
         Ok(())
     }
 
@@ -249,7 +250,7 @@ impl Shared {
     /// Waits until the provider has kept the price of each sold booking, and nothing else.
     async fn settle(&self, client: &Client, psp: &Psp, deadline: Instant) -> Result<(), Failed> {
         psp.fail_randomly(0, &[]);
-        let events = self.state.events.all();
+        let events = self.events.all();
         loop {
             let bookings = insist(deadline, || money::bookings(client, &events)).await?;
             let mut accounts = money::accounts(psp);

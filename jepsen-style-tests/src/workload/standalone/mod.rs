@@ -59,7 +59,7 @@ pub fn named(name: &str) -> Result<&'static Standalone, Failed> {
     found.ok_or_else(|| Failed::Other(format!("workload {name} is not registered")))
 }
 
-/// Like [`analysis::analyze`], and also checks the records of these workloads.
+/// Like [`analysis::analyze`], and also checks the records of all registered workloads.
 pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, history::Error> {
     let mut found = analysis::analyze(path, ends)?;
     for workload in ALL {
@@ -67,6 +67,9 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
             found.cases.count(workload.name, "records", 1);
             (workload.check)(&record, &mut found)?;
         }
+    }
+    for workload in super::http::ALL {
+        (workload.check)(path, &mut found)?;
     }
     Ok(found)
 }
