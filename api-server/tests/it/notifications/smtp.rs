@@ -7,22 +7,16 @@ use api_app::delivery::email_queue::Priority;
 use api_app::notify::{self, Transport};
 use api_base::email::smtp::Smtp;
 use api_base::email::{Email, Fault, Mailer};
+use api_testing::smtp_double::{self, CLOSE, END, HANG, Step};
 use rowlock_client::types::ShardId;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::harness::{Server, TIMEOUT, until};
 
-/// Instead of a reply: the server stays silent on this connection, or closes it.
-const HANG: &str = "hang";
-const CLOSE: &str = "close";
 const QUOTA: &str = "550 5.4.5 Daily user sending quota exceeded";
-/// The line that ends the content of an email.
-const END: &str = ".";
 /// Replies to `RCPT` by the recipient's domain.
 const ODD_DOMAINS: [(&str, &str); 3] = [
     ("@no-such-domain.example", "450 4.1.2 Recipient address rejected: Domain not found"),
@@ -46,15 +40,9 @@ struct Post(Arc<Mutex<Mailbox>>);
 impl Post {
     async fn start() -> (Self, Smtp) {
         let post = Self::default();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("smtp://{}", listener.local_addr().unwrap());
         let server = post.clone();
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                server.0.lock().unwrap().connections += 1;
-                tokio::spawn(server.clone().talk(stream));
-            }
-        });
+        let (url, serve) = smtp_double::bind(move |step| server.reply(step)).await.unwrap();
+        tokio::spawn(serve);
         (post, Smtp::new(&url, None, "Shop <shop@example.org>").unwrap())
     }
 
@@ -64,48 +52,18 @@ impl Post {
         mailbox.troubled.clear();
     }
 
-    fn reply(&self, line: &str, envelope: &str, message: &str) -> &'static str {
-        let (mut mailbox, verb) = (self.0.lock().unwrap(), line.split(' ').next().unwrap());
-        if let Some((_, reply)) = mailbox.trouble.filter(|(at, _)| *at == verb) {
-            mailbox.troubled.push(envelope.to_owned());
+    fn reply(&self, step: &Step<'_>) -> &'static str {
+        let mut mailbox = self.0.lock().unwrap();
+        mailbox.connections += usize::from(step.verb.is_empty());
+        if let Some((_, reply)) = mailbox.trouble.filter(|(at, _)| *at == step.verb) {
+            mailbox.troubled.push(step.address.to_owned());
             return reply;
         }
-        let odd = ODD_DOMAINS.iter().find(|(domain, _)| line.contains(domain));
-        match verb {
-            "" => "220 post",
-            "RCPT" => odd.map_or("250 ok", |(_, reply)| reply),
-            "DATA" => "354 go on",
-            "QUIT" => "221 bye",
-            END => {
-                mailbox.taken.push(message.replace("=\n", ""));
-                "250 taken"
-            }
-            _ => "250 ok",
+        if step.verb == END {
+            mailbox.taken.push(step.content.replace("\r\n", "\n").replace("=\n", ""));
         }
-    }
-
-    async fn talk(self, mut stream: TcpStream) -> std::io::Result<()> {
-        let (read, mut write) = stream.split();
-        let mut lines = BufReader::new(read).lines();
-        let (mut envelope, mut message) = (String::new(), String::new());
-        let mut next = Some(String::new());
-        while let Some(line) = next {
-            if line.contains('@') {
-                envelope.clone_from(&line);
-            }
-            let reply = self.reply(&line, &envelope, &std::mem::take(&mut message));
-            match reply {
-                HANG => return std::future::pending().await,
-                CLOSE => return Ok(()),
-                _ => write.write_all(format!("{reply}\r\n").as_bytes()).await?,
-            }
-            next = lines.next_line().await?;
-            while reply.starts_with("354") && next.as_ref().is_some_and(|line| line != END) {
-                message += &format!("{}\n", next.unwrap());
-                next = lines.next_line().await?;
-            }
-        }
-        Ok(())
+        let odd = ODD_DOMAINS.iter().find(|(domain, _)| step.address.ends_with(domain));
+        odd.filter(|_| step.verb == "RCPT").map_or(step.accept(), |(_, reply)| reply)
     }
 
     async fn until(&self, is_done: impl Fn(&Mailbox) -> bool) {
@@ -160,7 +118,7 @@ async fn emails_share_a_connection_and_have_their_headers() {
     assert_eq!(value("From: "), Some("Shop <shop@example.org>"));
     assert_eq!((value("MIME-Version: "), value("X-Evil")), (Some("1.0"), None));
     assert!(value("Message-ID: <").unwrap().ends_with("@example.org>"), "{head}");
-    assert!(body.contains("\n..hidden\nhttps://shop.example/x"), "{body}");
+    assert!(body.contains("\n.hidden\nhttps://shop.example/x"), "{body}");
     assert_eq!(post.0.lock().unwrap().connections, 1);
     // A connection that the server closed is replaced within the attempt.
     post.set(Some(("MAIL", CLOSE)));

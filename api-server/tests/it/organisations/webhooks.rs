@@ -8,49 +8,23 @@ use std::time::Duration;
 use api_app::delivery::webhook_sender::Sender;
 use api_app::organisations::webhooks::{Dispatcher, Retries};
 use api_base::outbound::Outbound;
-use axum::Router;
-use axum::extract::State;
-use axum::http::{HeaderMap, Method, Request, StatusCode};
-use axum::routing::post;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use api_testing::webhook_double::{self, Call};
+use axum::http::{Method, Request, StatusCode};
 use ed25519_dalek::SigningKey;
-use hmac::{Hmac, KeyInit as _, Mac as _};
 use http_body_util::Full;
 use rowlock_client::CLUSTER;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{Change, ChangeKind, ShardId};
 use serde_json::{Value, json};
-use sha2::Sha256;
 
 use crate::harness::{Reply, Server, pass, until};
 use crate::payments::foreign;
 use crate::support::own_shop::{OwnShop, seat};
 use crate::world::World;
 
-/// A webhook call that came in.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Call {
-    id: String,
-    at: String,
-    signature: String,
-    body: String,
-}
-
-impl Call {
-    fn json(&self) -> Value {
-        crate::schemas::checked("WebhookMessage", serde_json::from_str(&self.body).unwrap())
-    }
-
-    /// Returns true if one of its signatures is made with this secret.
-    fn is_signed_with(&self, secret: &str) -> bool {
-        let secret = STANDARD.decode(secret.strip_prefix("whsec_").unwrap()).unwrap();
-        let mut mac = Hmac::<Sha256>::new_from_slice(&secret).unwrap();
-        mac.update(format!("{}.{}.{}", self.id, self.at, self.body).as_bytes());
-        let expected = format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()));
-        self.signature.split(' ').any(|it| it == expected)
-    }
+fn body_of(call: &Call) -> Value {
+    crate::schemas::checked("WebhookMessage", serde_json::from_str(&call.body).unwrap())
 }
 
 /// An endpoint of a webhook.
@@ -63,10 +37,7 @@ struct Receiver {
     url: String,
 }
 
-async fn take(State(receiver): State<Receiver>, headers: HeaderMap, body: String) -> StatusCode {
-    let word = |name: &str| headers[name].to_str().unwrap().to_owned();
-    let (id, at) = (word("webhook-id"), word("webhook-timestamp"));
-    let call = Call { id, at, signature: word("webhook-signature"), body };
+async fn take(receiver: Receiver, call: Call) -> StatusCode {
     receiver.calls.lock().unwrap().push(call);
     drop(receiver.busy.lock().await);
     receiver.answers.lock().unwrap().pop_front().unwrap_or(StatusCode::NO_CONTENT)
@@ -75,12 +46,12 @@ async fn take(State(receiver): State<Receiver>, headers: HeaderMap, body: String
 impl Receiver {
     /// Serves on a free port until the test ends.
     async fn start() -> Self {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}/hook", listener.local_addr().unwrap());
-        let receiver = Self { url, ..Self::default() };
-        let router = Router::new().route("/hook", post(take)).with_state(receiver.clone());
-        tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        receiver
+        let receiver = Self::default();
+        let shared = receiver.clone();
+        let (url, serve) =
+            webhook_double::bind(move |call| take(shared.clone(), call)).await.unwrap();
+        tokio::spawn(serve);
+        Self { url, ..receiver }
     }
 
     /// Refuses the next `times` messages.
@@ -95,7 +66,7 @@ impl Receiver {
 
     /// Returns the bookings that it heard of.
     fn bookings(&self) -> Vec<String> {
-        let booking = |call: &Call| call.json()["data"]["bookingId"].as_str().unwrap().to_owned();
+        let booking = |call: &Call| body_of(call)["data"]["bookingId"].as_str().unwrap().to_owned();
         self.calls().iter().map(booking).collect()
     }
 }
@@ -179,12 +150,12 @@ async fn messages_are_delivered_in_order_and_identically_by_any_server() {
     http!(hall.server(), "olga" PATCH ("/events/{}", hall.world.event) {"date": "2099-12-16T20:00:00Z"} => 200);
     hall.tell(hall.server(), hall.told).await;
     let calls = receiver.calls();
-    let kinds: Vec<_> = calls.iter().map(|call| call.json()["type"].clone()).collect();
+    let kinds: Vec<_> = calls.iter().map(|call| body_of(call)["type"].clone()).collect();
     assert_eq!(kinds, ["booking.confirmed", "event.moved"]);
     assert!(calls.iter().all(|call| call.is_signed_with(&secret)));
-    check!(&calls[0].json()["data"] => .bookingId == booking, .eventId == hall.world.event);
+    check!(&body_of(&calls[0])["data"] => .bookingId == booking, .eventId == hall.world.event);
     assert!(!calls[0].body.contains('@') && !calls[0].body.contains("zoe"), "{}", calls[0].body);
-    check!(calls[1].json() => .data.date == "2099-12-16T20:00:00Z");
+    check!(body_of(&calls[1]) => .data.date == "2099-12-16T20:00:00Z");
 
     // Another server takes over, and does not know how far the first one came.
     let other = hall.server().sibling();
@@ -311,7 +282,7 @@ async fn exchange_of_paid_booking_sends_one_message() {
     let mut dispatcher = Dispatcher::new(hall.server().app.clone());
     dispatcher.changes(ShardId(0), &changes).await.unwrap();
     assert_eq!(receiver.bookings(), [sold.as_str()]);
-    check!(receiver.calls()[0].json() => .data.userId is "string");
+    check!(body_of(&receiver.calls()[0]) => .data.userId is "string");
     hall.tell_news().await;
     assert_eq!(receiver.bookings(), [sold.as_str(), sold.as_str()]);
 }
@@ -330,7 +301,7 @@ async fn both_secrets_sign_for_a_day_after_rotation() {
     check!(hall.ask(Method::POST, &format!("{path}/test"), "", Value::Null).await
         => json == {"status": 204, "taken": true});
     let call = receiver.calls().remove(0);
-    check!(call.json() => .type == "webhook.test");
+    check!(body_of(&call) => .type == "webhook.test");
     assert!(call.is_signed_with(&new) && call.is_signed_with(&old));
     check!(hall.ask(Method::GET, "", "", Value::Null).await => lacks "whsec_");
 }
@@ -430,8 +401,7 @@ async fn open_payment_and_owed_refund_go_once_to_endpoints_that_name_them() {
         http!(server, "olga" POST "/bookings/{booking}/refund" {"reason": "ill"} => 200);
     }
     hall.tell_news().await;
-    let bodies =
-        |it: &Receiver| json!({"all": it.calls().iter().map(Call::json).collect::<Vec<_>>()});
+    let bodies = |it: &Receiver| json!({"all": it.calls().iter().map(body_of).collect::<Vec<_>>()});
     check!(bodies(&named) => .all[*].type == ["payment.unresolved", "refund.owed"], .all[0].data.attempt == 1,
         .all[*].data.intent == ["7", "7"], .all[*].data.provider == ["bank", "bank"],
         .all[1].data.number == 0, .all[1].data.amountMinor == total, .all[1].data.bookingId == id.to_string());
@@ -484,7 +454,7 @@ async fn messages_for_a_shop_name_its_customer_and_reference() {
     Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
     assert_eq!(receiver.calls().len(), types.len());
     for (call, kind) in receiver.calls().iter().zip(types) {
-        check!(call.json() => .type == kind, .data.customer == "c-1", .data.reference == "order-1");
+        check!(body_of(call) => .type == kind, .data.customer == "c-1", .data.reference == "order-1");
     }
 }
 
@@ -500,6 +470,6 @@ async fn sale_and_refund_of_a_shop_name_its_customer_and_reference() {
     Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
     assert_eq!(receiver.calls().len(), 2);
     for call in receiver.calls() {
-        check!(call.json() => .data.customer == "c-1", .data.reference == "order-1");
+        check!(body_of(&call) => .data.customer == "c-1", .data.reference == "order-1");
     }
 }
