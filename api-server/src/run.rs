@@ -235,6 +235,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         registered.await.ok();
     };
     let emails = async {
+        // An email that waits for one shard may use up the time, and must not keep the others here.
+        app.email_queue.hand_over().await;
         app.until_emails_are_queued().await;
         app.email_queue.hand_over().await;
     };

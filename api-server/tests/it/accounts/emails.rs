@@ -1,8 +1,11 @@
 //! Account emails: address verification and password reset.
 
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
 use serde_json::json;
 
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, pass};
 
 async fn register(server: &Server) -> Reply {
     http!(server, anyone POST "/auth/register" {"email": "ann@example.org", "password": "correct horse"} => 201)
@@ -14,6 +17,22 @@ pub(crate) fn token(emails: &[String], path: &str) -> String {
     let found = emails.iter().filter_map(|message| message.split_once(&start)).next_back();
     let (_, rest) = found.unwrap_or_else(|| panic!("no letter about {path}"));
     rest.split_whitespace().next().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn reset_that_is_accepted_during_an_outage_is_sent_after_it() {
+    let server = Server::new().without_search();
+    register(&server).await;
+    server.app.until_emails_are_queued().await;
+    server.cluster.faults.down.store(true, Ordering::SeqCst);
+    http!(server, anyone POST "/auth/password-reset" {"email": "ann@example.org"} => 202);
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    tokio::time::resume();
+    server.cluster.faults.down.store(false, Ordering::SeqCst);
+    pass(Duration::from_secs(30)).await;
+    server.app.until_emails_are_queued().await;
+    check!(server.emails().concat() => has "Subject: Reset your password");
 }
 
 #[tokio::test]

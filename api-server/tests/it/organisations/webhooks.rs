@@ -193,6 +193,19 @@ async fn two_restores_of_one_backup_give_their_messages_different_ids() {
 }
 
 #[tokio::test]
+async fn endpoint_that_another_server_has_just_added_gets_the_next_message() {
+    let (hall, receiver) = (Hall::open().await, Receiver::start().await);
+    let other = hall.server().sibling();
+    hall.sell(0).await;
+    hall.tell(&other, hall.told).await;
+    hall.call(&receiver, json!(["booking.confirmed"])).await;
+    let added = hall.server().cluster.revision().await;
+    let booking = hall.sell(1).await;
+    hall.tell(&other, added).await;
+    assert_eq!(receiver.bookings(), [booking]);
+}
+
+#[tokio::test]
 async fn rejected_messages_are_retried_in_order_without_blocking_other_endpoints() {
     let (mut hall, late, good) =
         (Hall::open().await, Receiver::start().await, Receiver::start().await);
