@@ -7,6 +7,8 @@
 //! - [`witness`]: linearizability by the log positions of the answers, and these positions against real time.
 //! - [`expiry`]: P5, no hold ends early, none outlasts its bound while all is well.
 //! - [`retry`]: P4, a request and its repetitions have one effect and one answer.
+//! - [`engine`]: seats, keys and money of shops with their own payments.
+//! - [`delivery`]: each owed email and webhook message arrives.
 //! - [`money`]: P6, by the ledger of a payment provider.
 //! - [`final_state`]: everything acknowledged is there at the end, and each seat has one owner.
 //! - [`crowd`], [`waitlist`], [`queue`], [`conservation`], [`user_list`], [`office`], [`accounts`]: the answers of other
@@ -22,6 +24,8 @@ pub mod conservation;
 pub mod coverage;
 pub mod crowd;
 pub mod deadline;
+pub mod delivery;
+pub mod engine;
 pub mod event_model;
 pub mod expiry;
 pub mod feed;

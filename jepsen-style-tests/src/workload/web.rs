@@ -3,6 +3,7 @@
 //! Owns: addresses, tokens, and the meaning of an answer's status. Must not: know what is asked; `words` does.
 
 pub mod mail_server;
+pub(crate) mod organiser;
 pub(crate) mod words;
 
 use std::net::SocketAddr;
@@ -13,7 +14,7 @@ use api_base::outbound::{Error, Outbound};
 use api_base::position::position;
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use rowlock_proto::{ErrorCode, EventId};
 use serde_json::{Value, json};
 
@@ -151,27 +152,43 @@ impl Web {
 
     /// Sends a request to the server with this number.
     pub async fn ask_at(&self, server: usize, ask: &Ask<'_>) -> Answer {
-        let server = self.server(server);
-        let token = self.tokens.access_token(ask.subject, ask.role);
+        let token = self.token(ask.subject, ask.role);
         let body = ask.body.as_ref().map(Value::to_string).unwrap_or_default();
         let request = Request::builder()
             .method(ask.method.clone())
-            .uri(format!("http://{server}{BASE}{}", ask.path))
+            .uri(format!("{BASE}{}", ask.path))
             .header("authorization", format!("Bearer {token}"))
             .header("idempotency-key", &ask.key)
             .header("content-type", "application/json")
-            .body(Full::new(Bytes::from(body)));
+            .body(Bytes::from(body));
         let Ok(request) = request else { return Answer::without_words(End::Undecided) };
-        match self.http.exchange(request, ANSWER_MAX).await {
+        self.exchange(server, request).await.0
+    }
+
+    /// Sends any request whose URI is a path. Also returns the response as it came.
+    pub async fn exchange(
+        &self,
+        server: usize,
+        mut request: Request<Bytes>,
+    ) -> (Answer, Option<Response<Bytes>>) {
+        let url = format!("http://{}{}", self.server(server), request.uri());
+        *request.uri_mut() = url.parse().expect("an address and a path make a URL");
+        match self.http.exchange(request.map(Full::new), ANSWER_MAX).await {
             Ok(answer) => {
                 let at = position(answer.headers()).map(Position::from);
                 let response = serde_json::from_slice(answer.body()).unwrap_or_default();
-                Answer::of(answer.status(), response, at)
+                (Answer::of(answer.status(), response, at), Some(answer))
             }
             // No server was reached, so nothing was done.
-            Err(Error::Unreachable(_)) => Answer::without_words(End::Undecided),
-            Err(Error::Timeout(_) | Error::Broken(_)) => Answer::without_words(End::Unknown),
+            Err(Error::Unreachable(_)) => (Answer::without_words(End::Undecided), None),
+            Err(Error::Timeout(_) | Error::Broken(_)) => {
+                (Answer::without_words(End::Unknown), None)
+            }
         }
+    }
+
+    pub fn token(&self, subject: &str, role: Role) -> String {
+        self.tokens.access_token(subject, role)
     }
 
     /// Delivers a webhook of the payment provider. Returns true if the server accepted it.

@@ -7,6 +7,8 @@ mod boundaries;
 mod brute;
 mod by_stateright;
 mod coverage;
+mod delivery_histories;
+mod engine_histories;
 mod good_histories;
 mod handover;
 mod layers;

@@ -39,7 +39,10 @@ macro_rules! register {
     };
 }
 
-register! {}
+register! {
+    mod delivery;
+    mod engine;
+}
 
 /// The API servers of a run, and the test doubles that they call.
 #[derive(Clone, Debug)]
