@@ -37,6 +37,7 @@ pub mod record;
 pub mod refusals;
 pub mod retry;
 pub mod search;
+pub mod setup;
 pub mod tickets;
 pub mod user_cache;
 pub mod user_list;

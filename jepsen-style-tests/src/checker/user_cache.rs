@@ -1,4 +1,4 @@
-//! Counts of what the nodes' user caches did. A run with a tiny cache shows nothing unless rows come and go.
+//! Counts of what the nodes' caches did. A run with a tiny cache shows nothing unless rows come and go.
 
 use std::ops::AddAssign;
 
@@ -21,11 +21,11 @@ impl AddAssign for Counts {
 }
 
 impl Counts {
-    /// Adds up the shards in the text of a node's metrics.
-    pub fn of_metrics(text: &str) -> Self {
+    /// Adds up the shards of one cache in the text of a node's metrics.
+    pub fn of_metrics(text: &str, metric: &str) -> Self {
         let sum = |what: &str| -> u64 {
             let label = format!("what=\"{what}\"");
-            let lines = text.lines().filter(|line| line.starts_with("rowlock_user_cache{"));
+            let lines = text.lines().filter(|line| line.starts_with(metric));
             let values = lines.filter(|line| line.contains(&label));
             values.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok()).sum()
         };
@@ -50,7 +50,7 @@ mod tests {
                     rowlock_user_cache{shard=\"1\",what=\"loads\"} 3\n\
                     rowlock_user_cache{shard=\"1\",what=\"blocking_loads\"} 1\n\
                     rowlock_event_cache{shard=\"1\",what=\"evictions\"} 7\n";
-        let counts = Counts::of_metrics(text);
+        let counts = Counts::of_metrics(text, "rowlock_user_cache");
         assert_eq!(counts, Counts { loads: 5, evictions: 0 });
         assert!(counts.idle().is_some());
     }

@@ -13,6 +13,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Parser, Subcommand};
 use rowlock_proto::log;
 use serde::Serialize;
@@ -20,6 +21,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::checker::analysis::Analysis;
 use crate::history::faults::{FaultLog, Kind};
+use crate::history::setup::Setup;
 use crate::history::workloads::{self, Workload};
 use crate::real::nemesis::upgrade::Programs;
 use crate::real::run::{self, Options};
@@ -94,7 +96,7 @@ struct RunArgs {
     /// Duration in seconds, instead of minutes.
     #[arg(long)]
     seconds: Option<u64>,
-    /// Decides the faults and what clients ask for. Random unless given.
+    /// Decides the set-up, the faults and what clients ask for. Random unless given.
     #[arg(long)]
     seed: Option<u64>,
     /// Number of nodes. Default: 3, or 5 if the seed is a multiple of 5.
@@ -116,9 +118,18 @@ struct RunArgs {
     #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
     /// Nodes keep no user in memory (--user-cache-mib 0), and the workload `accounts` is added. The verdict counts loads
-    /// and evictions.
+    /// and evictions. Odd seeds have this anyway.
     #[arg(long)]
     tiny_user_cache: bool,
+    /// Number of zones. The seed draws 0 or 3 unless given.
+    #[arg(long, value_parser = PossibleValuesParser::new(["0", "3"]).try_map(|it| it.parse::<u64>()))]
+    zones: Option<u64>,
+    /// Nodes keep their default cache sizes and internal limits, instead of those that the seed draws.
+    #[arg(long)]
+    default_limits: bool,
+    /// Nodes have no TLS, and so use gRPC instead of the framed transport.
+    #[arg(long)]
+    no_tls: bool,
     /// Folder with the previous release's rowlock-node and rowlock-api, for the fault rolling-upgrade. Unless given,
     /// the one that scripts/previous-release builds.
     #[arg(long, value_name = "DIR", value_parser = programs)]
@@ -215,7 +226,9 @@ fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration, Ve
     let is_apart = can_upgrade && has_others && kinds.contains(&Kind::RollingUpgrade);
     kinds.retain(|&kind| !is_apart || kind != Kind::RollingUpgrade);
     let runs = lengths(total).into_iter().map(|length| (length, kinds.clone()));
-    runs.chain(is_apart.then(|| (UPGRADE_LENGTH, vec![Kind::RollingUpgrade]))).collect()
+    let upgrade =
+        kinds.iter().copied().filter(|kind| kind.hits_api()).chain([Kind::RollingUpgrade]);
+    runs.chain(is_apart.then(|| (UPGRADE_LENGTH, upgrade.collect()))).collect()
 }
 
 /// Carries out the command line.
@@ -307,6 +320,15 @@ fn replicas(args: &RunArgs, seed: u64) -> u32 {
     if nodes >= 5 && !seed.is_multiple_of(2) { 5 } else { nodes.min(3) }
 }
 
+/// Returns the set-up that a seed draws, with the changes that flags ask for.
+fn setup(args: &RunArgs, seed: u64) -> Setup {
+    let drawn = Setup::of(seed, nodes(args, seed));
+    let zones = args.zones.unwrap_or(drawn.zones);
+    let limits = if args.default_limits { Setup::default() } else { drawn };
+    let user_cache_mib = args.tiny_user_cache.then_some(0).or(limits.user_cache_mib);
+    Setup { tls: !args.no_tls, zones, user_cache_mib, ..limits }
+}
+
 /// Returns the workloads in the run of a seed, besides the carts.
 fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
     let mut chosen =
@@ -316,7 +338,7 @@ fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
         chosen.push(Workload::Tickets);
         chosen.extend(http::workloads());
     }
-    if args.tiny_user_cache && !chosen.contains(&Workload::Accounts) {
+    if setup(args, seed).has_tiny_user_cache() && !chosen.contains(&Workload::Accounts) {
         chosen.push(Workload::Accounts);
     }
     let needs_apis = |kind: &Kind| kind.hits_api() || *kind == Kind::RollingUpgrade;
@@ -390,7 +412,7 @@ fn run_all(
             rate: args.rate,
             rate_min: rate_min(args),
             feed_changes: feed_changes(args, seed),
-            tiny_user_cache: args.tiny_user_cache && !is_upgrade,
+            setup: setup(args, seed),
             workloads: workloads(args, seed),
             kinds,
             old_programs: old_programs.clone(),
@@ -560,9 +582,10 @@ fn replay(args: &RunArgs, seed: u64, length: Duration) -> String {
         let names: Vec<&str> = args.workload.iter().map(|workload| workload.as_str()).collect();
         line.push_str(&format!(" --workload {}", names.join(",")));
     }
-    if args.tiny_user_cache {
-        line.push_str(" --tiny-user-cache");
-    }
+    line.extend(args.zones.map(|zones| format!(" --zones {zones}")));
+    line.extend(args.tiny_user_cache.then_some(" --tiny-user-cache"));
+    line.extend(args.default_limits.then_some(" --default-limits"));
+    line.extend(args.no_tls.then_some(" --no-tls"));
     line
 }
 

@@ -18,6 +18,7 @@
 pub mod edn;
 pub mod faults;
 pub mod recorder;
+pub mod setup;
 pub mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,6 +4,7 @@
 //! not: be used by the workload.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -11,8 +12,10 @@ use rowlock_proto::v1;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::diagnosis_client::DiagnosisClient;
 use rowlock_proto::v1::members_client::MembersClient;
-
-use crate::checker::user_cache;
+use rowlock_proto::v1::repair_client::RepairClient;
+use rowlock_tls::Tls;
+use tonic::Code;
+use tonic::transport::{Channel, Endpoint};
 
 /// Timeout of one question.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,8 +28,24 @@ const POLL: Duration = Duration::from_millis(100);
 #[error("{0}")]
 pub struct Error(String);
 
-fn url(address: SocketAddr) -> String {
-    format!("http://{address}")
+/// The address at which a node listens, with the certificate of an operator of its cluster.
+#[derive(Clone, Debug)]
+pub struct Address {
+    pub socket: SocketAddr,
+    pub tls: Option<Tls>,
+}
+
+impl Address {
+    pub async fn connect(&self) -> anyhow::Result<Channel> {
+        let endpoint = Endpoint::from_shared(format!("http://{self}"))?;
+        Ok(Box::pin(rowlock_tls::connect(&endpoint, self.tls.as_ref())).await?)
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.socket.fmt(f)
+    }
 }
 
 async fn within<T>(
@@ -34,7 +53,7 @@ async fn within<T>(
     answer: impl Future<Output = anyhow::Result<T>>,
 ) -> Result<T, Error> {
     match tokio::time::timeout(timeout, answer).await {
-        Ok(answer) => answer.map_err(|error| Error(error.to_string())),
+        Ok(answer) => answer.map_err(|error| Error(format!("{error:#}"))),
         Err(_) => Err(Error("the request timed out".to_owned())),
     }
 }
@@ -53,47 +72,55 @@ async fn insist<T, F: Future<Output = Result<T, Error>>>(
 }
 
 /// Returns a node's status.
-pub async fn status(address: SocketAddr) -> Result<v1::StatusReply, Error> {
+pub async fn status(address: &Address) -> Result<v1::StatusReply, Error> {
     let request = v1::StatusRequest {};
-    let ask = async { Ok(ClusterClient::connect(url(address)).await?.status(request).await?) };
+    let ask = async { Ok(ClusterClient::new(address.connect().await?).status(request).await?) };
     Ok(within(ANSWER_TIMEOUT, ask).await?.into_inner())
 }
 
-/// Returns what a node's user cache has done since the node's last start.
-pub async fn user_cache(address: SocketAddr) -> Result<user_cache::Counts, Error> {
+/// Returns the text of a node's metrics.
+pub async fn metrics(address: &Address) -> Result<String, Error> {
     let request = v1::MetricsRequest {};
-    let ask = async { Ok(DiagnosisClient::connect(url(address)).await?.metrics(request).await?) };
-    Ok(user_cache::Counts::of_metrics(&within(DIGEST_TIMEOUT, ask).await?.into_inner().text))
+    let ask = async { Ok(DiagnosisClient::new(address.connect().await?).metrics(request).await?) };
+    Ok(within(DIGEST_TIMEOUT, ask).await?.into_inner().text)
+}
+
+/// Has a node check its files and compare its replicas, after which its alarms are current. Returns the reason if the
+/// node gave up.
+pub async fn check(address: &Address) -> Option<String> {
+    let mut client = RepairClient::new(address.connect().await.ok()?);
+    let status = client.check(v1::CheckRequest {}).await.err()?;
+    (status.code() == Code::Aborted).then(|| status.message().to_owned())
 }
 
 /// Transfers a shard's leadership to another node, as an operator would.
-pub async fn transfer(address: SocketAddr, shard: u32, to_node: u64) -> Result<(), Error> {
+pub async fn transfer(address: &Address, shard: u32, to_node: u64) -> Result<(), Error> {
     let request = v1::TransferLeaderRequest { shard, to_node };
     let ask =
-        async { Ok(ClusterClient::connect(url(address)).await?.transfer_leader(request).await?) };
+        async { Ok(ClusterClient::new(address.connect().await?).transfer_leader(request).await?) };
     within(DIGEST_TIMEOUT, ask).await.map(drop)
 }
 
 /// One node's view of the cluster, and of the shards that it leads.
-async fn look(address: SocketAddr) -> Result<v1::LookReply, Error> {
+async fn look(address: &Address) -> Result<v1::LookReply, Error> {
     let request = v1::LookRequest { epoch: None };
-    let ask = async { Ok(MembersClient::connect(url(address)).await?.look(request).await?) };
+    let ask = async { Ok(MembersClient::new(address.connect().await?).look(request).await?) };
     Ok(within(ANSWER_TIMEOUT, ask).await?.into_inner())
 }
 
 /// Changes the cluster's members through any of its nodes. Each change may be repeated.
 pub async fn change(
-    nodes: &BTreeMap<u64, SocketAddr>,
+    nodes: &BTreeMap<u64, Address>,
     change: v1::change_request::Change,
     limit: Duration,
 ) -> Result<v1::ChangeReply, Error> {
     let deadline = Instant::now() + limit;
     let ask = || async {
         let mut last = Error("the cluster has no nodes".to_owned());
-        for &address in nodes.values() {
+        for address in nodes.values() {
             let request = v1::ChangeRequest { change: Some(change.clone()), from: None };
             let asked = async {
-                Ok(MembersClient::connect(url(address)).await?.change(request).await?.into_inner())
+                Ok(MembersClient::new(address.connect().await?).change(request).await?.into_inner())
             };
             match within(DIGEST_TIMEOUT, asked).await {
                 Ok(reply) => return Ok(reply),
@@ -160,13 +187,13 @@ impl Places {
 /// Waits until every shard has its replicas on the nodes that should have them, by the record of `epoch` or a newer
 /// one.
 pub async fn moved(
-    nodes: &BTreeMap<u64, SocketAddr>,
+    nodes: &BTreeMap<u64, Address>,
     epoch: u64,
     limit: Duration,
 ) -> Result<Places, Error> {
     let all = || async {
         let mut places = Places::default();
-        for &address in nodes.values() {
+        for address in nodes.values() {
             places.learn(look(address).await?);
         }
         places.check(epoch).map(|()| places)
@@ -174,11 +201,22 @@ pub async fn moved(
     insist(Instant::now() + limit, all).await
 }
 
+/// Waits until the record has the zone of every node, and replicas are placed accordingly.
+pub async fn zoned(nodes: &BTreeMap<u64, Address>, limit: Duration) -> Result<(), Error> {
+    let all = || async {
+        let record = moved(nodes, 1, Duration::ZERO).await?.record;
+        let missing = record.nodes.iter().find(|it| it.zone.is_empty());
+        missing.map_or(Ok(()), |it| Err(Error(format!("node {} has no zone", it.node))))
+    };
+    insist(Instant::now() + limit, all).await?;
+    tidied(nodes, limit).await
+}
+
 /// Waits until no node has a replica that it should not have: one that has left its shard falls behind the others.
-pub async fn tidied(nodes: &BTreeMap<u64, SocketAddr>, limit: Duration) -> Result<(), Error> {
+pub async fn tidied(nodes: &BTreeMap<u64, Address>, limit: Duration) -> Result<(), Error> {
     let record = moved(nodes, 0, limit).await?.record;
     let all = || async {
-        for (&node, &address) in nodes {
+        for (&node, address) in nodes {
             for replica in status(address).await?.replicas {
                 let shard = replica.shard;
                 let place = usize::try_from(shard).ok().and_then(|it| record.placements.get(it));
@@ -192,29 +230,29 @@ pub async fn tidied(nodes: &BTreeMap<u64, SocketAddr>, limit: Duration) -> Resul
     insist(Instant::now() + limit, all).await
 }
 
-async fn digest(address: SocketAddr, shard: u32, min_index: u64) -> Result<v1::DigestReply, Error> {
+async fn digest(address: &Address, shard: u32, min_index: u64) -> Result<v1::DigestReply, Error> {
     let request = v1::DigestRequest { shard, min_index, timeout_ms: 10_000 };
     let ask =
-        async { Ok(ClusterClient::connect(url(address)).await?.replica_digest(request).await?) };
+        async { Ok(ClusterClient::new(address.connect().await?).replica_digest(request).await?) };
     Ok(within(DIGEST_TIMEOUT, ask).await?.into_inner())
 }
 
-async fn audit(address: SocketAddr, shard: u32) -> Result<v1::AuditReply, Error> {
+async fn audit(address: &Address, shard: u32) -> Result<v1::AuditReply, Error> {
     let request = v1::AuditRequest { shard };
-    let ask = async { Ok(ClusterClient::connect(url(address)).await?.audit(request).await?) };
+    let ask = async { Ok(ClusterClient::new(address.connect().await?).audit(request).await?) };
     Ok(within(DIGEST_TIMEOUT, ask).await?.into_inner())
 }
 
 /// Waits until every shard has one leader that all of its replicas name; otherwise names a shard that has not.
 pub async fn settled(
-    nodes: &BTreeMap<u64, SocketAddr>,
+    nodes: &BTreeMap<u64, Address>,
     shards: u32,
     limit: Duration,
 ) -> Result<(), Error> {
     let all = || async {
         let mut leaders: BTreeMap<u32, BTreeSet<u64>> = BTreeMap::new();
         let mut silent = Vec::new();
-        for (&node, &address) in nodes {
+        for (&node, address) in nodes {
             match status(address).await {
                 Ok(status) => {
                     for replica in status.replicas {
@@ -237,9 +275,9 @@ pub async fn settled(
 }
 
 /// Returns the shards that each node leads.
-pub async fn leaders(nodes: &BTreeMap<u64, SocketAddr>) -> BTreeMap<u64, BTreeSet<u32>> {
+pub async fn leaders(nodes: &BTreeMap<u64, Address>) -> BTreeMap<u64, BTreeSet<u32>> {
     let mut found: BTreeMap<u64, BTreeSet<u32>> = BTreeMap::new();
-    for (&node, &address) in nodes {
+    for (&node, address) in nodes {
         let Ok(status) = status(address).await else { continue };
         let leads = status.replicas.iter().filter(|replica| replica.role == "leader");
         found.entry(node).or_default().extend(leads.map(|replica| replica.shard));
@@ -248,9 +286,9 @@ pub async fn leaders(nodes: &BTreeMap<u64, SocketAddr>) -> BTreeMap<u64, BTreeSe
 }
 
 /// The last revision of each shard that any of its replicas has.
-pub async fn revisions(nodes: &BTreeMap<u64, SocketAddr>) -> BTreeMap<u32, u64> {
+pub async fn revisions(nodes: &BTreeMap<u64, Address>) -> BTreeMap<u32, u64> {
     let mut found = BTreeMap::new();
-    for &address in nodes.values() {
+    for address in nodes.values() {
         let Ok(status) = status(address).await else { continue };
         for replica in status.replicas {
             let last = found.entry(replica.shard).or_insert(0);
@@ -262,22 +300,18 @@ pub async fn revisions(nodes: &BTreeMap<u64, SocketAddr>) -> BTreeMap<u32, u64> 
 
 /// Waits until the replicas of each shard are at the same index, then compares their digests and checks their
 /// invariants. Returns what is wrong.
-pub async fn compare(
-    nodes: &BTreeMap<u64, SocketAddr>,
-    shards: u32,
-    limit: Duration,
-) -> Vec<String> {
+pub async fn compare(nodes: &BTreeMap<u64, Address>, shards: u32, limit: Duration) -> Vec<String> {
     let mut found = Vec::new();
-    let mut hosts: BTreeMap<u32, BTreeMap<u64, SocketAddr>> = BTreeMap::new();
+    let mut hosts: BTreeMap<u32, BTreeMap<u64, Address>> = BTreeMap::new();
     let deadline = Instant::now() + limit;
-    for (&node, &address) in nodes {
+    for (&node, address) in nodes {
         match insist(deadline, || status(address)).await {
             Ok(status) => {
                 // No fault leaves damage behind, so the nodes' own checks must not report any.
                 let alarms = status.alarms.iter().filter(|alarm| alarm.kind.starts_with("replica"));
                 found.extend(alarms.map(|it| format!("node {node}: {}: {}", it.kind, it.detail)));
                 for replica in status.replicas {
-                    hosts.entry(replica.shard).or_default().insert(node, address);
+                    hosts.entry(replica.shard).or_default().insert(node, address.clone());
                 }
             }
             Err(error) => found.push(format!("status of node {node}: {error}")),
@@ -291,7 +325,7 @@ pub async fn compare(
         if let Err(what) = compare_shard(nodes, shard, limit).await {
             found.push(format!("shard {shard}: {what}"));
         }
-        for (&node, &address) in nodes {
+        for (&node, address) in nodes {
             match insist(deadline, || audit(address, shard)).await {
                 Ok(audit) if audit.violations.is_empty() => {}
                 Ok(audit) => {
@@ -305,7 +339,7 @@ pub async fn compare(
 }
 
 async fn compare_shard(
-    nodes: &BTreeMap<u64, SocketAddr>,
+    nodes: &BTreeMap<u64, Address>,
     shard: u32,
     limit: Duration,
 ) -> Result<(), String> {
@@ -314,7 +348,7 @@ async fn compare_shard(
     loop {
         let mut digests = BTreeMap::new();
         let mut failed = None;
-        for (&node, &address) in nodes {
+        for (&node, address) in nodes {
             match digest(address, shard, min_index).await {
                 Ok(digest) => {
                     min_index = min_index.max(digest.applied_index);

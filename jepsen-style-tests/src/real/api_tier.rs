@@ -24,7 +24,7 @@ use crate::workload::retry::PAUSE;
 use crate::workload::web::Web;
 use crate::workload::web::mail_server::MailServer;
 
-const SERVERS: u64 = 2;
+pub const SERVERS: u64 = 2;
 /// Seed of the key that signs tokens and tickets: nobody else trusts it.
 const SEED: [u8; 32] = [0x51; 32];
 const START_MAX: Duration = Duration::from_secs(60);
@@ -41,6 +41,8 @@ pub struct ApiOptions {
     pub dir: PathBuf,
     /// Addresses at which clients dial the nodes.
     pub endpoints: Vec<String>,
+    /// Further flags of every server.
+    pub flags: Vec<String>,
     /// Faults that hit them now and then.
     pub faults: Vec<Kind>,
     /// The program that they begin with, if it is not the one beside this program.
@@ -94,6 +96,7 @@ impl ApiTier {
                 format!("--stripe-capture={capture}"),
                 format!("--stripe-webhook-secret-file={}", key("webhooks").display()),
             ];
+            let flags = [flags, options.flags.clone()].concat();
             let mut server = Process::new(&options.dir, format!("api-{number}"), &program, flags);
             server.start()?;
             servers.push(server);

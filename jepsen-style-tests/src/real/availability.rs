@@ -20,14 +20,15 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use rowlock_client::{Client, Config};
+use rowlock_client::Client;
 use rowlock_proto::{RequestKey, UserId};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::checker::Violation;
 use crate::checker::deadline::CALL_TIMEOUT;
+use crate::checker::{Violation, setup};
+use crate::history::setup::Setup;
 use crate::real::nemesis::disks::Tampering;
 use crate::real::proxy::{End, Gate};
 use crate::real::supervisor::{self, Cluster, Layout};
@@ -213,14 +214,13 @@ impl Bench {
             images: false,
             clocks: false,
             feed_changes: None,
-            tiny_user_cache: false,
+            bootstrap: true,
+            // Latencies are measured with the default limits.
+            setup: Setup::default(),
         };
         let cluster = Cluster::start(layout, options.seed).await?;
         admin::settled(&cluster.direct_addresses(), SHARDS, SETTLE_MAX).await?;
-        let endpoints: Vec<String> =
-            cluster.client_addresses().values().map(ToString::to_string).collect();
-        let config = Config { endpoints, call_timeout: CALL_TIMEOUT, ..Config::default() };
-        let client = Client::connect(config).await?;
+        let client = cluster.client(0).await?;
         let mut random = StdRng::seed_from_u64(options.seed);
         let mut stages: BTreeMap<u32, Arc<Stage>> = BTreeMap::new();
         for _ in 0..EVENTS_MAX {
@@ -279,7 +279,7 @@ impl Bench {
         let others: Vec<u64> = addresses.keys().copied().filter(|&other| other != node).collect();
         let led = admin::leaders(&addresses).await.remove(&node).unwrap_or_default();
         for (&to, shard) in others.iter().cycle().zip(led) {
-            if let Some(&address) = addresses.get(&node) {
+            if let Some(address) = addresses.get(&node) {
                 admin::transfer(address, shard, to).await?;
             }
         }
@@ -387,7 +387,9 @@ pub async fn measure(options: &Options) -> Result<Report, Error> {
     if late > 0 {
         found.push(format!("{late} calls outlived their deadline"));
     }
-    let found: Vec<_> = found.into_iter().map(|it| Violation::new("availability", it)).collect();
+    let mut found: Vec<_> =
+        found.into_iter().map(|it| Violation::new("availability", it)).collect();
+    found.extend(setup::check(&bench.cluster.layout().setup, &bench.cluster.evidence().await));
     let (ok, kills, seconds) = (found.is_empty(), options.kills, options.phase.as_secs());
     let replay = format!("--seed {} --seconds {seconds} --kills {kills}", options.seed);
     findings::write("availability", Some(&options.dir), &replay, &found);

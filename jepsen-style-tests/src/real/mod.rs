@@ -6,6 +6,7 @@
 pub mod admin;
 pub mod api_tier;
 pub mod availability;
+pub mod credentials;
 pub mod disk;
 pub mod namespaces;
 pub mod nemesis;

@@ -25,7 +25,7 @@ pub struct Process {
     /// The program of its next start.
     pub program: PathBuf,
     flags: Vec<String>,
-    pub env: Vec<(&'static str, OsString)>,
+    pub env: Vec<(String, OsString)>,
     child: Option<Child>,
 }
 
@@ -88,15 +88,20 @@ impl Process {
         Some(format!("{} exited unexpectedly ({status}): {}", self.name, self.last_log_lines()))
     }
 
+    /// Returns the log of all its starts.
+    pub fn log(&self) -> String {
+        fs::read_to_string(&self.log).unwrap_or_default()
+    }
+
     /// Returns the lines of its log in which Rust's runtime reports a panic.
     pub fn panics(&self) -> Vec<String> {
-        let text = fs::read_to_string(&self.log).unwrap_or_default();
+        let text = self.log();
         let lines = text.lines().filter(|line| line.contains("panicked at"));
         lines.map(|line| format!("{}: {line}", self.name)).collect()
     }
 
     pub fn last_log_lines(&self) -> String {
-        let text = fs::read_to_string(&self.log).unwrap_or_default();
+        let text = self.log();
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(TAIL_LINES)..].join(" | ")
     }

@@ -13,6 +13,10 @@
 //! - Cut bytes are held, not dropped: to a side that still waits, a healed cut looks like this. If packets may be
 //!   dropped, partitions do that instead (`packets`), by the ports of these listeners.
 //! - Resetting closes the open connections; refusing also closes new ones at once.
+//! - In a cluster with zones, everybody knows a node by one address: the listener for clients. It passes the connections
+//!   of other nodes on to the listeners of their own paths, so that partitions cut the same as without zones.
+
+mod dialler;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -58,10 +62,14 @@ pub enum Gate {
 
 type Gates = Arc<Mutex<BTreeMap<(End, End), watch::Sender<Gate>>>>;
 
+/// For the nodes that dial a listener for clients: their process, and the listener of their own path.
+type Detours = Arc<Mutex<BTreeMap<u64, (u32, SocketAddr)>>>;
+
 /// All paths of a cluster. Dropping it ends them.
 #[derive(Debug, Default)]
 pub struct Network {
     gates: Gates,
+    detours: BTreeMap<(End, End), Detours>,
     paths: JoinSet<()>,
     addresses: BTreeMap<(End, End), SocketAddr>,
 }
@@ -73,9 +81,19 @@ impl Network {
         let address = listener.local_addr()?;
         let there = gate(&self.gates, from, to);
         let back = gate(&self.gates, to, from);
-        self.paths.spawn(accept(listener, target, there, back));
+        let detours = Arc::clone(self.detours.entry((from, to)).or_default());
+        self.paths.spawn(accept(listener, target, there, back, detours));
         self.addresses.insert((from, to), address);
         Ok(address)
+    }
+
+    /// Names the process of a node, whose connections then take its own paths even if it dials those of clients.
+    pub fn identify(&self, node: u64, pid: u32) {
+        for (&(from, to), detours) in &self.detours {
+            if let (End::Clients, Some(path)) = (from, self.address(End::Node(node), to)) {
+                lock(detours).insert(node, (pid, path));
+            }
+        }
     }
 
     /// Returns the address that `from` dials to reach `to`.
@@ -122,14 +140,43 @@ async fn accept(
     target: SocketAddr,
     there: watch::Receiver<Gate>,
     back: watch::Receiver<Gate>,
+    detours: Detours,
 ) {
     // Dropping the set ends every connection of the path.
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
         let Ok((stream, _)) = listener.accept().await else { continue };
-        connections.spawn(connect(stream, target, there.clone(), back.clone()));
+        let (there, back) = (there.clone(), back.clone());
+        let detours = lock(&detours).values().copied().collect();
+        connections.spawn(async move {
+            match detour(&stream, detours).await {
+                Ok(None) => connect(stream, target, there, back).await,
+                Ok(Some(path)) => {
+                    let (_gate, open) = watch::channel(Gate::Open);
+                    connect(stream, path, open.clone(), open).await;
+                }
+                // A connection of unknown origin could cross a partition.
+                Err(error) => tracing::debug!(%error, "closed a connection whose dialler is gone"),
+            }
+        });
     }
+}
+
+/// Returns the listener for the process that dialled, if it is one of these.
+async fn detour(
+    stream: &TcpStream,
+    detours: Vec<(u32, SocketAddr)>,
+) -> io::Result<Option<SocketAddr>> {
+    if detours.is_empty() {
+        return Ok(None);
+    }
+    let (from, to) = (stream.peer_addr()?.port(), stream.local_addr()?.port());
+    let find = move || {
+        let socket = dialler::Socket::between(from, to).ok_or(io::ErrorKind::NotConnected)?;
+        Ok(detours.into_iter().find_map(|(pid, path)| socket.belongs_to(pid).then_some(path)))
+    };
+    tokio::task::spawn_blocking(find).await?
 }
 
 async fn connect(

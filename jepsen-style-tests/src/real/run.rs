@@ -12,15 +12,15 @@ use std::time::Duration;
 
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
-use rowlock_client::{Client, Config};
+use rowlock_client::Client;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::checker::analysis::Analysis;
-use crate::checker::deadline::CALL_TIMEOUT;
-use crate::checker::{Violation, coverage, final_state, user_cache};
+use crate::checker::{Violation, coverage, final_state, setup};
 use crate::history::faults::{FaultLog, Kind};
 use crate::history::recorder::{Clock, Recorder};
+use crate::history::setup::Setup;
 use crate::history::workloads::Workload;
 use crate::history::{self, Operation};
 use crate::real::admin;
@@ -30,7 +30,7 @@ use crate::real::nemesis::{self, Played, schedule};
 use crate::real::side_workloads::SideWorkloads;
 use crate::real::supervisor::{self, Cluster, Layout};
 use crate::real::tools::{self, Tool, Tools};
-use crate::report::{NotRun, Outcome, calls, page};
+use crate::report::{NotRun, Outcome, RunSetup, calls, page};
 use crate::workload::cart::{CallerProfile, Carts, Worker};
 use crate::workload::driver::WorkloadEnv;
 use crate::workload::stage::{Bounds, HOLDS_END, Stages};
@@ -88,8 +88,7 @@ pub struct Options {
     pub rate_min: u64,
     /// Changes that nodes keep of a feed, if not all that a run can have.
     pub feed_changes: Option<u64>,
-    /// Nodes evict every user at once. The previous release has no such setting.
-    pub tiny_user_cache: bool,
+    pub setup: Setup,
     pub kinds: Vec<Kind>,
     /// Programs of the previous release. A run with [`Kind::RollingUpgrade`] must have no other fault of nodes.
     pub old_programs: Option<Programs>,
@@ -173,6 +172,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let api = ApiOptions {
         dir: options.dir.clone(),
         endpoints: cluster.client_addresses().values().map(ToString::to_string).collect(),
+        flags: cluster.credentials().api_flags(),
         faults: kinds.of_apis.clone(),
         program: kinds.upgrade.as_ref().map(|old| old.api.clone()),
     };
@@ -219,17 +219,12 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
 
     findings.extend(end(&mut cluster, &clients[0], &carts, &mut side_workloads).await);
     let ends = admin::revisions(&cluster.direct_addresses()).await;
-    let mut user_cache = options.tiny_user_cache.then(user_cache::Counts::default);
-    if let Some(sum) = &mut user_cache {
-        for address in cluster.direct_addresses().into_values() {
-            *sum += admin::user_cache(address).await.unwrap_or_default();
-        }
-    }
+    let nodes = cluster.evidence().await;
     findings.extend(side_workloads.close(&ends, FOLLOWED_MAX).await?);
     findings.extend(cluster.panics());
     carts.recorder.close()?;
     drop(cluster);
-    let ended = Ended { history, findings, missed, ends, user_cache, log, not_run: kinds.not_run };
+    let ended = Ended { history, findings, missed, ends, nodes, log, not_run: kinds.not_run };
     tokio::task::spawn_blocking(move || conclude(&options, ended)).await?
 }
 
@@ -241,14 +236,14 @@ struct Ended {
     missed: Vec<String>,
     /// Last revisions of the shards.
     ends: BTreeMap<u32, u64>,
-    user_cache: Option<user_cache::Counts>,
+    nodes: Vec<setup::Node>,
     log: FaultLog,
     not_run: BTreeMap<Kind, NotRun>,
 }
 
 /// Checks a run, and makes its page.
 fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
-    let Ended { history, findings, missed, ends, user_cache, log, not_run } = ended;
+    let Ended { history, findings, missed, ends, nodes, log, not_run } = ended;
     let Analysis { operations, mut violations, mut answered, counts, mut cases, asked } =
         analyze(&history, &ends)?;
     // The feed is followed in every run, but counts as a workload only if followers come and go.
@@ -262,7 +257,17 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     all.extend(coverage::missed(missed));
     all.extend(coverage::idle(&options.workloads, &answered));
     all.extend(coverage::slow(rate, options.rate_min));
-    all.extend(user_cache.and_then(user_cache::Counts::idle));
+    all.extend(setup::check(&options.setup, &nodes));
+    cases.count(setup::CHECK, "nodes", nodes.len());
+    let has_apis = options.workloads.iter().any(|workload| workload.is_over_http());
+    let setup = RunSetup {
+        seed: options.seed,
+        nodes: options.nodes,
+        api_servers: if has_apis { api_tier::SERVERS } else { 0 },
+        drawn: options.setup.clone(),
+        feed_changes: options.feed_changes,
+        evidence: setup::Evidence::of(&nodes),
+    };
     cases.count("cluster", "runs", 1);
     cases.note_failures(&all);
     all.extend(cases.over_limit());
@@ -273,7 +278,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     }
     let page = options.dir.join("report.html");
     let about = page::About {
-        text: format!("{} {rate} operations a second.", describe(options)),
+        text: format!("{} {rate} operations a second. Set-up: {setup}.", describe(options)),
         replay: &options.replay,
         length: options.length,
         faults: page::Period::all_of(&log),
@@ -292,7 +297,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
         operations: counts.total,
         rate,
         workloads: answered,
-        user_cache,
+        setup,
         faults: log.counts(),
         not_run,
         violations: all,
@@ -317,12 +322,18 @@ async fn start(options: &Options, kinds: &Kinds) -> Result<Cluster, Error> {
         images: needed(Tool::Images),
         clocks: needed(Tool::Clocks),
         feed_changes: options.feed_changes,
-        tiny_user_cache: options.tiny_user_cache,
+        bootstrap: true,
+        setup: options.setup.clone(),
     };
     let mut cluster = Cluster::start(layout, options.seed).await?;
-    admin::settled(&cluster.direct_addresses(), cluster.shards(), SETTLE_MAX)
-        .await
-        .map_err(|error| Error::Start(format!("{error}; {:?}", cluster.crashed())))?;
+    let direct = cluster.direct_addresses();
+    let settled = async {
+        if options.setup.zones > 0 {
+            admin::zoned(&direct, SETTLE_MAX).await?;
+        }
+        admin::settled(&direct, options.shards, SETTLE_MAX).await
+    };
+    settled.await.map_err(|error| Error::Start(format!("{error}; {:?}", cluster.crashed())))?;
     Ok(cluster)
 }
 
@@ -358,18 +369,11 @@ fn unread(operations: &[Operation]) -> Vec<Violation> {
     final_state::unread(operations).into_iter().map(tell).collect()
 }
 
+/// Connects one client on the side of each node.
 async fn connect(cluster: &Cluster) -> Result<Vec<Client>, Error> {
-    let addresses: Vec<String> =
-        cluster.client_addresses().values().map(ToString::to_string).collect();
     let mut clients = Vec::new();
-    for turn in 0..addresses.len() {
-        // One client on the side of each node.
-        let mut endpoints = addresses.clone();
-        endpoints.rotate_left(turn);
-        let (call_timeout, connect_timeout) = (CALL_TIMEOUT, SETTLE_MAX);
-        let config = Config { endpoints, call_timeout, connect_timeout };
-        let client = Client::connect(config).await;
-        clients.push(client.map_err(|error| Error::Start(error.to_string()))?);
+    for first in 0..cluster.ids().len() {
+        clients.push(cluster.client(first).await?);
     }
     Ok(clients)
 }
@@ -415,7 +419,7 @@ mod tests {
             rate: 1,
             rate_min: 0,
             feed_changes: None,
-            tiny_user_cache: false,
+            setup: Setup::default(),
             kinds: vec![Kind::KillApi, Kind::PauseApi],
             old_programs: None,
             workloads: vec![Workload::Money],
@@ -434,7 +438,7 @@ mod tests {
             findings: vec!["a node fell".to_owned()],
             missed: vec!["no strace".to_owned()],
             ends: BTreeMap::new(),
-            user_cache: None,
+            nodes: Vec::new(),
             log: FaultLog::default(),
             not_run: BTreeMap::new(),
         };

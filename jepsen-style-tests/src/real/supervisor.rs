@@ -6,11 +6,13 @@
 //! - Every path into a node goes through the proxies: a node is told the proxies' addresses for its
 //!   peers, and the clients' proxy for itself, and tells clients just these. So a client stands on
 //!   the side of the node that it learned the map from: it reaches that node directly, and the
-//!   others over that node's paths.
+//!   others over that node's paths. With zones, the cluster's record gives everybody the same
+//!   addresses: the proxies then tell nodes by their processes, and clients reach both sides of a partition.
 //! - A process that ends without having been killed is a finding.
 //! - Dropping the cluster kills what it started, and nothing else.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -18,7 +20,13 @@ use std::time::Duration;
 use std::{fs, io};
 
 use nix::sys::signal::Signal;
+use rowlock_client::{Client, Config};
 
+use crate::checker::deadline::CALL_TIMEOUT;
+use crate::checker::setup;
+use crate::history::setup::Setup;
+use crate::real::admin::{self, Address};
+use crate::real::credentials::Credentials;
 use crate::real::disk::{self, Disk};
 use crate::real::process::Process;
 use crate::real::proxy::{End, Network};
@@ -31,6 +39,8 @@ const PORT_MIN: u16 = 18_000;
 const PORT_MAX: u16 = 28_000;
 /// Longest time for a node to stop when asked to.
 const STOP_MAX: Duration = Duration::from_secs(20);
+/// Longest time to learn the map or the record from the nodes, on a slow and busy machine.
+const CONNECT_MAX: Duration = Duration::from_secs(120);
 /// True time, as libfaketime writes it.
 const TRUE_TIME: &str = "+0";
 
@@ -49,6 +59,10 @@ pub enum Error {
     Io(#[from] io::Error),
     #[error(transparent)]
     Disk(#[from] disk::Error),
+    #[error("issue a certificate")]
+    Certificate(#[source] anyhow::Error),
+    #[error("connect a client: {0}")]
+    Connect(String),
     #[error("signal a node")]
     Signal(#[from] nix::Error),
 }
@@ -68,8 +82,9 @@ pub struct Layout {
     pub clocks: bool,
     /// Changes that nodes keep of a feed, if not their default.
     pub feed_changes: Option<u64>,
-    /// Nodes evict every user at once.
-    pub tiny_user_cache: bool,
+    /// False for an empty cluster that waits for a restore.
+    pub bootstrap: bool,
+    pub setup: Setup,
 }
 
 impl Layout {
@@ -84,6 +99,7 @@ impl Layout {
 #[derive(Debug)]
 struct Node {
     listen: SocketAddr,
+    zone: Option<String>,
     // Dropped before the disk, on which it has open files.
     process: Process,
     disk: Disk,
@@ -96,6 +112,7 @@ struct Node {
 pub struct Cluster {
     layout: Layout,
     id: String,
+    credentials: Credentials,
     nodes: BTreeMap<u64, Node>,
     /// Nodes that were part of the cluster before.
     gone: Vec<Process>,
@@ -145,25 +162,86 @@ impl Cluster {
         }
         let mixed = rowlock_proto::shard::mix64(seed);
         let id = format!("{mixed:016x}{seed:016x}");
-        let mut cluster = Self { layout, id, nodes: BTreeMap::new(), gone: Vec::new(), network };
+        let create = || Credentials::create(&layout.data.join("certs"), &id);
+        let credentials = layout
+            .setup
+            .tls
+            .then(create)
+            .transpose()
+            .map_err(Error::Certificate)?
+            .unwrap_or_default();
+        let mut cluster =
+            Self { layout, id, credentials, nodes: BTreeMap::new(), gone: Vec::new(), network };
         for (&node, &listen) in &listens {
             let peer = |&peer: &u64| {
-                let from = if peer == node { End::Clients } else { End::Node(node) };
+                let is_shared = peer == node || cluster.layout.setup.zones > 0;
+                let from = if is_shared { End::Clients } else { End::Node(node) };
                 Some(format!("{peer}={}", cluster.network.address(from, End::Node(peer))?))
             };
             let peers: Vec<String> = listens.keys().filter_map(peer).collect();
-            let flags = vec![
+            let mut flags = vec![
                 format!("--peers={}", peers.join(",")),
                 format!("--shards={}", cluster.shards()),
                 format!("--replicas={}", cluster.replicas()),
-                "--bootstrap".to_owned(),
             ];
+            flags.extend(cluster.layout.bootstrap.then(|| "--bootstrap".to_owned()));
             cluster.add(node, listen, flags)?;
         }
         for node in cluster.ids() {
             cluster.restart(node)?;
         }
         Ok(cluster)
+    }
+
+    pub fn layout(&self) -> &Layout {
+        &self.layout
+    }
+
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    pub fn credentials(&self) -> &Credentials {
+        &self.credentials
+    }
+
+    pub fn zone(&self, node: u64) -> Option<&str> {
+        self.nodes.get(&node)?.zone.as_deref()
+    }
+
+    /// Returns the environment in which `rowctl` operates this cluster.
+    pub fn rowctl_env(&self) -> Vec<(&'static str, OsString)> {
+        let endpoints: Vec<String> = self.nodes.values().map(|it| it.listen.to_string()).collect();
+        let mut env = self.credentials.operator_env();
+        env.push(("ROWLOCK_ENDPOINTS", endpoints.join(",").into()));
+        env
+    }
+
+    /// Connects a client through the proxies. It asks the node at position `first` for the map.
+    pub async fn client(&self, first: usize) -> Result<Client, Error> {
+        let mut endpoints: Vec<String> =
+            self.client_addresses().values().map(ToString::to_string).collect();
+        endpoints.rotate_left(first);
+        let config = Config { endpoints, call_timeout: CALL_TIMEOUT, connect_timeout: CONNECT_MAX };
+        let client = Client::connect_with(config, self.credentials.api()).await;
+        client.map_err(|error| Error::Connect(error.to_string()))
+    }
+
+    /// Collects each node's own account of its set-up.
+    pub async fn evidence(&self) -> Vec<setup::Node> {
+        let mut nodes = Vec::new();
+        let addresses = self.direct_addresses();
+        let record = admin::moved(&addresses, 0, CONNECT_MAX).await.unwrap_or_default().record;
+        for (&id, address) in &addresses {
+            let recorded = record.nodes.iter().find(|it| it.node == id);
+            nodes.push(setup::Node {
+                id,
+                log: self.nodes[&id].process.log(),
+                metrics: admin::metrics(address).await.unwrap_or_default(),
+                zone: recorded.map(|it| it.zone.clone()).unwrap_or_default(),
+            });
+        }
+        nodes
     }
 
     pub fn ids(&self) -> Vec<u64> {
@@ -190,13 +268,14 @@ impl Cluster {
         self.nodes.keys().filter_map(address).collect()
     }
 
-    pub fn direct_address(&self, node: u64) -> Result<SocketAddr, Error> {
-        self.nodes.get(&node).map(|entry| entry.listen).ok_or(Error::NoNode(node))
+    pub fn direct_address(&self, node: u64) -> Result<Address, Error> {
+        self.direct_addresses().remove(&node).ok_or(Error::NoNode(node))
     }
 
     /// Returns the address at which each node listens, to look at it past all proxies.
-    pub fn direct_addresses(&self) -> BTreeMap<u64, SocketAddr> {
-        self.nodes.iter().map(|(&node, entry)| (node, entry.listen)).collect()
+    pub fn direct_addresses(&self) -> BTreeMap<u64, Address> {
+        let address = |socket| Address { socket, tls: self.credentials.operator() };
+        self.nodes.iter().map(|(&node, entry)| (node, address(entry.listen))).collect()
     }
 
     /// Adds a node on an empty disk. `flags` tell it about the others.
@@ -211,21 +290,36 @@ impl Cluster {
             "--metrics-listen=127.0.0.1:0".to_owned(),
         ]);
         flags.extend(layout.feed_changes.map(|changes| format!("--feed-changes={changes}")));
-        flags.extend(layout.tiny_user_cache.then(|| "--user-cache-mib=0".to_owned()));
+        flags.extend(self.credentials.node_flags(node).map_err(Error::Certificate)?);
+        let setup = &layout.setup;
+        flags.extend(setup.user_cache_mib.map(|mib| format!("--user-cache-mib={mib}")));
+        flags.extend(
+            setup.check_interval_seconds.map(|it| format!("--check-interval-seconds={it}")),
+        );
+        let taken: Vec<&str> = self.nodes.values().filter_map(|it| it.zone.as_deref()).collect();
+        let zone = setup.next_zone(&taken);
+        flags.extend(zone.as_ref().map(|zone| format!("--zone={zone}")));
         let mut process = Process::new(&layout.data, format!("node-{node}"), &layout.binary, flags);
+        // As flags, they would keep the previous release from starting.
+        for (name, value) in &setup.limits {
+            process
+                .env
+                .push((format!("ROWLOCK_TEST_{}", name.to_uppercase()), value.to_string().into()));
+        }
         let has_clock = layout.clocks && node == layout.nodes;
         let clock = has_clock.then(|| layout.data.join(format!("node-{node}.clock")));
         if let (Some(clock), Some(library)) = (&clock, layout.tools.faketime()) {
             fs::write(clock, TRUE_TIME)?;
-            process.env = vec![
+            let env = [
                 ("LD_PRELOAD", library.into()),
                 ("FAKETIME_TIMESTAMP_FILE", clock.into()),
                 ("FAKETIME_NO_CACHE", "1".into()),
                 // Only wall clocks are wrong here; monotonic clocks are not.
                 ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
             ];
+            process.env.extend(env.map(|(name, value)| (name.to_owned(), value)));
         }
-        self.nodes.insert(node, Node { listen, process, disk, clock });
+        self.nodes.insert(node, Node { listen, zone, process, disk, clock });
         Ok(())
     }
 
@@ -235,7 +329,11 @@ impl Cluster {
 
     /// Starts a node that is not running, on the data it has.
     pub fn restart(&mut self, node: u64) -> Result<(), Error> {
-        Ok(self.process(node)?.start()?)
+        self.process(node)?.start()?;
+        if let Some(pid) = self.pid(node).filter(|_| self.layout.setup.zones > 0) {
+            self.network.identify(node, pid);
+        }
+        Ok(())
     }
 
     /// Returns an address for a node that is to join.

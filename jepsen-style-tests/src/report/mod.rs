@@ -13,8 +13,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::checker::cases::{Cases, Count};
+use crate::checker::setup::Evidence;
 use crate::checker::{Violation, user_cache};
 use crate::history::faults::Kind;
+use crate::history::setup::Setup;
 use crate::history::workloads::Workload;
 
 /// Format of a verdict.
@@ -48,6 +50,28 @@ impl NotRun {
     }
 }
 
+/// The set-up of a run on real processes, and the nodes' evidence of it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct RunSetup {
+    pub seed: u64,
+    pub nodes: u64,
+    pub api_servers: u64,
+    #[serde(flatten)]
+    pub drawn: Setup,
+    pub feed_changes: Option<u64>,
+    pub evidence: Evidence,
+}
+
+impl std::fmt::Display for RunSetup {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} nodes, {} API servers, {}", self.nodes, self.api_servers, self.drawn)?;
+        if let Some(changes) = self.feed_changes {
+            write!(f, ", feed_changes {changes}")?;
+        }
+        write!(f, "; evidence: {}", self.evidence)
+    }
+}
+
 /// Result of a run on real processes.
 #[derive(Debug)]
 pub struct Outcome {
@@ -56,8 +80,7 @@ pub struct Outcome {
     pub rate: u64,
     /// Number of calls done, or feed lines shown, of each workload.
     pub workloads: BTreeMap<Workload, usize>,
-    /// With a tiny user cache: its work since the last start of each node.
-    pub user_cache: Option<user_cache::Counts>,
+    pub setup: RunSetup,
     pub faults: BTreeMap<Kind, u64>,
     /// Kinds that did not happen, and why.
     pub not_run: BTreeMap<Kind, NotRun>,
@@ -154,6 +177,9 @@ pub struct Verdict {
     /// Present if the user cache was tiny.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_cache: Option<user_cache::Counts>,
+    /// One for each run on real processes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub setups: Vec<RunSetup>,
     /// Of all runs.
     #[serde(skip)]
     seconds: u64,
@@ -179,6 +205,7 @@ impl Verdict {
             workloads: BTreeMap::new(),
             coverage: BTreeMap::new(),
             user_cache: None,
+            setups: Vec::new(),
             seconds: 0,
             late: BTreeSet::new(),
         }
@@ -199,9 +226,10 @@ impl Verdict {
         for (workload, done) in &outcome.workloads {
             *self.workloads.entry(*workload).or_insert(0) += done;
         }
-        if let Some(counts) = outcome.user_cache {
-            *self.user_cache.get_or_insert_default() += counts;
+        if outcome.setup.drawn.has_tiny_user_cache() {
+            *self.user_cache.get_or_insert_default() += outcome.setup.evidence.user_cache;
         }
+        self.setups.push(outcome.setup.clone());
         self.not_run.extend(outcome.not_run.keys().map(ToString::to_string));
         let late = outcome.not_run.iter().filter(|(_, why)| **why == NotRun::NoTime);
         self.late.extend(late.map(|(kind, _)| *kind));
@@ -291,6 +319,9 @@ impl Verdict {
         );
         if let Some(Seeds { first, count }) = self.seeds {
             text.push_str(&format!("  seeds: {count}, beginning with {first}\n"));
+        }
+        for setup in &self.setups {
+            text.push_str(&format!("  set-up of seed {}: {setup}\n", setup.seed));
         }
         let workloads: Vec<String> =
             self.workloads.iter().map(|(workload, done)| format!("{workload} {done}")).collect();

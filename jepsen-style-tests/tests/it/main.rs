@@ -17,6 +17,7 @@ mod plain_histories;
 mod random_histories;
 mod scenarios;
 mod script;
+mod setup;
 mod sim;
 mod testers;
 mod ticket_histories;

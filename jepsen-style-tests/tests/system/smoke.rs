@@ -1,10 +1,11 @@
-//! A short run against real nodes: it must find nothing, and must have broken something.
+//! A short run against real nodes in the shipped set-up: it must find nothing, and must have broken something.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rowlock_jepsen::checker::Violation;
 use rowlock_jepsen::history::faults::Kind;
+use rowlock_jepsen::history::setup::{EVENT_CACHE_KIB, Setup, ZONES};
 use rowlock_jepsen::history::workloads::Workload;
 use rowlock_jepsen::real::run::{Options, run};
 use rowlock_jepsen::real::supervisor::sibling;
@@ -15,8 +16,8 @@ use crate::machine;
 const FIRST_SEED: u64 = 20_261;
 const RUNS_MAX: u64 = 4;
 const OPERATIONS_MIN: usize = 500;
-/// Length of the first run: time for both faults.
-const LENGTH: Duration = Duration::from_secs(18);
+/// Length of the first run: time for all four faults.
+const LENGTH: Duration = Duration::from_secs(20);
 /// Length of later runs: time for more answers, but not for more faults.
 const LONGER: Duration = Duration::from_secs(27);
 
@@ -48,8 +49,20 @@ async fn break_and_judge() {
         rate: 150,
         rate_min: 0,
         feed_changes: None,
-        tiny_user_cache: true,
-        kinds: vec![Kind::KillLeader, Kind::IsolateLeader],
+        setup: Setup {
+            zones: ZONES,
+            user_cache_mib: Some(0),
+            limits: [
+                (EVENT_CACHE_KIB, 0),
+                ("snapshot_entries", 200),
+                ("batch_commands", 4),
+                ("append_entries", 4),
+                ("queued_calls", 16),
+            ]
+            .into(),
+            ..Setup::of(seed, 3)
+        },
+        kinds: vec![Kind::KillLeader, Kind::IsolateLeader, Kind::KillApi, Kind::PauseApi],
         old_programs: None,
         workloads: vec![
             Workload::Crowd,
@@ -57,6 +70,7 @@ async fn break_and_judge() {
             Workload::Waitlist,
             Workload::SeatRegister,
             Workload::Accounts,
+            Workload::Tickets,
         ],
         tools: Tools::none(),
         replay: "this test".to_owned(),
@@ -77,5 +91,7 @@ async fn break_and_judge() {
     }
     assert_eq!(outcome.violations, [], "history in {}", dir.keep().display());
     assert_eq!(outcome.not_run, BTreeMap::new());
+    let evidence = outcome.setup.evidence;
+    assert_eq!((evidence.tls_nodes, evidence.zones, outcome.setup.api_servers), (3, 3, 2));
     assert!(outcome.operations > OPERATIONS_MIN, "{} operations", outcome.operations);
 }

@@ -92,7 +92,7 @@ async fn ready(cluster: &mut Cluster, node: u64, kind: Kind) -> Result<(), Error
     let address = cluster.direct_address(node)?;
     let deadline = Instant::now() + WRITTEN_MAX;
     loop {
-        let lack = match admin::status(address).await {
+        let lack = match admin::status(&address).await {
             Err(error) => format!("does not serve: {error}"),
             // Tables are written by `keep_live_tables` at the latest.
             Ok(_) if is_of_table(kind) || !targets(&dir, kind)?.is_empty() => return Ok(()),

@@ -114,7 +114,7 @@ async fn await_disk_low(
     let address = cluster.direct_address(node)?;
     let reported = async {
         loop {
-            let alarms = admin::status(address).await.map(|status| status.alarms);
+            let alarms = admin::status(&address).await.map(|status| status.alarms);
             if alarms.is_ok_and(|all| all.iter().any(|it| it.kind == "disk-low") == is_low) {
                 return;
             }
@@ -162,7 +162,7 @@ pub(super) async fn wipe(cluster: &mut Cluster, aim: &Aim) -> Targets {
     let address = cluster.direct_address(node)?;
     let answers = async {
         loop {
-            match admin::status(address).await {
+            match admin::status(&address).await {
                 Ok(status) => return status,
                 Err(_) => tokio::time::sleep(POLL).await,
             }

@@ -134,8 +134,7 @@ pub(super) async fn reorder(cluster: &Cluster, aim: &Aim) -> Targets {
 
 /// The kernel hands packets to this process, which gives them back in another order.
 pub(super) async fn overtake(cluster: &Cluster, aim: &Aim) -> Targets {
-    let ports: Vec<u16> =
-        cluster.direct_addresses().values().map(std::net::SocketAddr::port).collect();
+    let ports: Vec<u16> = cluster.direct_addresses().values().map(|it| it.socket.port()).collect();
     let overtaking = Overtaking::begin(&ports).map_err(Error::Tool)?;
     aim.wait().await;
     let held = overtaking.end().map_err(Error::Tool)?;
@@ -155,7 +154,7 @@ pub(super) async fn lose_packets(cluster: &Cluster, aim: &Aim) -> Targets {
         let listener = cluster.network.address(End::Node(node), End::Node(peer))?;
         Some(listener.port())
     });
-    let ports = std::iter::once(address.port()).chain(dialled);
+    let ports = std::iter::once(address.socket.port()).chain(dialled);
     let packets: Vec<Packets> =
         ports.flat_map(|port| [Packets::To(port), Packets::From(port)]).collect();
     let loss = Loss::begin(&packets, Share::ThreeOfTen).map_err(Error::Tool)?;

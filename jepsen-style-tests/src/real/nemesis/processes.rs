@@ -52,7 +52,7 @@ pub(super) async fn transfer_leaders(cluster: &Cluster, aim: &Aim) -> Targets {
         let Some(to) = aim.some(aim.ids.len() as u64).into_iter().find(|&node| node != from) else {
             continue;
         };
-        match admin::transfer(addresses[&from], shard, to).await {
+        match admin::transfer(&addresses[&from], shard, to).await {
             Ok(()) => nodes.push(from),
             Err(error) => refused.push(format!("shard {shard} from {from} to {to}: {error}")),
         }

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rowlock_client::{Client, key};
-use rowlock_cluster::admin::integrity;
+use rowlock_cluster::admin::integrity::{DAMAGED, DIFFER};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, ShardId, UserId, v1};
 use tokio::process::Command;
@@ -207,10 +208,10 @@ impl Upgrade<'_> {
         let addresses = self.cluster.direct_addresses();
         admin::settled(&addresses, self.cluster.shards(), SETTLE_MAX).await.map_err(found)?;
         let (goal, deadline) = (admin::revisions(&addresses).await, Instant::now() + SETTLE_MAX);
-        let address = *addresses.get(&node).ok_or(supervisor::Error::NoNode(node))?;
+        let address = self.cluster.direct_address(node)?;
         let has_caught_up = |it: &v1::ReplicaStatus| goal.get(&it.shard) <= Some(&it.revision);
         loop {
-            match admin::status(address).await {
+            match admin::status(&address).await {
                 Ok(status) if status.replicas.iter().all(has_caught_up) => {
                     let is_new =
                         ClusterVersion::of(status.cluster_version_max) == ClusterVersion::NEWEST;
@@ -234,16 +235,15 @@ impl Upgrade<'_> {
     /// Has the new programs compare their replicas, and fails if any is damaged or halted.
     async fn check_replicas(&self) -> Result<(), Error> {
         let addresses = self.cluster.direct_addresses();
-        let entry = |(&node, address): (&u64, &std::net::SocketAddr)| v1::NodeEntry {
-            node,
-            addr: address.to_string(),
-            ..v1::NodeEntry::default()
-        };
-        let nodes: Vec<_> = addresses.iter().map(entry).collect();
-        let mut wrong = integrity::check_now(&nodes).await;
-        wrong.extend(integrity::findings(&nodes).await);
+        let checks = addresses.iter().map(|(node, address)| async move {
+            Some(format!("node {node} could not check its store: {}", admin::check(address).await?))
+        });
+        let mut wrong: Vec<String> = join_all(checks).await.into_iter().flatten().collect();
         for (node, address) in addresses {
-            let Ok(status) = admin::status(address).await else { continue };
+            let Ok(status) = admin::status(&address).await else { continue };
+            let is_damage = |it: &&v1::Alarm| [DAMAGED, DIFFER].contains(&it.kind.as_str());
+            let alarms = status.alarms.iter().filter(is_damage);
+            wrong.extend(alarms.map(|it| format!("node {node}: {}: {}", it.kind, it.detail)));
             let halted = status.replicas.iter().filter(|replica| replica.role == "halted");
             wrong.extend(halted.map(|it| format!("node {node}, shard {}: {}", it.shard, it.fault)));
         }
@@ -252,12 +252,9 @@ impl Upgrade<'_> {
 
     /// Runs `rowctl upgrade finalize`. The inner error is what it printed when it failed.
     async fn finalize(&self) -> Result<Result<(), String>, Error> {
-        let addresses = self.cluster.direct_addresses();
-        let endpoints: Vec<String> = addresses.values().map(ToString::to_string).collect();
         let mut rowctl = Command::new(supervisor::sibling("rowctl")?);
-        rowctl.args(["--endpoints", &endpoints.join(","), "upgrade", "finalize", "--yes"]);
-        // The operator's certificate may be named there, and these nodes have no TLS.
-        let output = rowctl.env_clear().kill_on_drop(true).output().await?;
+        rowctl.args(["upgrade", "finalize", "--yes"]).env_clear().envs(self.cluster.rowctl_env());
+        let output = rowctl.kill_on_drop(true).output().await?;
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         Ok(if output.status.success() { Ok(()) } else { Err(said) })
     }
