@@ -14,7 +14,7 @@ use crate::checker::deadline::{self, Timed, Way};
 use crate::checker::feed::{self, Evidence};
 use crate::checker::record::{self, Line};
 use crate::checker::{
-    self, Violation, accounts, blind, conservation, crowd, money, office, queue, tickets,
+    self, Violation, accounts, blind, conservation, crowd, money, office, queue, restore, tickets,
     user_list, waitlist, witness,
 };
 use crate::history::faults::FaultLog;
@@ -50,6 +50,10 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
     violations.extend(checker::check_without_search(operations, &faults, &evidence, cases));
     cases.count("blind", "events", checker::by_key(operations).len());
     violations.extend(blind::check(operations));
+    if let Some(lines) = history::lines(&record::path_of(path, restore::RECORD))? {
+        let feed = shown.as_deref().unwrap_or_default();
+        violations.extend(restore::check(&lines, operations, feed, cases));
+    }
     if let Some(lines) = shown {
         found.cases.count("feed", "shards", feed::shards(&lines));
         found.violations.extend(feed::check(&lines, &found.operations, ends));

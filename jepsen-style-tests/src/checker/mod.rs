@@ -35,6 +35,7 @@ pub mod office;
 pub mod queue;
 pub mod record;
 pub mod refusals;
+pub mod restore;
 pub mod retry;
 pub mod search;
 pub mod setup;
@@ -72,6 +73,10 @@ pub const CHECKS: &[(&str, &str)] = &[
     ("accounts", "no row of a user is lost or stale, and no address is registered twice"),
     ("porcupine", "holds, payments, transfers, scans and refunds over HTTP are linearizable"),
     ("feed", "each acknowledged write is in the change feed once, the same for all followers"),
+    (
+        restore::CHECK,
+        "a restore is a prefix of each shard's history, neither too short nor too long",
+    ),
     ("deadline", "every call ends by its deadline"),
     ("cluster", "replicas are equal, invariants hold, nodes stop only where they must"),
     ("coverage", "the scheduled faults happened, and enough requests succeeded"),

@@ -92,6 +92,14 @@ named_enum! {
         KillApi = "kill-api",
         /// SIGSTOP to an API server, then SIGCONT: it carries out requests that were repeated elsewhere meanwhile.
         PauseApi = "pause-api",
+        /// `rowctl backup create` is killed at any step, and repeated.
+        Backup = "backup",
+        /// The same to the archiver of the log, and to pruning, merging and verifying.
+        Archive = "archive",
+        /// The same to the restore of a backup, or of an archive in which one shard ends early.
+        Restore = "restore",
+        /// The same to the restore of a point in time.
+        RestoreToTime = "restore-to-time",
     }
 }
 
@@ -99,6 +107,11 @@ impl Kind {
     /// Returns true if it hits an API server, and leaves the nodes alone.
     pub const fn hits_api(self) -> bool {
         matches!(self, Self::KillApi | Self::PauseApi)
+    }
+
+    /// Returns true if it hits backups or restores. These run beside the other faults, and must not disturb sales.
+    pub const fn is_backup(self) -> bool {
+        matches!(self, Self::Backup | Self::Archive | Self::Restore | Self::RestoreToTime)
     }
 }
 
@@ -167,7 +180,8 @@ impl FaultLog {
 
     /// True if no fault of the cluster overlaps the time between `from_ns` and `to_ns`.
     pub fn quiet(&self, from_ns: u64, to_ns: u64) -> bool {
-        let mut faults = self.faults.iter().filter(|fault| !fault.kind.hits_api());
+        let mut faults =
+            self.faults.iter().filter(|fault| !fault.kind.hits_api() && !fault.kind.is_backup());
         self.recorded
             && faults.all(|fault| fault.end_ns < from_ns || fault.start_ns > to_ns)
             && self.unrest.iter().all(|&(start_ns, end_ns)| end_ns < from_ns || start_ns > to_ns)

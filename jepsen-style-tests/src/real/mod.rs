@@ -15,6 +15,7 @@ pub mod packets;
 pub mod power;
 pub mod process;
 pub mod proxy;
+pub mod recovery;
 pub mod run;
 pub mod side_workloads;
 pub mod supervisor;

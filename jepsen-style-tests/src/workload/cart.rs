@@ -492,7 +492,7 @@ pub(crate) fn booking_state(state: rowlock_client::types::BookingState) -> Booki
     }
 }
 
-pub(super) fn booking_value(booking: &Booking, value: &mut Value) {
+pub(crate) fn booking_value(booking: &Booking, value: &mut Value) {
     value.seats.clone_from(&booking.seats);
     value.owner = Some(booking.user.to_string());
     value.booking = Some(booking.id.to_string());

@@ -15,6 +15,7 @@ mod layers;
 mod office_histories;
 mod plain_histories;
 mod random_histories;
+mod restore_histories;
 mod scenarios;
 mod script;
 mod setup;

@@ -4,6 +4,7 @@
 mod injected_bugs;
 mod machine;
 mod models;
+mod restores;
 mod sim;
 mod smoke;
 mod storage;

@@ -173,6 +173,9 @@ async fn act(cluster: &mut Cluster, kind: Kind, aim: &Aim) -> Targets {
         Kind::RemoveNode => members::remove(cluster, aim).await,
         Kind::LostDisk => members::replace(cluster, aim).await,
         Kind::RollingUpgrade => Err(Error::Tool("an upgrade has a run of its own".to_owned())),
+        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime => {
+            Err(Error::Tool(format!("{kind} runs beside the schedule")))
+        }
         // API servers have their faults all the time, beside the schedule.
         Kind::KillApi | Kind::PauseApi => {
             Err(Error::Tool(format!("{kind} is not a fault of nodes")))

@@ -1,0 +1,137 @@
+//! The checker of restores accepts each prefix within its bounds, and rejects doctored ones.
+
+use rowlock_jepsen::checker::cases::Cases;
+use rowlock_jepsen::checker::feed::{self, Evidence};
+use rowlock_jepsen::checker::restore::{self, Answer, Bounds, CLOCK_ERROR_NS, Line, Sample};
+use rowlock_jepsen::history::BookingState::{self, Confirmed, Expired, Held, Released};
+use rowlock_jepsen::history::Function::{Confirm, Hold, Release};
+use rowlock_jepsen::history::{Observed, Operation, Outcome, Position, Value};
+use rowlock_proto::RequestKey;
+
+fn booking(number: u32, state: BookingState) -> Value {
+    Value {
+        seats: vec![number],
+        owner: Some(format!("user-{number}")),
+        booking: Some(format!("booking-{number}")),
+        request_id: Some(RequestKey(u128::from(number) << 8).to_string()),
+        state: Some(Observed::Booking(state)),
+        ..Value::default()
+    }
+}
+
+struct Case {
+    line: Line,
+    operations: Vec<Operation>,
+    feed: Vec<feed::Line>,
+}
+
+impl Case {
+    /// Five of seven changes are restored. Change N lasts from 10 N to 10 N + 5, and is stamped 100 N.
+    fn new() -> Self {
+        let requests =
+            [(Hold, 1), (Confirm, 1), (Hold, 2), (Release, 2), (Hold, 3), (Confirm, 3), (Hold, 4)];
+        let (mut operations, mut feed) = (Vec::new(), Vec::new());
+        for (revision, (f, number)) in (1..).zip(requests) {
+            let (shard, index, time_ms) = (0, revision, 100 * revision);
+            let operation = Operation {
+                process: 0,
+                f,
+                key: "event".to_owned(),
+                invoke_ns: 10 * revision,
+                return_ns: Some(10 * revision + 5),
+                outcome: Outcome::Done,
+                value: booking(number, Held),
+                at: Some(Position { shard, term: 1, index, revision, log_time_ms: time_ms }),
+            };
+            let (watcher, session, after, expired, digest) = Default::default();
+            let key = Evidence::key_of(&operation);
+            feed.push(feed::Line {
+                watcher,
+                session,
+                shard,
+                after,
+                revision,
+                index,
+                time_ms,
+                expired,
+                key,
+                digest,
+            });
+            operations.push(operation);
+        }
+        let sample =
+            Sample { revision: 2, changes: 2, digest: Some("a".to_owned()), ..Sample::default() };
+        let bookings = vec![booking(1, Confirmed), booking(2, Released), booking(3, Held)];
+        let line = Line {
+            revision: 5,
+            bounds: Bounds {
+                kept_before_ns: 64,
+                absent_after_ns: 51,
+                archived_index: 5,
+                at_ms: Some(500),
+            },
+            bookings: [("event".to_owned(), bookings)].into(),
+            samples: vec![(sample.clone(), Some(sample))],
+            ..Line::default()
+        };
+        Self { line, operations, feed }
+    }
+
+    fn bookings(&mut self) -> &mut Vec<Value> {
+        self.line.bookings.get_mut("event").unwrap()
+    }
+}
+
+/// An empty `fault` expects none.
+#[track_caller]
+fn check(fault: &str, change: fn(&mut Case)) {
+    let mut case = Case::new();
+    change(&mut case);
+    let found = restore::check(&[case.line], &case.operations, &case.feed, &mut Cases::default());
+    assert_eq!(found.is_empty(), fault.is_empty(), "{found:?}");
+    assert!(found.iter().all(|it| it.what.contains(fault)), "{found:?}");
+}
+
+#[test]
+fn prefix_within_its_bounds_is_accepted() {
+    check("", |_| {});
+    check("", |it| it.line.bounds.at_ms = Some(599));
+    check("", |it| it.bookings()[2] = booking(3, Expired));
+    check("", |it| it.operations[4].outcome = Outcome::Unknown);
+    check("", |it| it.line.samples[0].1 = Some(Sample { changes: 3, ..Sample::default() }));
+}
+
+#[test]
+fn restore_that_ends_early_is_rejected() {
+    check("revision 6 was acknowledged", |it| it.line.bounds.kept_before_ns = 66);
+    check("revision 6 was acknowledged", |it| it.line.promised_ns = Some(CLOCK_ERROR_NS + 66));
+    check("revision 8 was acknowledged", |it| {
+        it.line.markers.push(Answer { begun_ns: None, end_ns: 60, revision: 8 });
+    });
+    check("entries 6 to 6 were archived", |it| it.line.bounds.archived_index = 6);
+    check("within the time", |it| it.line.bounds.at_ms = Some(600));
+    check("the middle of entry 5", |it| it.feed[5].index = 5);
+}
+
+#[test]
+fn restore_that_ends_late_is_rejected() {
+    check("revision 5 was requested", |it| it.line.bounds.absent_after_ns = 49);
+    check("after the time", |it| it.line.bounds.at_ms = Some(499));
+    check("the feed does not reach", |it| it.feed.truncate(4));
+}
+
+#[test]
+fn state_that_is_no_prefix_is_rejected() {
+    check("lacks the effect of revision 1", |it| it.bookings()[0].owner = None);
+    check("lacks the effect of revision 1", |it| it.bookings()[0].seats = vec![9]);
+    check("lacks the effect of revision 2", |it| it.bookings()[0] = booking(1, Held));
+    check("lacks the effect of revision 3", |it| drop(it.bookings().remove(1)));
+    check("lacks the effect of revision 4", |it| it.bookings()[1] = booking(2, Expired));
+    check("has the effect of revision 6", |it| it.bookings()[2] = booking(3, Confirmed));
+    check("has the effect of revision 7", |it| it.bookings().push(booking(4, Held)));
+    check("has 4 bookings, and had 3", |it| it.bookings().push(booking(9, Held)));
+    check("nobody had paid", |it| drop(it.operations.remove(1)));
+    check("is restored as None", |it| it.line.samples[0].1 = None);
+    check("is restored as Some", |it| it.line.samples[0].0.changes = 3);
+    check("is restored as Some", |it| it.line.samples[0].0.digest = Some("b".to_owned()));
+}
