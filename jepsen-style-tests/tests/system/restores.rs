@@ -1,0 +1,78 @@
+//! One round of backups and restores with the real `rowctl`, without and with an injected bug.
+
+use std::time::Duration;
+
+use rowlock_jepsen::checker::analysis::{Analysis, analyze};
+use rowlock_jepsen::checker::restore::CHECK;
+use rowlock_jepsen::history::faults::Kind;
+use rowlock_jepsen::history::recorder::{Clock, Recorder};
+use rowlock_jepsen::history::setup::Setup;
+use rowlock_jepsen::real::admin;
+use rowlock_jepsen::real::recovery::backup::Backups;
+use rowlock_jepsen::real::recovery::tool::INJECTED_BUG;
+use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
+use rowlock_jepsen::real::tools::Tools;
+use rowlock_jepsen::workload::cart::{CallerProfile, Carts, Worker};
+use rowlock_jepsen::workload::driver::WorkloadEnv;
+use rowlock_jepsen::workload::stage::{Bounds, Stages};
+use rowlock_jepsen::workload::watch::Followers;
+
+const SEED: u64 = 1;
+const WAIT_MAX: Duration = Duration::from_secs(120);
+
+/// Plays a round on two shards, beside one buyer. Keeps only the violations of restores, which no slowness can cause.
+async fn round(kinds: &[Kind], bug: &str) -> Analysis {
+    let dir = tempfile::tempdir().unwrap();
+    let layout = Layout {
+        binary: sibling("rowlock-node").expect("run `make build` first"),
+        data: dir.path().to_owned(),
+        nodes: 1,
+        shards: 2,
+        replicas: 1,
+        tools: Tools::none(),
+        images: false,
+        clocks: false,
+        feed_changes: None,
+        bootstrap: true,
+        setup: Setup::default(),
+    };
+    let cluster = Cluster::start(layout, SEED).await.unwrap();
+    let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
+    let env = WorkloadEnv {
+        clients: vec![cluster.client(0).await.unwrap()],
+        seed: SEED,
+        clock,
+        until: Duration::from_secs(8),
+        history: Some(history.clone()),
+        web: None,
+    };
+    let followers = Followers::start(&env, None).unwrap();
+    let stages = Stages::prepare(env.client(0), Bounds::default(), &mut env.random(u64::MAX)).await;
+    let carts = Carts::new(Recorder::create(&history, clock).unwrap(), stages.unwrap());
+    let buyer = Worker::new(&carts, CallerProfile::default(), env.clients.clone(), SEED);
+    let buyer = tokio::spawn(buyer.run(Duration::from_millis(40), env.end()));
+    let mut backups = Backups::prepare(&cluster, env, carts.clone(), kinds.to_vec()).await.unwrap();
+    backups.rowctl.env.push((INJECTED_BUG, bug.into()));
+    let played = backups.play(None).await;
+    assert!(played.findings.is_empty(), "{played:?} in {}", dir.keep().display());
+    buyer.await.unwrap();
+    carts.recorder.close().unwrap();
+    let ends = admin::revisions(&cluster.direct_addresses()).await;
+    followers.finish(&ends, WAIT_MAX).await.unwrap();
+    let mut analysis = analyze(&history, &ends).unwrap();
+    analysis.violations.retain(|it| it.check == CHECK);
+    analysis
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restores_by_a_killed_tool_are_prefixes_that_sell() {
+    let found = Box::pin(round(&[Kind::Restore, Kind::RestoreToTime], "")).await;
+    assert_eq!(found.violations, []);
+    assert_eq!(found.cases.counts()[CHECK].checked, 6, "three restores of two shards");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_that_cuts_all_shards_at_the_slowest_is_caught() {
+    let found = Box::pin(round(&[Kind::Archive], "restore-cut-at-slowest")).await.violations;
+    assert!(found.iter().any(|it| it.what.contains("was acknowledged")), "{found:?}");
+}
