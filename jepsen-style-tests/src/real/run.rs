@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::SeedableRng as _;
@@ -27,6 +28,7 @@ use crate::real::admin;
 use crate::real::api_tier::{self, ApiOptions};
 use crate::real::nemesis::upgrade::{self, Programs, Upgrade};
 use crate::real::nemesis::{self, Played, schedule};
+use crate::real::recovery::backup::{self, Backups};
 use crate::real::side_workloads::SideWorkloads;
 use crate::real::supervisor::{self, Cluster, Layout};
 use crate::real::tools::{self, Tool, Tools};
@@ -105,6 +107,8 @@ struct Kinds {
     scheduled: Vec<Kind>,
     /// API servers are killed and paused all the time, beside the other faults.
     of_apis: Vec<Kind>,
+    /// Backups and restores run beside them too.
+    of_backups: Vec<Kind>,
     /// The programs from which the cluster is upgraded.
     upgrade: Option<Programs>,
     not_run: BTreeMap<Kind, NotRun>,
@@ -143,6 +147,10 @@ impl Kinds {
                 return Err(NotRun::NoTime);
             }
             _ if kind.hits_api() => self.of_apis.push(kind),
+            _ if kind.is_backup() && options.length < backup::ROUND_MIN => {
+                return Err(NotRun::NoTime);
+            }
+            _ if kind.is_backup() => self.of_backups.push(kind),
             _ => self.scheduled.push(kind),
         }
         Ok(())
@@ -177,7 +185,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         program: kinds.upgrade.as_ref().map(|old| old.api.clone()),
     };
     let keeps_feed = options.feed_changes.is_none();
-    let started = SideWorkloads::start(env, &options.workloads, &api, keeps_feed).await;
+    let started = SideWorkloads::start(env.clone(), &options.workloads, &api, keeps_feed).await;
     let mut side_workloads = started.map_err(Error::Workload)?;
     let carts = Carts::new(Recorder::create(&history, clock)?, stages);
     let profile = CallerProfile { sent_max: SENT_MAX, ..CallerProfile::default() };
@@ -189,6 +197,12 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     }
     let (steps, left) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
     kinds.not_run.extend(left.into_iter().map(|kind| (kind, NotRun::NoTime)));
+    let mut backups = JoinSet::new();
+    if !kinds.of_backups.is_empty() {
+        let prepared =
+            Backups::prepare(&cluster, env, Arc::clone(&carts), kinds.of_backups.clone());
+        backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(None));
+    }
     let Played { mut faults, mut findings, missed } = match &kinds.upgrade {
         None => nemesis::play(&mut cluster, &steps, clock).await,
         Some(old) => {
@@ -203,11 +217,21 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         ended?;
     }
     faults.extend(side_workloads.leave().await?);
+    if let Some(played) = backups.join_next().await.transpose()? {
+        faults.extend(played.faults);
+        findings.extend(played.findings);
+        // A take-over ends the first round of a short run.
+        if options.length < backup::ROUND_MAX {
+            let is_left = |kind: &mut Kind| faults.iter().all(|fault| fault.kind != *kind);
+            let left = kinds.of_backups.extract_if(.., is_left);
+            kinds.not_run.extend(left.map(|kind| (kind, NotRun::NoTime)));
+        }
+    }
     faults.sort_by_key(|fault| fault.start_ns);
     let scheduled = steps.iter().map(|step| step.kind);
     let scheduled = scheduled.chain(kinds.upgrade.is_some().then_some(Kind::RollingUpgrade));
     let mut log = FaultLog {
-        scheduled: scheduled.chain(kinds.of_apis).collect(),
+        scheduled: scheduled.chain(kinds.of_apis).chain(kinds.of_backups).collect(),
         faults,
         recorded: true,
         until_ns: u64::try_from(options.length.as_nanos()).ok(),
@@ -342,7 +366,7 @@ fn forget(options: &Options) -> std::io::Result<()> {
     for entry in std::fs::read_dir(&options.dir)? {
         let entry = entry?;
         let (path, name) = (entry.path(), entry.file_name());
-        if !name.to_string_lossy().starts_with("node-") {
+        if !name.to_string_lossy().starts_with("node-") && name != backup::FOLDER {
             continue;
         }
         if path.is_dir() {

@@ -11,11 +11,12 @@
 //! - A process that ends without having been killed is a finding.
 //! - Dropping the cluster kills what it started, and nothing else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::ExitStatus;
+use std::sync::Mutex;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -31,12 +32,15 @@ use crate::real::disk::{self, Disk};
 use crate::real::process::Process;
 use crate::real::proxy::{End, Network};
 use crate::real::tools::{Tool, Tools};
+use crate::sync::lock;
 
 /// Below the range of ports that the system gives to outgoing connections: a port in that range could be taken while
 /// its node is down, even by a connection to itself.
 const PORT_MIN: u16 = 18_000;
 /// The ports of `scripts/compat/check` begin here, and it runs beside the tests.
 const PORT_MAX: u16 = 28_000;
+/// More ports than one run takes.
+const RECENT_PORTS: usize = 1_000;
 /// Longest time for a node to stop when asked to.
 const STOP_MAX: Duration = Duration::from_secs(20);
 /// Longest time to learn the map or the record from the nodes, on a slow and busy machine.
@@ -129,6 +133,10 @@ pub fn sibling(name: &str) -> Result<PathBuf, Error> {
 }
 
 pub(crate) fn free_ports(count: u64, seed: u64) -> Result<Vec<SocketAddr>, Error> {
+    /// The port of a killed process looks free, but another cluster of the run must not take it.
+    static RECENT: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
+    let mut recent = lock(&RECENT);
+    recent.truncate(RECENT_PORTS);
     let span = u64::from(PORT_MAX - PORT_MIN);
     let from = rowlock_proto::shard::mix64(seed ^ u64::from(std::process::id())) % span;
     let mut found = Vec::new();
@@ -137,7 +145,8 @@ pub(crate) fn free_ports(count: u64, seed: u64) -> Result<Vec<SocketAddr>, Error
         ports.filter_map(|offset| u16::try_from(offset).ok()).map(|offset| PORT_MIN + offset)
     {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        if TcpListener::bind(address).is_ok() {
+        if !recent.contains(&port) && TcpListener::bind(address).is_ok() {
+            recent.push_front(port);
             found.push(address);
         }
         if found.len() as u64 == count {

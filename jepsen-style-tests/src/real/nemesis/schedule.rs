@@ -86,8 +86,8 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
 mod tests {
     use super::*;
 
-    /// API servers have faults all the time, and an upgrade has a run of its own: neither has a schedule.
-    const KINDS: &[Kind] = Kind::ALL.split_at(Kind::ALL.len() - 3).0;
+    /// API servers and backups have faults all the time, and an upgrade has a run of its own: none has a schedule.
+    const KINDS: &[Kind] = Kind::ALL.split_at(Kind::ALL.len() - 7).0;
     const LONG: Duration = Duration::from_secs(300);
 
     #[test]

@@ -43,8 +43,12 @@ const SUCCESS_MAX: Duration = Duration::from_secs(180);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Time between two rounds.
 const PAUSE_MS: std::ops::Range<u64> = 10_000..25_000;
-/// No further round begins this close to the end.
-const ROUND_MIN: Duration = Duration::from_secs(20);
+/// No round begins closer to the end.
+pub const ROUND_MIN: Duration = Duration::from_secs(20);
+/// A run of this length must have a whole round.
+pub const ROUND_MAX: Duration = Duration::from_secs(240);
+/// Folder of the location and the restored clusters, within that of the run.
+pub const FOLDER: &str = "backups";
 /// Number of the carts' newest events that are compared, and of random older ones.
 const EVENTS_COMPARED: usize = 24;
 
@@ -77,7 +81,7 @@ impl Backups {
         kinds: Vec<Kind>,
     ) -> anyhow::Result<Self> {
         let (mut rowctl, mut random) = (Rowctl::of(cluster)?, env.random(SALT));
-        let dir = cluster.layout().data.join("backups");
+        let dir = cluster.layout().data.join(FOLDER);
         fs::create_dir_all(&dir)?;
         if random.random() {
             let key = dir.join("key");
