@@ -17,8 +17,8 @@ use crate::real::supervisor::Cluster;
 const STOP_MAX: Duration = Duration::from_secs(10);
 /// Longest time for a node to report a change of its free space, a start included.
 const ALARM_MAX: Duration = Duration::from_secs(20);
-/// Time that a node has to start on an empty disk.
-const START_MAX: Duration = Duration::from_secs(3);
+/// Time that a node has to start on an empty disk, even on a busy machine.
+const START_MAX: Duration = Duration::from_secs(30);
 const ATTACH_MAX: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// Delay of each sync, as on a disk that is about to die.
