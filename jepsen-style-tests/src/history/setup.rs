@@ -14,7 +14,7 @@ pub const ZONES: u64 = 3;
 pub const EVENT_CACHE_KIB: &str = "event_cache_kib";
 /// The limits of [`rowlock_node::config::TestLimits`], with values that a run's load reaches.
 const LIMITS: [(&str, [u16; 2]); 5] = [
-    (EVENT_CACHE_KIB, [0, 256]),
+    (EVENT_CACHE_KIB, [0, 16]),
     ("snapshot_entries", [200, 2_000]),
     ("batch_commands", [4, 16]),
     ("append_entries", [4, 16]),
