@@ -5,6 +5,7 @@
 //! Holds and payments do without that: the event and the provider store their keys. Before cluster version 3 there are
 //! only those, derived ids, the keys of organisers' changes to an event, and the feeds (`caches::idempotency`).
 
+use std::cell::RefCell;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::fmt::Display;
@@ -226,7 +227,33 @@ struct Remembered {
     order: VecDeque<[u8; 32]>,
 }
 
+tokio::task_local! {
+    /// The keys whose first body on this server is that of the current request.
+    static ADDED: RefCell<Vec<[u8; 32]>>;
+}
+
 impl RecentRequests {
+    /// Serves a request, and forgets its body if `may_be_reuse` holds for the response. The key's first request may have
+    /// gone to another server, and its repeats must not be refused here.
+    pub async fn serve<T>(
+        &self,
+        work: impl Future<Output = T>,
+        may_be_reuse: impl FnOnce(&T) -> bool,
+    ) -> T {
+        let work = async { (work.await, ADDED.with(RefCell::take)) };
+        let (response, added) = ADDED.scope(RefCell::default(), work).await;
+        if !added.is_empty() && may_be_reuse(&response) {
+            let mut memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            for digest in added {
+                memory.bodies.remove(&digest);
+                if let Some(place) = memory.order.iter().rposition(|it| *it == digest) {
+                    memory.order.remove(place);
+                }
+            }
+        }
+        response
+    }
+
     /// Refuses a key that was used with another body before.
     pub fn check(&self, request: &Request, body: [u8; 32]) -> Result<(), Problem> {
         if !request.repeatable {
@@ -244,6 +271,7 @@ impl RecentRequests {
             memory.bodies.remove(&oldest);
         }
         memory.order.push_back(request.digest);
+        ADDED.try_with(|added| added.borrow_mut().push(request.digest)).ok();
         Ok(())
     }
 }

@@ -16,12 +16,13 @@
 use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
+use rowlock_proto::ErrorCode;
 
 use crate::customers;
 use crate::incoming::{Declaration, Incoming, Token};
 use crate::input::Input;
 use crate::repeats::Repeats;
-use crate::rules::Rules;
+use crate::rules::{OnRepeat, Rules};
 
 /// The callers that a route is for.
 pub trait Audience {
@@ -74,7 +75,14 @@ impl Route {
         {
             return problem.into_response();
         }
-        (self.handler)(incoming).await
+        // After a failure nobody knows whose key it is. Handlers that serve their own repeats find that out again.
+        let checks_key = self.declaration.rules.on_repeat == OnRepeat::ByHandler;
+        let may_be_reuse = |response: &Response| {
+            response.extensions().get() == Some(&ErrorCode::IdempotencyKeyReused)
+                || (checks_key && response.status().is_server_error())
+        };
+        let app = incoming.app.clone();
+        app.recent_requests.serve((self.handler)(incoming), may_be_reuse).await
     }
 }
 

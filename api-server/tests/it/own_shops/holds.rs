@@ -82,6 +82,19 @@ async fn reference_finds_one_order_and_is_free_again_after_an_unpaid_hold() {
 }
 
 #[tokio::test]
+async fn p4_repeat_succeeds_at_a_server_that_has_only_seen_its_key_reused() {
+    let (server, _, event) = open().await;
+    let other = server.sibling();
+    let held = http!(server, "shop" POST "{event}/holds" key "k" with order(1) => 201);
+    let reuse = changed(order(1), &json!({"seats": [seat(2)]}));
+    http!(other, "shop" POST "{event}/holds" key "k" with reuse => 422 "idempotency-key-reused");
+    server.cluster.faults.down.store(true, Ordering::SeqCst);
+    http!(other, "shop" POST "{event}/holds" key "k" with reuse => 503);
+    server.cluster.faults.down.store(false, Ordering::SeqCst);
+    http!(other, "shop" POST "{event}/holds" key "k" with order(1) => 201, .bookingId == held.id());
+}
+
+#[tokio::test]
 async fn p4_key_belongs_to_the_customer_and_outlasts_the_api_key() {
     let (server, shop, event) = open().await;
     let held = http!(server, "shop" POST "{event}/holds" key "k" with order(1) => 201);
