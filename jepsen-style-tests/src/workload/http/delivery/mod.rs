@@ -106,7 +106,7 @@ impl Shared {
         // Retries have the second half of the run to catch up.
         let may_fail = lock(&self.state.seen).insert((endpoint, id.clone()))
             && self.env.clock.elapsed() < self.env.until / 2;
-        let (status, delay) = match lock(&self.state.random).random_range(0..50) {
+        let (status, delay) = match lock(&self.state.random).random_range(0..24) {
             0 if may_fail => (StatusCode::INTERNAL_SERVER_ERROR, Duration::ZERO),
             1 if may_fail => (StatusCode::NOT_FOUND, Duration::ZERO),
             2 if may_fail => (StatusCode::GATEWAY_TIMEOUT, STALL),

@@ -35,10 +35,11 @@ use crate::workload::web::organiser::{
 };
 
 pub(super) const ABOUT: &str = "shops that take payments themselves, stop at any step, and recover";
-const SHOPS: usize = 4;
+const SHOPS: usize = 6;
 /// Orders after which the next event is opened.
 const ORDERS_MAX: u32 = 30;
-const HOLD_SECONDS: u64 = 2;
+/// Most holds outlast one fault, but not two.
+const HOLD_SECONDS: u64 = 5;
 const PAST_HOLD: Duration = Duration::from_secs(HOLD_SECONDS + 1);
 const ATTEMPTS_MAX: usize = 3;
 
