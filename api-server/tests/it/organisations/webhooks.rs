@@ -366,11 +366,15 @@ async fn url_change_loses_no_message_sent_to_old_url() {
     let mut dispatcher = Dispatcher::new(other.app.clone());
     let first = hall.sell(0).await;
     hall.tell_news_by(&mut dispatcher).await;
-    // The other server goes on with what it has read a moment ago.
-    check!(hall.ask(Method::PATCH, &path, "", json!({"url": new.url})).await => 200);
     old.answers.lock().unwrap().push_back(StatusCode::GONE);
     let second = hall.sell(1).await;
-    hall.tell_news_by(&mut dispatcher).await;
+    let busy = old.busy.lock().await;
+    let url_changes = async {
+        until("the second call", async || old.calls().len() == 2).await;
+        check!(hall.ask(Method::PATCH, &path, "", json!({"url": new.url})).await => 200);
+        drop(busy);
+    };
+    futures_util::future::join(hall.tell(&other, hall.told), url_changes).await;
     assert_eq!(old.bookings(), [first, second.clone()]);
     hall.try_again().await;
     assert_eq!(new.bookings(), [second]);
