@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use api_app::app::{App, Options};
+use api_app::limits::rate_limit::Quotas;
 use api_app::money::payment::reconcile::Reconciler;
 use api_app::tokens::Tokens;
 use api_documents::tickets::Signer;
@@ -45,7 +46,10 @@ pub async fn serve(
 ) -> SocketAddr {
     let index = Index::in_memory(Identity { cluster, shards: client.shard_count() }).unwrap();
     let (provider, signer) = (Arc::new(psp.client(false)), Signer::new(key.clone()));
-    let app = App::new(client, provider, index, Tokens::new(key), signer, Options::default());
+    // By default, a ticket changes hands only five times an hour.
+    let quotas = Quotas::new(&["mail-account=1000/1m".parse().unwrap()]);
+    let options = Options { quotas, ..Options::default() };
+    let app = App::new(client, provider, index, Tokens::new(key), signer, options);
     // Only the feeds are needed, and not the commits to the search index.
     api_app::indexer::start(&app, &Reconciler::default(), &CancellationToken::new()).abort();
     let router = routes(app);

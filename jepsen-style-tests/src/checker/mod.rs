@@ -32,6 +32,7 @@ pub mod feed;
 pub mod final_state;
 pub mod money;
 pub mod office;
+pub mod orders;
 pub mod queue;
 pub mod record;
 pub mod refusals;

@@ -82,6 +82,9 @@ impl ApiTier {
                 format!("--listen={listen}"),
                 format!("--cluster-endpoints={}", endpoints.join(",")),
                 "--rate-limit=false".to_owned(),
+                // By default, a ticket's sixth transfer within an hour would stall its caller.
+                "--quota=mail-account=1000/1m".to_owned(),
+                "--seller=Town Hall Ltd".to_owned(),
                 format!("--token-key={}", key("signing").display()),
                 format!("--ticket-key={}", key("signing").display()),
                 format!("--data={}", options.dir.join(format!("api-{number}")).display()),

@@ -21,7 +21,7 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::User;
 use rowlock_client::{Client, Error, key};
-use rowlock_proto::EventId;
+use rowlock_proto::{EventId, UserId};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -33,6 +33,7 @@ use super::{money, stage};
 use crate::checker::deadline::Way;
 use crate::checker::money::unbalanced;
 use crate::checker::record::{Call, End};
+use crate::checker::tickets::Line;
 use crate::checker::tickets::model::{Action, Request, Response, SEATS};
 use crate::history::workloads::Workload;
 use crate::sync::lock;
@@ -99,19 +100,7 @@ pub async fn start(
     psp: &Arc<Psp>,
     foreign: Arc<Events>,
 ) -> Result<RunningWorkload, Failed> {
-    let mut users = Vec::new();
-    for number in 0..USERS {
-        users.push(register(env.client(0), format!("holder-{number}@example.org")).await?);
-    }
-    let state = Tickets {
-        web: Arc::clone(web),
-        foreign,
-        users,
-        next_key: AtomicU64::new(1),
-        known: Mutex::default(),
-    };
-    let mut driver =
-        Driver::new(env, env.record(Workload::Tickets.as_str())?, 0x7469_636b_6574, state);
+    let mut driver = prepare(env, web, foreign).await?;
     for _ in 0..OPEN_EVENTS {
         driver.shared.open(env.client(0), driver.random.random()).await?;
     }
@@ -126,9 +115,53 @@ pub async fn start(
     }))
 }
 
+/// Takes the steps of one event one after the other, and returns their record. Without faults, the seed decides it.
+pub async fn run_in_sequence(env: &WorkloadEnv, web: &Arc<Web>) -> Result<Vec<Line>, Failed> {
+    let Driver { shared, mut random, .. } = prepare(env, web, Arc::default()).await?;
+    shared.open(env.client(0), random.random()).await?;
+    let event = shared.events.last().expect("an event was opened");
+    for _ in 0..STEPS_MAX {
+        for request in shared.state.choose(event, &mut random) {
+            // The number of copies depends on the timing, so they draw from numbers of their own.
+            let (mut open, mut random) = (Open::default(), env.random(request.key));
+            open.repeat(&shared, event, request, &mut random).await;
+            open.requests.join_all().await;
+        }
+    }
+    shared.read_all(env.end()).await?;
+    Ok(shared.record.lines()?)
+}
+
+async fn prepare(
+    env: &WorkloadEnv,
+    web: &Arc<Web>,
+    foreign: Arc<Events>,
+) -> Result<Driver<Tickets>, Failed> {
+    let mut users = Vec::new();
+    for number in 0..USERS {
+        let email = format!("holder-{number}@example.org");
+        let id = key::user_id_for_email(&email);
+        register(env.client(0), id, email, Instant::now() + stage::MAKE_MAX).await?;
+        users.push(id.to_string());
+    }
+    let state = Tickets {
+        web: Arc::clone(web),
+        foreign,
+        users,
+        next_key: AtomicU64::new(1),
+        known: Mutex::default(),
+    };
+    Ok(Driver::new(env, env.record(Workload::Tickets.as_str())?, 0x7469_636b_6574, state))
+}
+
 /// Tickets can be transferred only to users who exist.
-async fn register(client: &Client, email: String) -> Result<String, Error> {
-    let (id, key) = (key::user_id_for_email(&email), key::request_key());
+pub(super) async fn register(
+    client: &Client,
+    id: UserId,
+    email: String,
+    deadline: Instant,
+) -> Result<(), Error> {
+    let key = key::request_key();
     let user = User {
         email,
         password_hash: "unused".to_owned(),
@@ -137,9 +170,7 @@ async fn register(client: &Client, email: String) -> Result<String, Error> {
         phone: String::new(),
         created_ms: 0,
     };
-    insist(Instant::now() + stage::MAKE_MAX, || client.register_user(id, user.clone(), id, key))
-        .await?;
-    Ok(id.to_string())
+    insist(deadline, || client.register_user(id, user.clone(), id, key)).await.map(drop)
 }
 
 impl Caller {

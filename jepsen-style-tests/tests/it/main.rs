@@ -11,6 +11,7 @@ mod delivery_histories;
 mod engine_histories;
 mod good_histories;
 mod handover;
+mod http_workloads;
 mod layers;
 mod office_histories;
 mod plain_histories;

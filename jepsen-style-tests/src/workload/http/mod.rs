@@ -42,6 +42,7 @@ macro_rules! register {
 register! {
     mod delivery;
     mod engine;
+    mod orders;
 }
 
 /// The API servers of a run, and the test doubles that they call.

@@ -1,0 +1,67 @@
+//! The workloads over HTTP find an injected bug, and report what the order model found.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api_app::tokens::Tokens;
+use api_testing::injected_bugs::{Bug, serve};
+use api_testing::stripe_double::Psp;
+use ed25519_dalek::SigningKey;
+use rowlock_jepsen::checker::cases::Cases;
+use rowlock_jepsen::checker::orders::{self, Ask, Ended, Response};
+use rowlock_jepsen::checker::record::{Call, End};
+use rowlock_jepsen::checker::{Violation, tickets};
+use rowlock_jepsen::history::recorder::Clock;
+use rowlock_jepsen::workload::driver::WorkloadEnv;
+use rowlock_jepsen::workload::tickets::run_in_sequence;
+use rowlock_jepsen::workload::web::Web;
+use rowlock_testkit::TestCluster;
+use rowlock_testkit::node::CLUSTER_ID;
+
+async fn tickets_with(bug: Option<Bug>) -> Vec<Violation> {
+    let (node, psp) = (TestCluster::start().await, Psp::start().await.unwrap());
+    let key = SigningKey::from_bytes(&[1; 32]);
+    let server =
+        serve(rowlock_api_server::router, bug, (node.client(), CLUSTER_ID), &psp, &key).await;
+    let web = Arc::new(Web::new(Tokens::new(&key), vec![server]).unwrap());
+    let env = WorkloadEnv {
+        clients: vec![node.client()],
+        seed: 1,
+        clock: Clock::start(),
+        until: Duration::from_secs(120),
+        history: None,
+        web: None,
+    };
+    let lines = Box::pin(run_in_sequence(&env, &web)).await.unwrap();
+    assert!(env.clock.elapsed() < env.until, "a request got no definite answer");
+    let dir = tempfile::tempdir().unwrap();
+    tickets::check(&lines, &dir.path().join("history.jsonl"), tickets::SEARCH_MAX)
+}
+
+#[tokio::test]
+async fn p4_injected_transfer_that_ignores_its_key_is_caught() {
+    assert_eq!(tickets_with(None).await, []);
+    let found = tickets_with(Some(Bug::TransferIgnoresKey)).await;
+    let [Violation { check: tickets::CHECK, undecided: false, what, .. }] = &found[..] else {
+        panic!("{found:?}")
+    };
+    // The ticket was given back to this user, and the late repeat took it again.
+    assert!(what.contains("ReadTicket") && what.contains("ticket-not-found"), "{what}");
+}
+
+#[test]
+fn order_histories_that_differ_or_decide_too_little_are_rejected() {
+    let failed_checks = |histories: Vec<Ended>| {
+        let call = |ended| Call::new("history 1", Ask::History, End::Done(Response::Ended(ended)));
+        let mut cases = Cases::default();
+        let found = orders::check(&Vec::from_iter(histories.into_iter().map(call)), &mut cases);
+        Vec::from_iter(found.into_iter().chain(cases.over_limit()).map(|it| it.check))
+    };
+    let right = Ended { checked: 3, ..Ended::default() };
+    let wrong = Ended { failed: Some("the door list".to_owned()), ..right.clone() };
+    let open = Ended { undecided: Some("no email".to_owned()), ..right.clone() };
+    assert!(failed_checks(vec![right.clone(), open.clone()]).is_empty());
+    assert_eq!(failed_checks(vec![right, wrong]), ["orders"]);
+    assert_eq!(failed_checks(vec![open; 3]), ["coverage"]);
+    assert_eq!(failed_checks(Vec::new()), ["coverage"]);
+}
