@@ -12,15 +12,16 @@ use rowlock_jepsen::real::recovery::backup::Backups;
 use rowlock_jepsen::real::recovery::tool::INJECTED_BUG;
 use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
 use rowlock_jepsen::real::tools::Tools;
-use rowlock_jepsen::workload::cart::{CallerProfile, Carts, Worker};
+use rowlock_jepsen::workload::cart::Carts;
 use rowlock_jepsen::workload::driver::WorkloadEnv;
-use rowlock_jepsen::workload::stage::{Bounds, Stages};
+use rowlock_jepsen::workload::seat_register;
+use rowlock_jepsen::workload::stage::Stages;
 use rowlock_jepsen::workload::watch::Followers;
 
 const SEED: u64 = 1;
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
-/// Plays a round on two shards, beside one buyer. Keeps only the violations of restores, which no slowness can cause.
+/// Plays a round on two shards, under load. Keeps only the violations of restores, which no slowness can cause.
 async fn round(kinds: &[Kind], bug: &str) -> Analysis {
     let dir = tempfile::tempdir().unwrap();
     let layout = Layout {
@@ -47,16 +48,15 @@ async fn round(kinds: &[Kind], bug: &str) -> Analysis {
         web: None,
     };
     let followers = Followers::start(&env, None).unwrap();
-    let stages = Stages::prepare(env.client(0), Bounds::default(), &mut env.random(u64::MAX)).await;
-    let carts = Carts::new(Recorder::create(&history, clock).unwrap(), stages.unwrap());
-    let buyer = Worker::new(&carts, CallerProfile::default(), env.clients.clone(), SEED);
-    let buyer = tokio::spawn(buyer.run(Duration::from_millis(40), env.end()));
-    let mut backups = Backups::prepare(&cluster, env, carts.clone(), kinds.to_vec()).await.unwrap();
+    let carts = Carts::new(Recorder::create(&history, clock).unwrap(), Stages::default());
+    let mut buyers = seat_register::start(&env).await.unwrap();
+    let mut backups = Backups::prepare(&cluster, env, carts, kinds.to_vec()).await.unwrap();
     backups.rowctl.env.push((INJECTED_BUG, bug.into()));
     let played = backups.play(None).await;
     assert!(played.findings.is_empty(), "{played:?} in {}", dir.keep().display());
-    buyer.await.unwrap();
-    carts.recorder.close().unwrap();
+    buyers.leave().await.unwrap();
+    // Flushes their history.
+    drop(buyers);
     let ends = admin::revisions(&cluster.direct_addresses()).await;
     followers.finish(&ends, WAIT_MAX).await.unwrap();
     let mut analysis = analyze(&history, &ends).unwrap();
