@@ -124,7 +124,7 @@ impl Rowctl {
             }
         }
         let child = command
-            .arg("--json")
+            .arg("--output=json")
             .args(args)
             .envs(self.env.iter().cloned())
             .env("TMPDIR", &self.dir)
