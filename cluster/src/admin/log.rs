@@ -1,4 +1,7 @@
-//! Reads the log of a shard, and skips an entry that halts all of its replicas.
+//! Reads the log of a shard, and gets halted replicas past an entry: by a copy of a replica that has applied it
+//! (`rebuild.rs`), or, if none has, by skipping it.
+
+pub(crate) mod rebuild;
 
 use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
@@ -8,6 +11,7 @@ use rowlock_proto::v1;
 use serde::Serialize;
 
 use crate::admin;
+use crate::admin::majority::{has_begun, named};
 use crate::context::Context;
 
 /// Reads entries from `node`, or from the replica that is furthest along.
@@ -43,11 +47,20 @@ pub(crate) async fn read(
 }
 
 /// Empties an entry in every replica of its shard.
-pub(crate) async fn skip(context: &Context, shard: u32, index: u64) -> anyhow::Result<Skipped> {
+pub(crate) async fn skip(
+    context: &Context,
+    shard: u32,
+    index: u64,
+    accept_loss: bool,
+) -> anyhow::Result<Skipped> {
     let map = admin::map(&context.endpoints()?).await?;
     let replicas: anyhow::Result<Vec<_>> = replicas(&map, shard, None).await?.into_iter().collect();
-    let replicas = replicas.context("every replica of the shard must answer")?;
-    check(&replicas, shard, index)?;
+    let mut replicas = replicas
+        .context("every replica of the shard must answer, since any may have applied the entry")?;
+    check(&replicas, shard, index, accept_loss)?;
+    let nodes = replicas.iter().map(|replica| replica.node).collect();
+    // A running replica refuses if it has applied the entry by now. The halted ones must then still have it.
+    replicas.sort_by_key(Replica::is_halted);
     for replica in &replicas {
         let mut node = admin::repair(&replica.addr).await?;
         let emptied = node.empty_entry(v1::EmptyEntryRequest { shard, index }).await;
@@ -59,7 +72,6 @@ pub(crate) async fn skip(context: &Context, shard: u32, index: u64) -> anyhow::R
         };
         emptied.map_err(admin::status_error).with_context(what)?;
     }
-    let nodes = replicas.iter().map(|replica| replica.node).collect();
     Ok(Skipped { shard, index, nodes })
 }
 
@@ -74,10 +86,18 @@ pub(crate) struct Skipped {
 struct Replica {
     node: u64,
     addr: String,
+    /// False for a replica that is joining or leaving.
+    votes: bool,
     status: v1::ReplicaStatus,
 }
 
-/// Asks all replicas of a shard, or the one on the node `only`.
+impl Replica {
+    fn is_halted(&self) -> bool {
+        self.status.role == "halted"
+    }
+}
+
+/// Asks all replicas of a shard, or the one on the node `only`. Only a voter's silence is an error.
 async fn replicas(
     map: &v1::ClusterMap,
     shard: u32,
@@ -85,41 +105,55 @@ async fn replicas(
 ) -> anyhow::Result<Vec<anyhow::Result<Replica>>> {
     let entry = map.shards.iter().find(|entry| entry.shard == shard);
     let entry = entry.with_context(|| format!("there is no shard {shard}"))?;
-    let wanted = entry.replicas.iter().filter(|it| only.is_none_or(|node| it.node == node));
-    let asked = wanted.map(|replica| async move {
-        let node = map.nodes.iter().find(|node| node.node == replica.node);
-        let addr = node.map(|node| node.addr.clone()).unwrap_or_default();
-        let status =
-            admin::status(&addr).await.with_context(|| format!("node {}", replica.node))?;
-        let status = status.replicas.into_iter().find(|it| it.shard == shard);
-        let status = status.with_context(|| format!("node {} lacks the shard", replica.node))?;
-        Ok(Replica { node: replica.node, addr, status })
+    let voters = || entry.replicas.iter().map(|it| it.node);
+    let others = map.nodes.iter().map(|it| it.node).filter(|&node| voters().all(|it| it != node));
+    let nodes = voters().chain(others).filter(|&node| only.is_none_or(|only| node == only));
+    let asked = nodes.map(|node| async move {
+        let votes = voters().any(|it| it == node);
+        let addr = map.nodes.iter().find(|it| it.node == node).map(|it| it.addr.clone());
+        let addr = addr.unwrap_or_default();
+        let status = admin::status(&addr).await.with_context(|| format!("node {node}"));
+        let replica = status.and_then(|status| {
+            let status = status.replicas.into_iter().find(|it| it.shard == shard);
+            let status = status.with_context(|| format!("node {node} lacks the shard"))?;
+            Ok(Replica { node, addr, votes, status })
+        });
+        (votes || replica.is_ok()).then_some(replica)
     });
-    Ok(join_all(asked).await)
+    Ok(join_all(asked).await.into_iter().flatten().collect())
 }
 
-/// Refuses an entry that does not halt the shard, or that a replica has applied. A replica that has just restarted may
-/// have applied and acknowledged more than it reports, so a majority must be halted to show that the entry is at fault.
-fn check(replicas: &[Replica], shard: u32, index: u64) -> anyhow::Result<()> {
+/// Refuses an entry that does not halt a majority, or that a replica has applied, or may have applied before it lost
+/// its memory or its disk.
+fn check(replicas: &[Replica], shard: u32, index: u64, accept_loss: bool) -> anyhow::Result<()> {
     if let Some(ahead) = replicas.iter().find(|it| it.status.applied_index >= index) {
         bail!(
-            "node {} has applied entry {index}, so it must not be skipped. Check the disks and versions of the \
-             halted nodes",
+            "node {} has applied entry {index}, so it must not be skipped. To rebuild halted replicas from one \
+             that has, run `rowctl shard rebuild {shard}`",
             ahead.node
         );
     }
-    let is_halted = |it: &Replica| it.status.role == "halted";
-    let halts = |it: &Replica| is_halted(it) && it.status.applied_index + 1 == index;
+    let halts = |it: &Replica| it.is_halted() && it.status.applied_index + 1 == index;
     ensure!(
         replicas.iter().any(halts),
         "no replica of shard {shard} is halted at entry {index}; see `rowctl status`"
     );
-    let (all, running) = (replicas.len(), replicas.iter().filter(|it| !is_halted(it)).count());
+    let voters = || replicas.iter().filter(|it| it.votes);
+    let (all, running) = (voters().count(), voters().filter(|it| !it.is_halted()).count());
     ensure!(
         running * 2 <= all,
         "{running} of {all} replicas of shard {shard} are not halted, and may be able to apply \
          entry {index}. See `rowctl status` in a minute: if most are halted by then, run this \
          again; if not, look at the memory and disk of the node whose replica is halted"
+    );
+    let is_unsure = |it: &&Replica| it.status.unapplied_from > index || !has_begun(&it.status);
+    let unsure: Vec<u64> = voters().filter(is_unsure).map(|it| it.node).collect();
+    ensure!(
+        unsure.is_empty() || accept_loss,
+        "{} may have applied and acknowledged entry {index} before a crash or the loss of a disk. Install a fixed \
+         version, which loses nothing. If you can't wait, read the entry with `rowctl log show {shard} --details`, \
+         and give up its commands with --accept-loss",
+        named("node", &unsure)
     );
     Ok(())
 }
@@ -164,26 +198,48 @@ impl Entry {
 mod tests {
     use super::*;
 
+    pub(super) fn replica(node: u64, role: &str, applied_index: u64) -> Replica {
+        let status = v1::ReplicaStatus {
+            role: role.to_owned(),
+            applied_index,
+            last_log_index: applied_index,
+            unapplied_from: applied_index + 1,
+            halted_index: (role == "halted").then_some(applied_index + 1),
+            ..v1::ReplicaStatus::default()
+        };
+        Replica { node, addr: String::new(), votes: true, status }
+    }
+
+    #[test]
+    fn p3_entry_that_may_have_been_applied_is_skipped_only_if_its_loss_is_accepted() {
+        let mut crashed = replica(3, "halted", 8);
+        crashed.status.unapplied_from = 10;
+        for third in [crashed, replica(3, "learner", 0)] {
+            let replicas = [replica(1, "halted", 8), replica(2, "halted", 8), third];
+            let refused = check(&replicas, 0, 9, false).unwrap_err().to_string();
+            assert!(refused.contains("node 3 may have applied"), "{refused}");
+            check(&replicas, 0, 9, true).unwrap();
+        }
+    }
+
+    #[test]
+    fn p3_entry_that_a_learner_has_applied_is_never_skipped() {
+        let learner = Replica { votes: false, ..replica(2, "learner", 9) };
+        let refused = check(&[replica(1, "halted", 8), learner], 0, 9, true).unwrap_err();
+        assert!(refused.to_string().contains("rowctl shard rebuild 0"), "{refused}");
+    }
+
     #[test]
     fn only_an_entry_that_halts_the_shard_may_be_skipped() {
-        let replica = |node, role: &str, applied_index| Replica {
-            node,
-            addr: String::new(),
-            status: v1::ReplicaStatus {
-                role: role.to_owned(),
-                applied_index,
-                ..v1::ReplicaStatus::default()
-            },
-        };
         let halted = [replica(1, "halted", 8), replica(2, "halted", 8), replica(3, "follower", 7)];
-        assert!(check(&halted, 0, 9).is_ok());
-        assert!(check(&halted, 0, 10).is_err());
+        assert!(check(&halted, 0, 9, false).is_ok());
+        assert!(check(&halted, 0, 10, false).is_err());
         let one = [replica(1, "halted", 8), replica(2, "leader", 9)];
-        let refused = check(&one, 0, 9).unwrap_err().to_string();
+        let refused = check(&one, 0, 9, false).unwrap_err().to_string();
         assert!(refused.contains("node 2 has applied entry 9"), "{refused}");
         // These two were just started, and may have acknowledged the entry before.
         let started = [replica(1, "halted", 8), replica(2, "leader", 5), replica(3, "follower", 5)];
-        let refused = check(&started, 0, 9).unwrap_err().to_string();
+        let refused = check(&started, 0, 9, false).unwrap_err().to_string();
         assert!(refused.contains("2 of 3 replicas of shard 0 are not halted"), "{refused}");
     }
 }

@@ -51,6 +51,15 @@ pub(crate) struct Shard {
     cluster_version: Option<u32>,
 }
 
+impl Shard {
+    /// Returns a node whose running replica has applied an entry that halts another.
+    pub(crate) fn rebuild_source(&self) -> Option<u64> {
+        let entry = self.replicas.iter().filter_map(|it| it.halted_entry).min()?;
+        let mut running = self.replicas.iter().filter(|it| it.halted_entry.is_none());
+        running.find(|it| it.applied_index >= Some(entry)).map(|it| it.node)
+    }
+}
+
 #[derive(Debug, Serialize)]
 pub(crate) struct Replica {
     pub(crate) node: u64,
@@ -159,6 +168,12 @@ fn problems(known: &Known, shards: &[Shard]) -> Vec<String> {
             if let Some(fault) = &replica.fault {
                 found.push(format!("shard {} on node {}: {fault}", shard.id, replica.node));
             }
+        }
+        if let Some(node) = shard.rebuild_source() {
+            let id = shard.id;
+            found.push(format!(
+                "shard {id}: node {node} has applied that entry: run rowctl shard rebuild {id}"
+            ));
         }
     }
     found

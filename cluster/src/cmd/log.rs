@@ -32,13 +32,16 @@ enum Action {
     },
     /// Skip an entry that no replica can apply. Its commands have no effect.
     ///
-    /// No caller was told that these commands had taken effect. Start the nodes of the shard again afterwards. A
+    /// It refuses if any replica has applied the entry: use `rowctl shard rebuild` then. Restart the nodes afterwards. A
     /// caller that repeats the same request may halt the shard again: install a fixed version as soon as there is one.
     Skip {
         /// The shard's number, as `rowctl shard list` shows it.
         shard: u32,
         /// The entry that `rowctl status` names.
         index: u64,
+        /// Go on although a replica has crashed since it got the entry, and may have acknowledged its commands.
+        #[arg(long)]
+        accept_loss: bool,
     },
 }
 
@@ -49,8 +52,8 @@ pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyho
             output.show(&entries, |entries| text(entries))?;
             Ok(true)
         }
-        Action::Skip { shard, index } => {
-            output.show(&log::skip(context, shard, index).await?, |skipped| {
+        Action::Skip { shard, index, accept_loss } => {
+            output.show(&log::skip(context, shard, index, accept_loss).await?, |skipped| {
                 let nodes: Vec<_> = skipped.nodes.iter().map(u64::to_string).collect();
                 format!(
                     "Entry {index} of shard {shard} was skipped. Restart these nodes, one at a time: {}",

@@ -1,5 +1,6 @@
 //! `rowctl shard`: where the replicas of each shard are, and where they should be.
 
+use crate::admin::log::rebuild::{Copied, Rebuilt, rebuild};
 use crate::admin::shards::{self, Listed, Replica, Shard};
 use crate::cmd::output::Output;
 use crate::context::Context;
@@ -41,6 +42,13 @@ enum Action {
         #[arg(long)]
         no_wait: bool,
     },
+    /// Rebuild the halted replicas of a shard from one that has applied the entry.
+    ///
+    /// This needs no majority, loses no write, and restarts no node. If it is interrupted, run it again.
+    Rebuild {
+        /// The shard's number, as `rowctl shard list` shows it.
+        shard: u32,
+    },
     /// Transfer the leadership of a shard to another of its replicas.
     TransferLeader {
         /// The shard's number, as `rowctl shard list` shows it.
@@ -63,6 +71,10 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         Action::Move { shard, from, to, no_wait } => {
             list(output, shards::move_replica(context, shard, from, to, no_wait).await?)
                 .map(|_| true)
+        }
+        Action::Rebuild { shard } => {
+            output.show(&rebuild(context, shard).await?, rebuilt)?;
+            Ok(true)
         }
         Action::TransferLeader { shard, to } => {
             list(output, shards::transfer_leader(context, shard, to).await?).map(|_| true)
@@ -87,4 +99,16 @@ fn list(output: Output, Listed { shards, advice }: Listed) -> anyhow::Result<boo
 fn details(replicas: &[Replica]) -> String {
     let row = |it: &Replica| row![it.replica, it.node, it.role, it.missing];
     table(&["REPLICA", "NODE", "ROLE", "MISSING_ENTRIES"], replicas.iter().map(row))
+}
+
+fn rebuilt(Rebuilt { shard, rebuilt }: &Rebuilt) -> String {
+    if rebuilt.is_empty() {
+        return format!("No replica of shard {shard} is halted.");
+    }
+    let row = |it: &Copied| row![it.node, it.from_node, it.applied_index];
+    format!(
+        "{}\n\nShard {shard} runs on all its replicas again. Run `rowctl verify`, and make a backup: a restore from an \
+         earlier one may halt at the same entry.",
+        table(&["NODE", "FROM_NODE", "APPLIED_INDEX"], rebuilt.iter().map(row))
+    )
 }

@@ -11,6 +11,7 @@ mod deployment;
 mod desk_ends;
 mod diagnosis;
 mod full_disk;
+mod halted_replicas;
 mod maintenance;
 mod members;
 mod money;

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::time::Duration;
 
-use rowlock_core::fault_injection;
-use rowlock_core::fault_injection::{Bug, RuleBug};
+use rowlock_core::fault_injection::{self, Bug, RuleBug};
 use rowlock_jepsen::sim::parts::Part;
 use rowlock_jepsen::sim::{Kind, Plan, Sabotage, simulate};
 use rowlock_raft_store::engine::memory::SilentFault;
@@ -279,6 +278,11 @@ fn a_leader_that_forgets_the_cluster_version_is_found() {
 fn a_row_that_is_evicted_before_it_is_written_is_found() {
     let bug = Some(Bug::Rule(RuleBug::RowEvictedUnwritten));
     found("row evicted before it is written", CRASHES, Who::TinyUserCache, bug, None);
+}
+
+#[test]
+fn an_undeclared_row_is_found_although_it_is_cached() {
+    found("row not declared", &[], Who::Part(Part::Accounts), Some(Bug::RowUndeclared), None);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //! - `install`: a snapshot's arrival, cut at every step
 //! - `reopen`: the same under RocksDB, and an opening that is cut too
 //! - `fault`: failed writes and syncs, damaged rows, a halted group, the directory of another node
+//! - `halt`: an entry that halts only some replicas, and their rebuild, cut at every step
 //! - `rocks`: what RocksDB leaves after a power cut
 //! - `damage`: files that are damaged while RocksDB runs; digests at a cut
 //! - `write_behind`: when the state is written
@@ -23,6 +24,7 @@ mod crash;
 mod damage;
 mod division;
 mod fault;
+mod halt;
 mod history;
 mod install;
 mod net;

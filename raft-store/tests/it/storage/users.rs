@@ -113,7 +113,7 @@ fn email(address: u128) -> String {
     format!("user{address}@example.org")
 }
 
-fn register(user: u128, address: u128) -> CommandKind {
+pub(super) fn register(user: u128, address: u128) -> CommandKind {
     let doc = User {
         email: email(address),
         password_hash: "oak".to_owned(),
@@ -125,7 +125,7 @@ fn register(user: u128, address: u128) -> CommandKind {
     CommandKind::RegisterUser { user: UserId(user), doc: Box::new(doc) }
 }
 
-fn rename(user: u128, name: &str) -> CommandKind {
+pub(super) fn rename(user: u128, name: &str) -> CommandKind {
     let patch = UserPatch { first_name: Some(name.to_owned()), ..UserPatch::default() };
     CommandKind::UpdateUser { user: UserId(user), patch: Box::new(patch) }
 }

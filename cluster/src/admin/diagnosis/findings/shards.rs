@@ -130,15 +130,19 @@ impl Checks<'_> {
             let why = "Most of its replicas can't apply the entry, which is a bug. The shard sells nothing, and its data \
                        is safe.";
             let finding =
-                Finding::new("shard-halted", "operate/cluster.md#a-halted-shard", &what, why)
-                    .step(
-                        "Save the entry for the bug report. It may contain personal data",
-                        &(self.rowctl(&format!("log show {id} --details")) + " > entry.txt"),
-                    )
-                    .step(
-                        "Install a fixed version, or else skip the entry",
-                        &self.rowctl(&format!("log skip {id} {entry}")),
-                    );
+                Finding::new("shard-halted", "operate/cluster.md#a-halted-shard", &what, why).step(
+                    "Save the entry for the bug report. It may contain personal data",
+                    &(self.rowctl(&format!("log show {id} --details")) + " > entry.txt"),
+                );
+            let rebuild = self.rowctl(&format!("shard rebuild {id}"));
+            let silent = shard.replicas.iter().find(|it| it.role == "unreachable");
+            let finding = match (shard.rebuild_source(), silent) {
+                (Some(node), _) => finding.step(&format!("Node {node} has applied it. Keep that node running, and rebuild the others from it"), &rebuild),
+                (None, Some(&status::Replica { node, .. })) => finding
+                    .step(&format!("Start node {node}, which may have applied it"), &self.start(node))
+                    .step("If it has, rebuild the others from it", &rebuild),
+                (None, None) => finding.step("Install a fixed version, or else skip the entry", &self.rowctl(&format!("log skip {id} {entry}"))),
+            };
             self.findings.push(finding.nodes(nodes).shards([id]));
             self.explained_shards.insert(id);
         }
@@ -155,15 +159,26 @@ impl Checks<'_> {
                 named("shard", &shards),
                 self.node(node)
             );
-            let why = "It failed where other replicas did not, which points to this machine's memory or disk.";
-            let finding = Finding::new(
-                "replica-halted",
-                "operate/disasters.md#a-damaged-replica",
-                &what,
-                why,
-            )
-            .step("Its log has the failure", &self.log(node))
-            .step("Rebuild it from its peers", &self.rowctl(&format!("node repair {node}")));
+            let why = "It failed where other replicas did not, which points to this machine's memory or disk, or \
+                       to a bug that depends on its cache.";
+            let mut finding =
+                Finding::new("replica-halted", "operate/cluster.md#a-halted-shard", &what, why)
+                    .step("Its log has the failure", &self.log(node));
+            for shard in self
+                .status
+                .shards
+                .iter()
+                .filter(|it| shards.contains(&it.id) && it.rebuild_source().is_some())
+            {
+                finding = finding.step(
+                    "Rebuild the replica from one that has applied the entry",
+                    &self.rowctl(&format!("shard rebuild {}", shard.id)),
+                );
+            }
+            finding = finding.step(
+                "If the disk is at fault, rebuild the whole node from its peers",
+                &self.rowctl(&format!("node repair {node}")),
+            );
             self.findings.push(finding.nodes([node]).shards(shards));
             self.explained_nodes.insert(node);
         }

@@ -256,6 +256,12 @@ fn halt_of_a_majority_is_told_from_that_of_one_replica() {
     };
     check(|facts| all(facts, halt), &["shard-halted 1 2 3"], "rowctl log skip 0 10");
     check(|facts| both(facts, 3, halt), &["replica-halted 3"], "rowctl node repair 3");
+    let applied_on_1 = |facts: &mut Facts, halted: &[u64]| {
+        both(facts, 1, |it| it.status.replicas[0].applied_index = 10);
+        halted.iter().for_each(|&node| both(facts, node, halt));
+    };
+    check(|it| applied_on_1(it, &[3]), &["replica-halted 3"], "rowctl shard rebuild 0");
+    check(|it| applied_on_1(it, &[2, 3]), &["shard-halted 2 3"], "rowctl shard rebuild 0");
 }
 
 #[test]
