@@ -97,6 +97,9 @@ async fn p3_entry_that_only_the_leader_applied_is_not_skipped_and_the_followers_
     let refused = copy_from_1(&cluster, 1, 1).await.unwrap_err();
     assert!(refused.contains("not halted"), "{refused}");
 
+    let status = cluster.run("status --output json").json();
+    let applied = &status["shards"][0]["replicas"][0]["applied_index"];
+    cluster.logged(1, &["synced the state", &format!("index={applied}")]);
     cluster.kill(1);
     cluster.run(&skip).exits(1).says("every replica of the shard must answer");
     cluster.run("shard rebuild 0").exits(1).says("start its node");

@@ -1,4 +1,5 @@
-//! Hands the shards of a node over to its peers, if it has an alarm or its leaders are drained.
+//! Hands the shards of a node over to its peers, if it has an alarm or its leaders are drained, and syncs those that
+//! have no leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,6 +63,24 @@ impl Handover {
                 };
                 self.health.metrics.handovers.inc();
                 tracing::warn!(%shard, %to, alarm = alarm.kind, detail = alarm.detail, "handing over leadership");
+            }
+        }
+    }
+
+    /// A flush becomes durable with the log's next sync, and a shard without a leader has none. If the other replicas
+    /// have halted, this state is the only one that they can be rebuilt from.
+    pub(crate) async fn sync_leaderless(self) {
+        let mut synced = BTreeMap::new();
+        loop {
+            tokio::time::sleep(PROBE_INTERVAL).await;
+            for group in self.groups.iter().filter(|group| group.leader().is_none()) {
+                let shard = group.shard();
+                if let Some(index) = group.state().persisted_index()
+                    && synced.insert(shard, index) != Some(index)
+                    && self.store.probe_sync().await.is_ok()
+                {
+                    tracing::info!(%shard, index, "synced the state of a shard without a leader");
+                }
             }
         }
     }

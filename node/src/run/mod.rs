@@ -360,6 +360,9 @@ impl Core {
             groups: Arc::clone(&groups),
             store: Arc::clone(&store),
         };
+        loops.supervise("leaderless-sync", handover.clone(), |it, shutdown| {
+            shutdown.run_until_cancelled_owned(it.sync_leaderless()).map(drop)
+        });
         loops.supervise("handover", handover, Handover::run);
         let map_sync = Arc::new(MapSync {
             here: config.node,
