@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::report::{Length, Output, Verdict, folder};
 use crate::sim::choice::{Choice, Load};
+use crate::sim::variant::Variant;
 use crate::sim::{self, Kind, Sweep, Swept};
 
 #[derive(Debug, clap::Args)]
@@ -24,7 +25,7 @@ pub(super) struct Args {
     /// Injects only these faults, by their numbers in --plan, such as 2,5. Without a value, injects none.
     #[arg(long, value_parser = steps, num_args = 0..=1, default_missing_value = "")]
     steps: Option<Steps>,
-    /// Lists the workloads and faults, and exits.
+    /// Lists the workloads, faults and variants, and exits.
     #[arg(long)]
     pub(super) list: bool,
     /// Shows the plan of the first seed and runs nothing.
@@ -65,6 +66,10 @@ pub(super) struct PlanArgs {
     /// Only these kinds of fault. By default the seed picks.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
+    /// Variants that every seed gets: hour-long, zones, small-limits, lasting-fault, skip-days. By default some seeds
+    /// get them, unless another flag changes the plans.
+    #[arg(long, value_delimiter = ',')]
+    variant: Vec<Variant>,
     /// Virtual seconds of load and faults in each seed. By default the seed picks 14 to 29.
     #[arg(long, value_parser = clap::value_parser!(u64).range(5..=3_600))]
     seconds: Option<u64>,
@@ -80,6 +85,7 @@ impl PlanArgs {
             workloads: self.workload.iter().copied().collect(),
             only: self.only.iter().copied().collect(),
             length: self.seconds.map(Duration::from_secs),
+            variants: self.variant.iter().copied().collect(),
         };
         Sweep {
             jobs: usize::try_from(self.jobs).unwrap_or(1),
@@ -137,6 +143,8 @@ pub(super) fn show_kinds() -> ExitCode {
     let workloads: Vec<&str> = Load::all().map(Load::as_str).collect();
     let faults: Vec<&str> = Kind::ALL.iter().map(|kind| kind.as_str()).collect();
     println!("Workloads:\n{}\n\nFaults:\n{}", workloads.join("\n"), faults.join("\n"));
+    let variants: Vec<&str> = Variant::ALL.iter().map(|it| it.as_str()).collect();
+    println!("\nVariants:\n{}", variants.join("\n"));
     ExitCode::SUCCESS
 }
 
@@ -155,6 +163,7 @@ mod tests {
                 workloads: Load::all().collect(),
                 only: [Kind::Kill, Kind::Pause].into(),
                 length: Some(Duration::from_secs(90)),
+                variants: [Variant::Zones, Variant::SkipDays].into(),
             };
             let sweep =
                 Sweep { steps, tiny_user_cache, choice, ..Sweep::new(7, 3, PathBuf::new()) };

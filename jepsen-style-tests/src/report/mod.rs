@@ -165,6 +165,9 @@ pub struct Verdict {
     pub checkers: Cases,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seeds: Option<Seeds>,
+    /// Number of simulated seeds with each variant.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub variants: BTreeMap<&'static str, u64>,
     /// Hash of the run, if only one seed was simulated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trace: Option<String>,
@@ -201,6 +204,7 @@ impl Verdict {
             histories,
             checkers: Cases::default(),
             seeds: None,
+            variants: BTreeMap::new(),
             trace: None,
             workloads: BTreeMap::new(),
             coverage: BTreeMap::new(),
@@ -322,6 +326,9 @@ impl Verdict {
         }
         for setup in &self.setups {
             text.push_str(&format!("  set-up of seed {}: {setup}\n", setup.seed));
+        }
+        for (variant, count) in &self.variants {
+            text.push_str(&format!("    {variant}: {count}\n"));
         }
         let workloads: Vec<String> =
             self.workloads.iter().map(|(workload, done)| format!("{workload} {done}")).collect();

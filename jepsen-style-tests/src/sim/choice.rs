@@ -1,15 +1,14 @@
 //! The parts of a plan that a tester chooses instead of the seed.
 //!
-//! Invariant: an empty choice leaves every seed's plan as it is.
+//! Invariant: an empty choice gives every seed its own plan and variants.
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::Duration;
 
-use rowlock_proto::version::ClusterVersion;
-
 use super::parts::Part;
-use super::plan::{Clocks, Kind, Plan, SHOPPERS, Versions};
+use super::plan::{Clocks, Kind, Plan, SHOPPERS};
+use super::variant::{HOUR, Variant};
 use crate::workload::standalone;
 
 /// A workload of a simulation.
@@ -62,6 +61,8 @@ pub struct Choice {
     pub workloads: BTreeSet<Load>,
     pub only: BTreeSet<Kind>,
     pub length: Option<Duration>,
+    /// The seed decides them only if nothing else is chosen.
+    pub variants: BTreeSet<Variant>,
 }
 
 impl Choice {
@@ -71,7 +72,15 @@ impl Choice {
 
     pub fn plan(&self, seed: u64, tiny_user_cache: bool) -> Plan {
         let only: Vec<Kind> = self.only.iter().copied().collect();
-        let mut plan = Plan::chosen(seed, &only, self.length);
+        let mut variants = if self.is_empty() && !tiny_user_cache {
+            Variant::of(seed)
+        } else {
+            self.variants.clone()
+        };
+        variants.extend(only.iter().copied().filter_map(Variant::needed_by));
+        let length = self.length.or(variants.contains(&Variant::HourLong).then_some(HOUR));
+        let mut plan = Plan::chosen(seed, &only, length);
+        variants.iter().for_each(|variant| variant.apply(&mut plan, seed, &only));
         if !self.workloads.is_empty() {
             // Most workloads are checked by the end of holds, which needs right clocks.
             plan.clocks = Clocks::One;
@@ -90,8 +99,10 @@ impl Choice {
         // Such a workload may have only new commands, which are refused until an upgrade is finalised.
         if self.only.is_empty() && plan.parts.iter().any(|part| matches!(part, Part::Standalone(_)))
         {
-            plan.steps.retain(|step| step.kind != Kind::RollingUpgrade);
-            plan.versions = Versions::Fixed(ClusterVersion::NEWEST);
+            plan.remove_upgrade();
+        }
+        if plan.parts.iter().any(|part| part.needs_whole_feed()) {
+            plan.shape.feed_changes = None;
         }
         if tiny_user_cache {
             let tiny = plan.clone().with_tiny_user_cache(seed);
@@ -110,11 +121,13 @@ impl Choice {
     pub fn flags(&self) -> String {
         let workloads: Vec<&str> = self.workloads.iter().map(|it| it.as_str()).collect();
         let only: Vec<&str> = self.only.iter().map(|it| it.as_str()).collect();
+        let variants: Vec<&str> = self.variants.iter().map(|it| it.as_str()).collect();
         let seconds = self.length.map(|it| it.as_secs().to_string()).unwrap_or_default();
         [
             (" --workload ", workloads.join(",")),
             (" --only ", only.join(",")),
             (" --seconds ", seconds),
+            (" --variant ", variants.join(",")),
         ]
         .into_iter()
         .filter(|(_, value)| !value.is_empty())
@@ -128,9 +141,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn empty_choice_keeps_every_plan() {
+    fn empty_choice_keeps_every_plan_without_a_variant() {
         for seed in 0..200 {
-            assert_eq!(Choice::default().plan(seed, false), Plan::of(seed));
+            let is_kept = Choice::default().plan(seed, false) == Plan::of(seed);
+            assert_eq!(is_kept, Variant::of(seed).is_empty());
             assert_eq!(
                 Choice::default().plan(seed, true),
                 Plan::of(seed).with_tiny_user_cache(seed)
@@ -140,10 +154,16 @@ mod tests {
 
     #[test]
     fn choice_holds_for_every_seed_and_fault() {
-        for (seed, &kind) in (0..200).zip(Kind::ALL.iter().cycle()) {
+        let kinds = Kind::ALL.iter().filter(|kind| Variant::needed_by(**kind).is_none());
+        for (seed, &kind) in (0..200).zip(kinds.cycle()) {
             let length = Duration::from_secs(5 + seed);
             let workloads = [Load::Part(Part::Accounts)].into();
-            let choice = Choice { workloads, only: [kind].into(), length: Some(length) };
+            let choice = Choice {
+                workloads,
+                only: [kind].into(),
+                length: Some(length),
+                ..Choice::default()
+            };
             let plan = choice.plan(seed, seed % 3 == 1);
             assert_eq!((plan.length, plan.parts), (length, vec![Part::Accounts]));
             assert_eq!(plan.shoppers > 0, kind.breaks_payments());

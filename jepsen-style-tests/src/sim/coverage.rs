@@ -27,9 +27,9 @@ pub const FULL_SWEEP_SEEDS: u64 = 1_000;
 pub const NOT_COVERED: &str = include_str!("not_covered.txt");
 
 pub const DONE: &str = "done";
-const REFUSED: &str = "refused";
+pub(super) const REFUSED: &str = "refused";
 /// A command was applied again under its key, whatever the answer.
-const REPEATED: &str = "repeated";
+pub(super) const REPEATED: &str = "repeated";
 const REACHED: &str = "reached";
 
 named_enum! {
@@ -44,7 +44,13 @@ named_enum! {
         /// A node proposed a command, and could not tell its outcome.
         OutcomeUnknown = "outcome-unknown",
         ApplyDeferred = "apply-deferred",
+        /// The session of a user who never came back has left a disk.
         SessionCollected = "session-collected",
+        /// A request was taken as new, since its key was more than a day old.
+        KeyLapsed = "key-lapsed",
+        EventArchived = "event-archived",
+        /// A node turned a command away, since its queue was full.
+        QueueFull = "queue-full",
     }
 }
 
@@ -140,13 +146,13 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    fn count(&mut self, name: &'static str, outcome: &'static str, times: u64) {
+    pub(super) fn count(&mut self, name: &'static str, outcome: &'static str, times: u64) {
         if self.is_fault_active {
             self.coverage.count(name, outcome, times);
         }
     }
 
-    fn reach(&mut self, probe: Probe, times: u64) {
+    pub(super) fn reach(&mut self, probe: Probe, times: u64) {
         self.count(probe.as_str(), REACHED, times);
     }
 
@@ -161,6 +167,9 @@ impl Meter {
             Some(Body::Refusal(_)) => REFUSED,
             Some(Body::Retry(retry)) if retry.kind() == v1::retry::Kind::UnknownOutcome => {
                 return self.reach(Probe::OutcomeUnknown, 1);
+            }
+            Some(Body::Retry(retry)) if retry.kind() == v1::retry::Kind::Overloaded => {
+                return self.reach(Probe::QueueFull, 1);
             }
             Some(Body::Retry(_) | Body::Result(_)) | None => return,
         };
@@ -183,13 +192,17 @@ impl Meter {
             return;
         };
         for command in batch.commands.iter().filter(|it| it.key == RequestKey(0)) {
-            self.count(command.kind.code().name(), DONE, 1);
-            let collects = matches!(command.kind, CommandKind::CollectAccounts { .. });
-            self.reach(Probe::SessionCollected, collects.into());
+            // Their workload sees the answers to these, and counts them.
+            if !matches!(
+                command.kind,
+                CommandKind::SetClusterRecord { .. } | CommandKind::Checksum { .. }
+            ) {
+                self.count(command.kind.code().name(), DONE, 1);
+            }
         }
     }
 
-    /// Counts the work of a replica's caches since the last call.
+    /// Counts the work of a replica's caches, and its deferred applies, since the last call.
     pub(super) fn caches(&mut self, id: NodeId, start: u64, shard: ShardId, state: &StateHandle) {
         let (events, users) = (state.residency(), state.user_cache());
         for (probe, now) in [
@@ -197,6 +210,7 @@ impl Meter {
             (Probe::EventEvicted, events.evictions),
             (Probe::UserRowLoaded, users.loads),
             (Probe::UserRowEvicted, users.evictions),
+            (Probe::ApplyDeferred, state.deferred_applies()),
         ] {
             let before = self.counters.insert((id, start, shard, probe), now).unwrap_or(0);
             self.reach(probe, now.saturating_sub(before));

@@ -106,7 +106,7 @@ async fn led(world: &World, known: &Known, deadline: Instant) -> Result<(), Stri
 
 fn behind(world: &World, known: &Known) -> Option<String> {
     known.iter().find_map(|(&shard, known)| {
-        let (_, members) = world.members(shard);
+        let members = world.healthy_members(shard);
         let (id, late) = members.iter().find(|(_, standing)| standing.applied < *known)?;
         let applied = late.applied;
         Some(format!("node {id} lags in shard {shard}: applied {applied:?}, expected {known:?}"))
@@ -114,11 +114,18 @@ fn behind(world: &World, known: &Known) -> Option<String> {
 }
 
 fn one_leader_each(world: &World) -> Option<String> {
-    if let Some(id) = world.nodes().into_iter().find(|&id| world.running(id).is_none()) {
+    let victims = world.lasting().victims.clone();
+    let is_missing = |id: &_| world.running(*id).is_none() && !victims.contains(id);
+    if let Some(id) = world.nodes().into_iter().find(is_missing) {
         return Some(format!("node {id} does not run"));
     }
     for shard in (0..world.shape().shards).map(ShardId) {
-        let (leaders, members) = world.members(shard);
+        let ((mut leaders, all), members) = (world.members(shard), world.healthy_members(shard));
+        // A victim of a lasting fault may never hear that it was deposed.
+        let term = members.first().map(|(_, standing)| standing.term);
+        let is_current =
+            |id| all.iter().any(|(it, standing)| *it == id && Some(standing.term) == term);
+        leaders.retain(|&id| !victims.contains(&id) || is_current(id));
         let mut terms: Vec<u64> = members.iter().map(|(_, standing)| standing.term).collect();
         terms.dedup();
         if leaders.len() != 1 || terms.len() != 1 {

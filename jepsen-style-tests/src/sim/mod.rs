@@ -14,13 +14,15 @@
 //!
 //! A run has two phases. *Safety*: faults happen as planned, and no promise may be broken. *Liveness*: there are no
 //! faults; within [`liveness::SETTLE_MAX`] each shard has one leader and takes holds, and at the end all replicas of a
-//! shard have the same state.
+//! shard have the same state. A [`variant`] may leave a minority broken, or skip days before the end.
 //!
 //! Invariant: a seed always gives the same run, since nothing here depends on a clock, a thread or a random number of
 //! the real machine. The hash of the run's trace shows it.
 
+pub mod age;
 pub mod choice;
 pub mod coverage;
+pub mod lasting;
 pub mod ledger;
 pub mod liveness;
 pub mod money;
@@ -35,6 +37,7 @@ mod report;
 pub mod sweep;
 pub mod time;
 mod upgrade;
+pub mod variant;
 pub mod world;
 
 use std::cell::{Cell, RefCell};
@@ -72,6 +75,7 @@ use network::{ClientNet, NetworkFaults};
 use observer::Observer;
 use parts::Parts;
 use upgrade::Upgrade;
+use variant::Variant;
 use world::World;
 
 pub use plan::{Clocks, Kind, Plan, Sabotage, Versions};
@@ -270,7 +274,9 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     let clients = &env.clients;
     *world.network_faults() = plan.network_faults.clone();
     let observer = Arc::new(Mutex::new(Observer::default()));
-    let observing = tokio::spawn(observer::run(Arc::clone(&observer), Arc::clone(world)));
+    let is_hour_long = plan.variants.contains(&Variant::HourLong);
+    let observing =
+        tokio::spawn(observer::run(Arc::clone(&observer), Arc::clone(world), is_hour_long));
     let mut workers = JoinSet::new();
     let pace = Duration::from_secs(1) * plan.workers / plan.rate.max(1);
     for number in 0..plan.workers {
@@ -300,13 +306,21 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
             upgrade.map_err(|error| world.find(format!("upgrade setup failed: {error}"))).ok()
         }
     };
-    let (faults, calm) = nemesis::play(world, desk.as_deref(), plan, start).await;
+    let mut watchers = age::Watchers::new(&env);
+    if is_hour_long {
+        Box::pin(watchers.watch_minutes(world, &env)).await?;
+    }
+    let (mut faults, calm) = nemesis::play(world, desk.as_deref(), plan, start).await;
     probe.settle(world, &clients[0], calm, nemesis::replace_all(world)).await;
     let settled = Instant::now();
     let is_finalized = match upgrade {
         Some(upgrade) => upgrade.finish(world, &clients[0]).await,
         None => false,
     };
+    let mut sales = Analysis::default();
+    if world.lasting().has_begun() {
+        lasting::check_sales(clients, seed, &mut sales).await;
+    }
     while workers.join_next().await.is_some() {}
     parts.leave().await;
     if plan.workers > 0 {
@@ -318,11 +332,29 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         money::verify(world, desk, &clients[0]).await;
     }
     let entries = carts.recorder.entries();
-    let rules = parts.rules.clone();
+    let mut rules = parts.rules.clone();
     let operations = history::operations(&entries).unwrap_or_default();
-    let (mut found, records) = parts.verify(world, &clients[0], &operations, plan.clocks).await;
+    let (mut found, mut records) = parts.verify(world, &clients[0], &operations, plan.clocks).await;
     found.cases.count("money", "records", usize::from(desk.is_some()));
+    found.cases.merge(&sales.cases);
+    found.violations.extend(sales.violations);
+    if plan.variants.contains(&Variant::SkipDays) {
+        // Waitlists are judged now, since an event that is over makes no more offers.
+        caught_up(world).await;
+        lock(&observer).last_look(world, &rules, &mut found);
+        rules.values_mut().for_each(|rules| rules.seats = 0);
+        match Box::pin(watchers.skip_days(world, &env, plan)).await {
+            Ok(later) => faults.extend(later),
+            Err(error) => world.find(format!("failed to create the items that age: {error}")),
+        }
+    }
+    if plan.ages() {
+        watchers.verify(&mut found, &mut records).await;
+    }
     caught_up(world).await;
+    for fault in faults.iter_mut().filter(|it| Kind::LASTING.contains(&it.kind)) {
+        fault.to = start.elapsed();
+    }
     observing.abort();
     let shown = {
         let mut observer = lock(&observer);
@@ -374,7 +406,7 @@ async fn desk(seed: u64, plan: &Plan, clients: &[Client]) -> Result<Option<Arc<D
 async fn caught_up(world: &World) {
     let deadline = Instant::now() + CATCH_UP_MAX;
     let apart = |shard| {
-        let (_, members) = world.members(ShardId(shard));
+        let members = world.healthy_members(ShardId(shard));
         let mut applied: Vec<_> = members.iter().map(|(_, standing)| standing.applied).collect();
         applied.dedup();
         applied.len() != 1

@@ -12,9 +12,11 @@ use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::memory::{StepFault, Surviving};
 use tokio::time::Instant;
 
+use super::lasting::Lasting;
 use super::money::Desk;
 use super::network::NetworkFaults;
 use super::plan::{Clocks, Kind, Plan, Step};
+use super::variant::HOUR;
 use super::world::{SYNC_US_MAX, World};
 
 /// Timeout of a change of members, which is given up for now.
@@ -74,7 +76,8 @@ struct Nemesis<'a> {
     start: Instant,
 }
 
-/// Carries out the plan, and ends all its faults. Lost machines are still to be replaced, and moves to be finished.
+/// Carries out the plan, and ends all its faults but a lasting one.
+/// Lost machines are still to be replaced, and moves to be finished.
 /// Returns the faults, and the time at which the last of them was over.
 pub async fn play(
     world: &Arc<World>,
@@ -89,7 +92,7 @@ pub async fn play(
     let mut open: BTreeMap<(Duration, usize), (Kind, Duration, Undo)> = BTreeMap::new();
     let mut steps = plan.steps.iter().peekable();
     loop {
-        world.meter().is_fault_active = !open.is_empty();
+        world.meter().is_fault_active = !open.is_empty() || world.lasting().has_begun();
         let next_step = steps.peek().map(|step| step.at);
         let next_end = open.keys().next().map(|&(at, _)| at);
         match (next_step, next_end) {
@@ -324,6 +327,37 @@ impl Nemesis<'_> {
                 world.running(id).filter(|_| nodes.contains(&id))?;
                 world.cut_power(id);
                 Undo::Start(vec![(id, Surviving::Everything)])
+            }
+            Kind::ZoneOutage => {
+                let zone = world.shape().zone_with(self.leader(&mut random));
+                let (zone, others): (Vec<_>, Vec<_>) =
+                    nodes.into_iter().partition(|id| zone.contains(id));
+                if random.random() {
+                    world.network_faults().part(&zone, &others);
+                    return Some(Undo::NetworkFaults);
+                }
+                zone.iter().for_each(|&id| world.cut_power(id));
+                Undo::Start(zone.iter().map(|&id| (id, Self::surviving(&mut random))).collect())
+            }
+            Kind::SkipDays => {
+                world.skip(HOUR * u32::try_from(step.pick).ok()?);
+                Undo::Nothing
+            }
+            Kind::LastingKill
+            | Kind::LastingPartition
+            | Kind::LastingOneWay
+            | Kind::LastingBridge
+            | Kind::LastingSlowDisk => {
+                let first =
+                    if random.random() { self.leader(&mut random) } else { self.any(&mut random) };
+                let first = if first == world.spare() { NodeId(1) } else { first };
+                let lasting = Lasting::new(step.kind, world.shape(), first, &mut random);
+                nodes
+                    .iter()
+                    .filter(|&&id| lasting.keeps_down(id))
+                    .for_each(|&id| world.cut_power(id));
+                *world.lasting() = lasting;
+                Undo::Nothing
             }
             Kind::KillApi => {
                 let number = random.random_range(0..nodes.len());

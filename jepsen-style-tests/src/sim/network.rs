@@ -129,7 +129,8 @@ async fn ask(
     request: Request,
     until: Instant,
 ) -> Result<Reply, Silence> {
-    let way = world.delivery(asker.at, to, asker.client);
+    let mut way = world.delivery(asker.at, to, asker.client);
+    way.arrives &= asker.client || !world.lasting().cut.contains(&(asker.at, to));
     world.trace(&[asker.at.0, to.0, u64::from(tag(&request)), u64::from(way.arrives)]);
     // The exchange continues even if the asking machine dies or gives up, as in a real network.
     let exchange = tokio::spawn(carry(Arc::clone(&world), asker, to, request, way));

@@ -36,6 +36,8 @@ use crate::checker::feed::Line;
 use crate::sync::lock;
 
 const INTERVAL: Duration = Duration::from_millis(250);
+/// Intervals from one look to the next, while little happens.
+const SPARSE_TURNS: u64 = 20;
 /// Number of looks from one comparison of digests to the next.
 const DIGEST_TURNS: u64 = 4;
 const DISK_DIGEST_TURNS: u64 = 2 * DIGEST_TURNS;
@@ -67,11 +69,13 @@ pub struct Observer {
     feeds: ReplicaFeeds,
 }
 
-/// Looks at all replicas at regular intervals.
-pub async fn run(observer: Arc<Mutex<Observer>>, world: Arc<World>) {
-    loop {
+/// Looks at all replicas at regular intervals. If the load `is_sparse`, it looks less often between faults.
+pub async fn run(observer: Arc<Mutex<Observer>>, world: Arc<World>, is_sparse: bool) {
+    for turn in 0_u64.. {
         tokio::time::sleep(INTERVAL).await;
-        lock(&observer).look(&world);
+        if !is_sparse || world.meter().is_fault_active || turn.is_multiple_of(SPARSE_TURNS) {
+            lock(&observer).look(&world);
+        }
     }
 }
 
@@ -224,7 +228,7 @@ impl Observer {
         }
         for shard in (0..world.shape().shards).map(ShardId) {
             let mut first: Option<(NodeId, End)> = None;
-            for (id, _) in world.members(shard).1 {
+            for (id, _) in world.healthy_members(shard) {
                 let Some(state) = world.running(id).and_then(|(_, node)| node.state(shard)) else {
                     continue;
                 };

@@ -3,17 +3,19 @@
 //! Invariant: the clocks of a majority of machines are always right, so that P5 can be checked, but for the
 //! few seeds with [`Clocks::Any`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use rowlock_node::host::LogLength;
+use rowlock_node::host::{Limits, LogLength};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::engine::memory::SilentFault;
 
 use super::network::NetworkFaults;
 use super::parts::Part;
+use super::variant::Variant;
 use super::world::Shape;
 use crate::named::named_enum;
 
@@ -76,12 +78,32 @@ named_enum! {
         /// The next node is restarted with another program: all are upgraded, rolled back, and upgraded again. It is not in
         /// [`Self::DRAWN`], because it is added to the faults of a plan.
         RollingUpgrade = "rolling-upgrade",
+        /// All machines of a zone lose their power, or are cut off. This and the next kinds come with a [`Variant`].
+        ZoneOutage = "zone-outage",
+        /// All machines are suspended for as many hours as the step's `pick` says.
+        SkipDays = "skip-days",
+        /// A minority is killed, and neither started nor replaced.
+        LastingKill = "lasting-kill",
+        /// A minority is cut off for good.
+        LastingPartition = "lasting-partition",
+        /// A minority can only open connections, or only accept them, for good.
+        LastingOneWay = "lasting-one-way",
+        /// Two nodes lose one another for good; the others reach both.
+        LastingBridge = "lasting-bridge",
+        /// The syncs of a minority take up to three seconds, for good.
+        LastingSlowDisk = "lasting-slow-disk",
     }
 }
 
 impl Kind {
     /// The kinds that a seed picks from.
-    pub const DRAWN: &[Self] = Self::ALL.split_last().expect("there are kinds").1;
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::RollingUpgrade as usize).0;
+    /// The kinds that never end.
+    pub const LASTING: &[Self] = Self::ALL.split_at(Self::LastingKill as usize).1;
+
+    pub(super) const fn changes_members(self) -> bool {
+        matches!(self, Self::LostDisk | Self::WipedDisk | Self::MembershipChange | Self::ShardMove)
+    }
 
     pub(super) const fn breaks_payments(self) -> bool {
         matches!(self, Self::KillApi | Self::PauseApi)
@@ -126,6 +148,9 @@ pub struct Plan {
     pub versions: Versions,
     pub network_faults: NetworkFaults,
     pub steps: Vec<Step>,
+    /// Faults of [`Variant::SkipDays`]. Their times count from the end of the workloads' checks.
+    pub later_steps: Vec<Step>,
+    pub variants: BTreeSet<Variant>,
     /// Time at which the faults end.
     pub length: Duration,
     pub workers: u32,
@@ -157,12 +182,12 @@ pub(super) const SHOPPERS: u32 = 4;
 /// Duration of the faults of one seed.
 const LENGTH_S: std::ops::Range<u64> = 14..30;
 /// From the beginning of one fault to that of the next.
-const GAP_MS: std::ops::Range<u64> = 300..2_500;
-const LASTS_MS: std::ops::Range<u64> = 200..5_000;
+pub(super) const GAP_MS: std::ops::Range<u64> = 300..2_500;
+pub(super) const LASTS_MS: std::ops::Range<u64> = 200..5_000;
 /// Extra time between pairs of chosen faults.
 const CALM: Duration = Duration::from_secs(7);
 /// The first fault waits until there is something to break.
-const LEAD: Duration = Duration::from_millis(1_500);
+pub(super) const LEAD: Duration = Duration::from_millis(1_500);
 /// Of the seeds with faults of clocks, one in this many has them on most machines.
 const ANY_CLOCKS_EVERY: u64 = 4;
 /// One seed in this many has a rolling upgrade.
@@ -182,12 +207,13 @@ const RESTART_MS: std::ops::Range<u64> = 20..400;
 /// Number of kinds of fault in one seed: few, so that they often coincide.
 const KINDS_OF_ONE: std::ops::RangeInclusive<usize> = 2..=6;
 /// Sizes of a shard's tiny user cache. A user with an account and an email claim takes about a kilobyte.
-const TINY_CACHE_BYTES: &[u64] = &[0, 0, 1_000, 4_000];
+pub(super) const TINY_CACHE_BYTES: &[u64] = &[0, 0, 1_000, 4_000];
 /// With a tiny user cache, one seed in this many keeps its whole plan. The faults of the others end early.
 const FULL_LENGTH_EVERY: u64 = 50;
 const SHORT_LENGTH: Duration = Duration::from_secs(7);
 
 impl Plan {
+    /// The plan of a seed without its variants, which [`super::choice::Choice::plan`] adds.
     pub fn of(seed: u64) -> Self {
         Self::chosen(seed, &[], None)
     }
@@ -204,7 +230,7 @@ impl Plan {
         plan.parts.extend((seed % SCRIPTS_EVERY == 1).then_some(Part::Desk));
         plan.parts.extend((seed % SCRIPTS_EVERY == 2).then_some(Part::Settings));
         if seed % NO_CACHES_EVERY == NO_CACHES_EVERY - 1 {
-            (plan.shape.tiny_user_cache, plan.shape.event_cache_mib) = (Some(0), 0);
+            (plan.shape.tiny_user_cache, plan.shape.event_cache_bytes) = (Some(0), Some(0));
             plan.parts.push(Part::Accounts);
         }
         if plan.parts.iter().any(|it| matches!(it, Part::Desk | Part::Settings | Part::Accounts)) {
@@ -250,7 +276,10 @@ impl Plan {
                 purge_entries: 1,
             },
             tiny_user_cache: None,
-            event_cache_mib: 64,
+            event_cache_bytes: None,
+            feed_changes: None,
+            limits: Limits::default(),
+            zones: None,
         };
         let small = |random: &mut StdRng, choices: &[u64]| {
             u32::try_from(*choices.choose(random).unwrap_or(&0)).unwrap_or(0)
@@ -298,6 +327,8 @@ impl Plan {
             versions: Versions::Fixed(ClusterVersion::V1),
             network_faults,
             steps,
+            later_steps: Vec::new(),
+            variants: BTreeSet::new(),
             length,
             workers,
             rate,
@@ -367,18 +398,38 @@ impl Plan {
             || [Part::Feed, Part::Dates, Part::Shops].iter().all(|part| self.parts.contains(part))
     }
 
+    pub(super) fn remove_upgrade(&mut self) {
+        self.steps.retain(|step| step.kind != Kind::RollingUpgrade);
+        self.versions = Versions::Fixed(ClusterVersion::NEWEST);
+    }
+
+    pub(super) fn replace_with_kills(&mut self, is_replaced: fn(Kind) -> bool) {
+        for step in self.steps.iter_mut().filter(|step| is_replaced(step.kind)) {
+            step.kind = Kind::Kill;
+        }
+    }
+
+    /// Returns true if enough time passes for keys or sessions to end.
+    pub(super) fn ages(&self) -> bool {
+        self.variants.contains(&Variant::SkipDays) || self.variants.contains(&Variant::HourLong)
+    }
+
+    pub fn all_steps(&self) -> impl Iterator<Item = &Step> {
+        self.steps.iter().chain(&self.later_steps)
+    }
+
     /// Returns the plan with only the faults of these numbers.
     #[must_use]
     pub fn only(mut self, numbers: &[usize]) -> Self {
         self.steps.retain(|step| numbers.contains(&step.number));
+        self.later_steps.retain(|step| numbers.contains(&step.number));
         self
     }
 }
 
 impl std::fmt::Display for Plan {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Shape { nodes, replicas, shards, log_length, tiny_user_cache, event_cache_mib } =
-            self.shape;
+        let Shape { nodes, replicas, shards, log_length, tiny_user_cache, limits, .. } = self.shape;
         writeln!(
             f,
             "Cluster: {nodes} nodes and a spare, {shards} shard(s) of {replicas} replicas"
@@ -391,9 +442,23 @@ impl std::fmt::Display for Plan {
         if let Some(bytes) = tiny_user_cache {
             writeln!(f, "User cache: {bytes} bytes per shard")?;
         }
-        if event_cache_mib == 0 {
-            writeln!(f, "Event cache: none")?;
+        if let Some(bytes) = self.shape.event_cache_bytes {
+            writeln!(f, "Event cache: {bytes} bytes per shard")?;
         }
+        if let Some(changes) = self.shape.feed_changes {
+            writeln!(f, "Feed: {changes} changes kept")?;
+        }
+        let Limits { queued_calls, batch_commands, append_entries } = limits;
+        writeln!(
+            f,
+            "Limits: {queued_calls} calls in a queue, {batch_commands} in an entry, {append_entries} entries in a message"
+        )?;
+        if let Some(zones) = self.shape.zones {
+            let zones: Vec<String> =
+                (1..=nodes).zip(zones).map(|(id, zone)| format!("{id} in {zone}")).collect();
+            writeln!(f, "Zones of the nodes: {}", zones.join(", "))?;
+        }
+        self.variants.iter().try_for_each(|variant| writeln!(f, "Variant: {variant}"))?;
         match self.versions {
             Versions::Fixed(version) => writeln!(f, "Cluster version: {version}")?,
             Versions::Upgraded { from, finalize_from } => {
@@ -412,18 +477,30 @@ impl std::fmt::Display for Plan {
         writeln!(f, "Load: {workers} clients at {rate} operations a second, {shoppers} shoppers")?;
         let parts: Vec<&str> = self.parts.iter().map(|part| part.as_str()).collect();
         writeln!(f, "Other workloads: {}\nFaults, over {length:?}:", parts.join(", "))?;
-        for Step { number, kind, at, lasts, .. } in &self.steps {
-            let at = at.as_secs_f64();
-            writeln!(f, "{number:>3}  {at:>7.3} s  {kind:<18} for {:.3} s", lasts.as_secs_f64())?;
+        self.steps.iter().try_for_each(|step| writeln!(f, "{step}"))?;
+        if !self.later_steps.is_empty() {
+            writeln!(f, "Faults after the workloads:")?;
         }
-        Ok(())
+        self.later_steps.iter().try_for_each(|step| writeln!(f, "{step}"))
+    }
+}
+
+impl std::fmt::Display for Step {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { number, kind, at, lasts, pick } = self;
+        write!(f, "{number:>3}  {:>7.3} s  {kind:<18} for ", at.as_secs_f64())?;
+        if *kind == Kind::SkipDays {
+            write!(f, "{pick} hours")
+        } else if Kind::LASTING.contains(kind) {
+            write!(f, "good")
+        } else {
+            write!(f, "{:.3} s", lasts.as_secs_f64())
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     #[test]

@@ -39,7 +39,7 @@ pub(super) fn write(
     let about = About {
         text,
         replay,
-        length: plan.length,
+        length: outcome.played.iter().map(|it| it.to).fold(plan.length, Ord::max),
         faults,
         violations: &outcome.violations,
         cases: outcome.cases.clone(),

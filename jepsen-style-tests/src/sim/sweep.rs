@@ -11,6 +11,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use super::choice::Choice;
 use super::coverage::{Coverage, FULL_SWEEP_SEEDS};
 use super::parts::Part;
+use super::variant::Variant;
 use super::{Outcome, Plan, report, simulate};
 use crate::checker::cases::Cases;
 use crate::checker::{Violation, coverage, feed, record, user_cache};
@@ -21,6 +22,7 @@ use crate::sync::lock;
 
 /// Most runs for shrinking a failure.
 const SHRINK_RUNS_MAX: u32 = 60;
+const LONG_SHRINK_RUNS_MAX: u32 = 8;
 /// Most findings of one seed that are reported.
 const REPORTED_MAX: usize = 8;
 
@@ -120,6 +122,7 @@ struct Sum {
     user_cache: user_cache::Counts,
     seconds: f64,
     faults: BTreeMap<&'static str, u64>,
+    variants: BTreeMap<&'static str, u64>,
     failed: Vec<(u64, Vec<Violation>, Option<Vec<usize>>)>,
     traces: BTreeMap<u64, String>,
 }
@@ -189,6 +192,7 @@ fn one(
         keep(&sweep.dir, seed, &outcome);
     }
     if can_shrink {
+        bar.suspend(|| tracing::warn!(seed, first = %outcome.violations[0], "a seed failed"));
         bar.set_message(format!("(seed {seed} failed; minimising its faults)"));
         shrunk = Some(shrink(seed, &plan));
         bar.set_message("");
@@ -219,6 +223,9 @@ fn one(
     for (kind, count) in &outcome.faults {
         *sum.faults.entry(kind.as_str()).or_insert(0) += count;
     }
+    for variant in &plan.variants {
+        *sum.variants.entry(variant.as_str()).or_insert(0) += 1;
+    }
     sum.traces.insert(seed, outcome.trace);
     if !outcome.violations.is_empty() {
         sum.failed.push((seed, outcome.violations, shrunk));
@@ -245,13 +252,14 @@ fn keep(dir: &Path, seed: u64, outcome: &Outcome) {
 
 /// The fewest faults that still make the seed fail, found by leaving out ever smaller parts.
 fn shrink(seed: u64, plan: &Plan) -> Vec<usize> {
-    let mut kept: Vec<usize> = plan.steps.iter().map(|step| step.number).collect();
-    let mut runs = 0;
+    let mut kept: Vec<usize> = plan.all_steps().map(|step| step.number).collect();
+    let is_long = plan.variants.contains(&Variant::HourLong);
+    let (mut runs, runs_max) = (0, if is_long { LONG_SHRINK_RUNS_MAX } else { SHRINK_RUNS_MAX });
     let mut part = kept.len().div_ceil(2);
-    while part > 0 && runs < SHRINK_RUNS_MAX {
+    while part > 0 && runs < runs_max {
         let mut smaller = false;
         let mut from = 0;
-        while from < kept.len() && runs < SHRINK_RUNS_MAX {
+        while from < kept.len() && runs < runs_max {
             let mut tried = kept.clone();
             tried.drain(from..(from + part).min(tried.len()));
             runs += 1;
@@ -275,6 +283,7 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     verdict.length = Length::Virtual { virtual_hours: sum.seconds / 3_600.0 };
     verdict.operations = sum.operations;
     verdict.faults = sum.faults.iter().map(|(&kind, &count)| (kind.to_owned(), count)).collect();
+    verdict.variants = sum.variants.clone();
     verdict.checkers = sum.cases.clone();
     verdict.seeds = Some(Seeds { first: sweep.first, count: sweep.seeds });
     verdict.trace = sum.traces.get(&sweep.first).filter(|_| sweep.seeds == 1).cloned();
@@ -371,7 +380,8 @@ mod tests {
         let (full, zero) = (sweep_of(FULL_SWEEP_SEEDS), "hold-seats was never refused");
         assert!(fails(&full, zero) && fails(&full, "cold-event-loaded was never reached"));
         assert!(
-            !fails(&full, "set-cluster-record") && !fails(&full, "expire-due was never refused")
+            !fails(&full, "checksum was never refused")
+                && !fails(&full, "expire-due was never refused")
         );
         assert!(!fails(&sweep_of(FULL_SWEEP_SEEDS - 1), zero));
         assert!(!fails(&Sweep { steps: Some(Vec::new()), ..full }, zero));

@@ -21,6 +21,8 @@ struct State {
     rate_ppm: u64,
     /// Offset by which the wall clock was set wrong, or right again.
     set_us: i64,
+    /// Time in suspend, which only the wall clock counts.
+    slept: Duration,
 }
 
 /// One oscillator that drives two clocks: a monotonic one, and one that can be set.
@@ -34,7 +36,13 @@ pub struct SkewedTime {
 impl SkewedTime {
     /// `off_us`: error of the wall clock at the start.
     pub fn new(start: tokio::time::Instant, off_us: i64) -> Self {
-        let state = State { at: start, passed_us: 0, rate_ppm: RIGHT_PPM, set_us: off_us };
+        let state = State {
+            at: start,
+            passed_us: 0,
+            rate_ppm: RIGHT_PPM,
+            set_us: off_us,
+            slept: Duration::ZERO,
+        };
         Self { base: start.into_std(), start, state: Mutex::new(state) }
     }
 
@@ -50,6 +58,16 @@ impl SkewedTime {
     /// Makes the wall clock jump.
     pub fn jump(&self, by_us: i64) {
         self.state().set_us += by_us;
+    }
+
+    /// Suspends the machine for this long, in no virtual time.
+    pub fn suspend(&self, time: Duration) {
+        self.state().slept += time;
+    }
+
+    /// Returns the time that a perfect clock would show, in milliseconds since 1970.
+    pub fn true_ms(&self) -> u64 {
+        (EPOCH_US + micros(self.start.elapsed() + self.slept())) / 1_000
     }
 
     /// Makes the oscillator run at `ppm` millionths of its speed from now on.
@@ -80,6 +98,11 @@ impl Time for SkewedTime {
 
     fn wall_us(&self) -> u64 {
         let state = self.state();
-        (EPOCH_US + Self::passed_us(&state)).saturating_add_signed(state.set_us)
+        (EPOCH_US + Self::passed_us(&state) + micros(state.slept))
+            .saturating_add_signed(state.set_us)
+    }
+
+    fn slept(&self) -> Duration {
+        self.state().slept
     }
 }

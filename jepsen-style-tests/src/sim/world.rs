@@ -14,14 +14,16 @@ use rand::{RngExt as _, SeedableRng as _};
 use rowlock_node::config::{ClusterId, Config, Peers};
 use rowlock_node::host::{Limits, LogLength};
 use rowlock_node::simulated::{Node, ReplicaStatus, RequiredVersion, World as Given};
+use rowlock_proto::v1::{ClusterNode, ClusterRecord, Placement};
 use rowlock_proto::version::ClusterVersion;
-use rowlock_proto::{NodeId, ShardId};
+use rowlock_proto::{NodeId, ShardId, placement};
 use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::runtime::Machine;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 use super::coverage::Meter;
+use super::lasting::Lasting;
 use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
@@ -50,7 +52,44 @@ pub struct Shape {
     pub log_length: LogLength,
     /// Bytes of each shard's user cache. `None`: it has room for all users.
     pub tiny_user_cache: Option<u64>,
-    pub event_cache_mib: u64,
+    /// Bytes of each shard's event cache. `None`: it has room for all events.
+    pub event_cache_bytes: Option<u64>,
+    /// Changes that each shard's feed keeps. `None`: it has room for all.
+    pub feed_changes: Option<u64>,
+    pub limits: Limits,
+    /// The zones of the nodes, from node 1 on. The spare has none.
+    pub zones: Option<[char; 5]>,
+}
+
+impl Shape {
+    fn zones(self) -> impl Iterator<Item = (NodeId, char)> {
+        (1..=self.nodes).map(NodeId).zip(self.zones.into_iter().flatten())
+    }
+
+    /// Returns a node and the others in its zone.
+    pub fn zone_with(self, id: NodeId) -> Vec<NodeId> {
+        let Some((_, zone)) = self.zones().find(|&(node, _)| node == id) else { return vec![id] };
+        self.zones().filter(|&(_, other)| other == zone).map(|(node, _)| node).collect()
+    }
+
+    /// Returns the placements that the product's planner gives a new cluster, if it has zones.
+    fn placements(self) -> Option<Vec<Placement>> {
+        self.zones?;
+        let node = |(id, zone): (NodeId, char)| ClusterNode {
+            node: id.0,
+            zone: zone.into(),
+            ..ClusterNode::default()
+        };
+        let in_turn = |shard: u32| Placement {
+            nodes: (0..self.replicas)
+                .map(|place| 1 + u64::from(shard + place) % self.nodes)
+                .collect(),
+        };
+        let (nodes, placements) =
+            (self.zones().map(node).collect(), (0..self.shards).map(in_turn).collect());
+        let record = ClusterRecord { nodes, placements, ..ClusterRecord::default() };
+        Some(placement::plan(&record, &BTreeSet::new()))
+    }
 }
 
 #[derive(Debug)]
@@ -87,6 +126,9 @@ pub struct World {
     pub sabotage: Option<Sabotage>,
     /// See [`Plan::needs_distinct_visitors`].
     pub has_distinct_visitors: bool,
+    /// Only an ageing cluster has sessions to collect.
+    runs_collectors: bool,
+    lasting: Mutex<Lasting>,
     initial_version: ClusterVersion,
     first_program: ClusterVersion,
     sites: Mutex<BTreeMap<NodeId, Site>>,
@@ -130,6 +172,8 @@ impl World {
             shape,
             sabotage,
             has_distinct_visitors: plan.needs_distinct_visitors(),
+            runs_collectors: plan.ages(),
+            lasting: Mutex::default(),
             initial_version,
             first_program: program,
             sites: Mutex::new(sites),
@@ -173,6 +217,27 @@ impl World {
         let voters = newest.map(|(_, it)| it.voters.clone()).unwrap_or_default();
         let members = all.into_iter().filter(|(_, it)| voters.contains(&it.replica)).collect();
         (leaders, members)
+    }
+
+    /// Returns the voters that run and must catch up: all but the victims of a lasting fault.
+    pub fn healthy_members(&self, shard: ShardId) -> Vec<(NodeId, ReplicaStatus)> {
+        let mut members = self.members(shard).1;
+        members.retain(|(id, _)| !self.lasting().victims.contains(id));
+        members
+    }
+
+    pub(super) fn lasting(&self) -> MutexGuard<'_, Lasting> {
+        lock(&self.lasting)
+    }
+
+    /// Suspends all machines for this long. Nodes would refuse a mere jump of their wall clocks.
+    pub fn skip(&self, time: Duration) {
+        lock(&self.sites).values().for_each(|site| site.time.suspend(time));
+    }
+
+    /// Returns the true time, skips included, in milliseconds since 1970.
+    pub fn true_ms(&self) -> u64 {
+        self.time(self.spare()).true_ms()
     }
 
     /// The greatest revision of each shard that any of its voters has applied.
@@ -358,7 +423,10 @@ impl World {
 
     /// Starts the node on what a power cut left of its disk, unless it runs.
     pub async fn start(self: &Arc<Self>, id: NodeId, surviving: Surviving) {
-        if self.running(id).is_some() || self.site(id, |site| site.lost) {
+        if self.running(id).is_some()
+            || self.site(id, |site| site.lost)
+            || self.lasting().keeps_down(id)
+        {
             return;
         }
         self.site(id, |site| site.engine = site.engine.after_power_cut(surviving));
@@ -385,9 +453,9 @@ impl World {
             time,
             network,
             log_length,
-            limits: Limits::default(),
-            event_cache_bytes: None,
-            placements: None,
+            limits: self.shape.limits,
+            event_cache_bytes: self.shape.event_cache_bytes,
+            placements: self.shape.placements(),
             spares: 1,
             version_max,
             required,
@@ -417,12 +485,17 @@ impl World {
             loop {
                 let round = rounds.next().await;
                 let Some(world) = world.upgrade() else { return };
-                let max = world.site(id, |site| site.sync_us_max);
+                let max =
+                    world.site(id, |site| site.sync_us_max).max(world.lasting().sync_us_max(id));
                 let takes = Duration::from_micros(world.random().random_range(max / 4..=max));
                 tokio::time::sleep(takes).await;
                 round.sync();
             }
         })));
+        if self.runs_collectors {
+            let node = Arc::clone(node);
+            drop(tokio::spawn(machine.clone().run(async move { node.run_collector().await })));
+        }
         if self.shape.tiny_user_cache.is_some() {
             drop(tokio::spawn(machine.clone().run(evict(Arc::downgrade(self), Arc::clone(node)))));
         }
@@ -456,14 +529,14 @@ impl World {
             initial_version: self.initial_version,
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
-            event_cache_mib: self.shape.event_cache_mib,
+            event_cache_mib: 64,
             user_cache_bytes: self
                 .shape
                 .tiny_user_cache
                 .map_or(64 << 20, |bytes| bytes * u64::from(self.shape.shards)),
             archive_pinned_mib: 64,
             feed_pinned_mib: 64,
-            feed_changes: 500_000,
+            feed_changes: self.shape.feed_changes.unwrap_or(500_000),
             check: rowlock_node::config::CheckPace::default(),
             test_limits: rowlock_node::config::TestLimits::default(),
             placement: rowlock_node::config::Placement::default(),

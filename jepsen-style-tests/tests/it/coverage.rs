@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use rowlock_jepsen::sim::choice::Choice;
 use rowlock_jepsen::sim::coverage::{Coverage, DONE, NOT_COVERED, listed};
 use rowlock_jepsen::sim::parts::Part;
 use rowlock_jepsen::sim::{Kind, Plan, Versions, simulate};
@@ -12,12 +13,15 @@ use rowlock_types::CommandCode;
 /// Seeds after which a command counts as never done. The first two usually do them all.
 const SEEDS_MAX: u64 = 12;
 
-/// Returns a small cluster with mild faults. It runs all workloads, or else an upgrade.
+/// Returns a small cluster with mild faults. It runs all workloads, or else an upgrade and skipped days.
 fn plan(seed: u64) -> Plan {
     let mut plan = Plan::about(seed, &[Kind::Snapshot, Kind::LeaderTransfer]);
     (plan.shape.nodes, plan.shape.replicas, plan.shape.shards, plan.rate) = (3, 3, 1, 10);
     if seed.is_multiple_of(2) {
-        return Plan { parts: Vec::new(), ..plan }.with_upgrade(seed);
+        let only = [Kind::Snapshot, Kind::SkipDays].into();
+        let Plan { later_steps, variants, .. } =
+            Choice { only, ..Choice::default() }.plan(seed, false);
+        return Plan { parts: Vec::new(), later_steps, variants, ..plan }.with_upgrade(seed);
     }
     // Followers of the feed send no commands.
     let parts = Part::ALL.iter().copied().filter(|part| *part != Part::Feed);

@@ -25,3 +25,4 @@ mod testers;
 mod ticket_histories;
 mod tidy;
 mod tiers;
+mod variants;

@@ -18,6 +18,7 @@ fn short_sweep(workloads: &str) -> (Sweep, TempDir) {
         workloads: workloads.split(',').map(|name| name.parse().unwrap()).collect(),
         only: [Kind::Kill].into(),
         length: Some(Duration::from_secs(5)),
+        ..Choice::default()
     };
     (Sweep { choice, ..Sweep::new(1, 1, dir.path().to_owned()) }, dir)
 }

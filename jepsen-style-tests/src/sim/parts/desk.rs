@@ -9,12 +9,12 @@ use rowlock_client::refunds::BookingRefund;
 use rowlock_client::risk::Reason;
 use rowlock_client::shifts::Till;
 use rowlock_client::terms::{Capacity, Tax, TicketType, TypePrice};
-use rowlock_client::types::{Buyer, Cart, DirectSale, Tender};
+use rowlock_client::types::{Buyer, Cart, Tender};
 use rowlock_client::{CLUSTER, Client, Principal};
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, UserId};
 
 use super::people::People;
-use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, expect, refusal, refused};
+use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, cash, expect, refusal, refused};
 use crate::workload::driver::RunningWorkload;
 use crate::workload::stage::{self, PRICE};
 
@@ -36,10 +36,6 @@ pub(super) fn open(people: People) -> RunningWorkload {
             |it, client| Box::pin(released_hold(it, client)),
         ],
     )
-}
-
-fn cash(amount: u64) -> DirectSale {
-    DirectSale { tender: Tender::Cash, amount, reference: "till".to_owned(), reason: String::new() }
 }
 
 fn imported(seat: u32, ticket_type: &str) -> Vec<ImportedOrder> {

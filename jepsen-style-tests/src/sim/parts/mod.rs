@@ -8,10 +8,11 @@ mod desk;
 mod lists;
 mod people;
 mod room;
-mod script;
+pub(super) mod script;
 mod settings;
 mod shops;
 mod terms;
+pub mod upkeep;
 mod waitlist;
 
 use std::collections::BTreeMap;
@@ -67,6 +68,8 @@ named_enum! {
         Desk = "desk",
         /// Organisers who change settings and repeat old requests.
         Settings = "settings",
+        /// Operators who change the cluster record at the same time.
+        Upkeep = "upkeep",
         ..Standalone
     }
 }
@@ -74,7 +77,12 @@ named_enum! {
 impl Part {
     /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead, and
     /// those after it are added to some plans.
-    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 5).0;
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 6).0;
+
+    /// Returns true if its check may need all changes since the beginning.
+    pub(super) const fn needs_whole_feed(self) -> bool {
+        matches!(self, Self::Feed | Self::Office | Self::Standalone(_))
+    }
 }
 
 /// The lines that each part recorded.
@@ -130,6 +138,7 @@ impl Parts {
             Part::Shops => return Ok(Playing::Callers(shops::open(people).await?)),
             Part::Desk => return Ok(Playing::Callers(desk::open(people))),
             Part::Settings => return Ok(Playing::Callers(settings::open(people))),
+            Part::Upkeep => return Ok(Playing::Callers(upkeep::open(people))),
             Part::Waitlist => waitlist::open(&mut people).await?,
             Part::Room => room::open(&mut people).await?,
             Part::Terms => terms::open(&mut people).await?,
@@ -194,7 +203,8 @@ impl Parts {
                     | Part::Dates
                     | Part::Shops
                     | Part::Desk
-                    | Part::Settings => Vec::new(),
+                    | Part::Settings
+                    | Part::Upkeep => Vec::new(),
                 })
             });
             let check = part.as_str();

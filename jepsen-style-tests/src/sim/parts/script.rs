@@ -11,7 +11,7 @@ use std::sync::Mutex;
 use futures_util::future::BoxFuture;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
-use rowlock_client::types::EventPatch;
+use rowlock_client::types::{DirectSale, EventPatch, Tender};
 use rowlock_client::{Answered, Client, Error};
 use rowlock_proto::{ErrorCode, EventId, RequestKey, UserId};
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ use crate::workload::driver::RunningWorkload;
 use crate::workload::retry::insist;
 use crate::workload::stage::{self, MAKE_MAX};
 
-pub(super) const STAFF: UserId = UserId(78);
+pub(crate) const STAFF: UserId = UserId(78);
 /// Longer than a run with all its clock jumps, so that no hold expires.
 const HOLD_TTL_MS: u64 = 30 * 60 * 1_000;
 /// Long enough that a script runs only a few times in a seed, since each run adds an event.
@@ -104,10 +104,14 @@ pub(super) fn any_refusal<V>(answer: Result<V, Error>) -> Result<(), Stop> {
 }
 
 /// Repeats a call until it is answered.
-pub(super) async fn ask<V, F: Future<Output = Result<V, Error>>>(
+pub(crate) async fn ask<V, F: Future<Output = Result<V, Error>>>(
     call: impl Fn() -> F,
 ) -> Result<V, Error> {
     insist(Instant::now() + MAKE_MAX, || Box::pin(call())).await
+}
+
+pub(crate) fn cash(amount: u64) -> DirectSale {
+    DirectSale { tender: Tender::Cash, amount, reference: "till".to_owned(), reason: String::new() }
 }
 
 /// Sends the commands of one caller, and draws their keys.
