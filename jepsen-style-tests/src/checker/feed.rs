@@ -40,6 +40,9 @@ pub struct Line {
     pub expired: bool,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub key: Option<String>,
+    /// Tells apart the commands that one request sends under its key, such as the three of a move. Each may act once.
+    #[serde(default)]
+    pub part: String,
     /// First part of the change's SHA-256.
     pub digest: String,
 }
@@ -188,12 +191,13 @@ pub fn check(
         }
     }
     for (key, places) in &by_key {
-        // One command may cause several changes.
-        let entries: BTreeSet<(u32, u64)> = places
-            .iter()
-            .filter_map(|place| seen.get(place).map(|line| (line.shard, line.index)))
-            .collect();
-        if entries.len() > 1 {
+        // One command may cause several changes, of which only some name its subject.
+        let mut entries: BTreeMap<(u32, u64), &str> = BTreeMap::new();
+        for line in places.iter().filter_map(|place| seen.get(place)) {
+            let part = entries.entry((line.shard, line.index)).or_default();
+            *part = line.part.as_str().max(*part);
+        }
+        if entries.len() > BTreeSet::from_iter(entries.values()).len() {
             tell(format!("request {key} took effect in {} entries: {entries:?}", entries.len()));
         }
     }
@@ -278,7 +282,19 @@ mod tests {
         let digest = format!("{number:016x}");
         let (index, key) = (revision, Some(key(number)));
         let (expired, time_ms) = (false, revision);
-        Line { watcher, session, shard, after, revision, index, time_ms, expired, key, digest }
+        Line {
+            watcher,
+            session,
+            shard,
+            after,
+            revision,
+            index,
+            time_ms,
+            expired,
+            key,
+            part: String::new(),
+            digest,
+        }
     }
 
     fn hold(number: u128, outcome: Outcome, revision: u64) -> Operation {
@@ -369,6 +385,16 @@ mod tests {
         let (mut lines, operations) = good();
         lines.push(Line { index: 2, ..line(1, 4, 80) });
         assert_eq!(wrong(&lines, &operations), Vec::<String>::new(), "two changes of one entry");
+    }
+
+    #[test]
+    fn p4_each_command_of_a_request_may_act_once() {
+        let (mut lines, operations) = good();
+        let second = |revision| Line { part: "move-out".to_owned(), ..line(1, revision, 90) };
+        lines.push(second(4));
+        assert_eq!(wrong(&lines, &operations), Vec::<String>::new());
+        lines.push(second(5));
+        refused(&lines, &operations, "took effect in 3 entries");
     }
 
     #[test]

@@ -86,6 +86,19 @@ impl Followers {
     }
 }
 
+/// Names a command within its request. New codes take one for each ticket, and a chargeback one for each order.
+fn part(command: &str, change: &ChangeKind) -> String {
+    match change {
+        ChangeKind::TicketTransferred { booking, place, .. } => {
+            format!("{command} {booking} {place}")
+        }
+        ChangeKind::Money { booking, .. } if command.ends_with("-chargeback") => {
+            format!("{command} {booking}")
+        }
+        _ => command.to_owned(),
+    }
+}
+
 /// Returns true if the change retires expired holds. Any command that meets one may do so.
 fn expires(change: &ChangeKind) -> bool {
     let into = match change {
@@ -181,6 +194,7 @@ impl Follower {
                     time_ms: change.time_ms,
                     expired: expires(&change.kind),
                     key: change.key.map(|key| key.to_string()),
+                    part: part(&change.command, &change.kind),
                     digest: hex::encode(&digest[..DIGEST_BYTES]),
                 });
             }

@@ -327,6 +327,7 @@ fn feed(changes: &[(u64, u128)]) -> Evidence {
         time_ms: 1_000_000 + revision,
         expired: false,
         key: Some(RequestKey(key).to_string()),
+        part: String::new(),
         digest: String::new(),
     };
     Evidence::of(&changes.iter().map(line).collect::<Vec<_>>())

@@ -46,6 +46,7 @@ impl Case {
             let (watcher, session, after, expired, digest) = Default::default();
             let key = Evidence::key_of(&operation);
             feed.push(feed::Line {
+                part: String::new(),
                 watcher,
                 session,
                 shard,

@@ -117,6 +117,7 @@ fn line(shard: ShardId, session: u64, change: &Change, asked: &BTreeSet<String>)
         expired: expires(&change.kind),
         key: Some(change.key.to_string()).filter(|key| asked.contains(key)),
         // Not needed: all replicas were compared already.
+        part: String::new(),
         digest: String::new(),
     }
 }
