@@ -150,7 +150,7 @@ async fn accept(
         let (there, back) = (there.clone(), back.clone());
         let detours = lock(&detours).values().copied().collect();
         connections.spawn(async move {
-            match detour(&stream, detours).await {
+            match detour(&stream, detours) {
                 Ok(None) => connect(stream, target, there, back).await,
                 Ok(Some(path)) => {
                     let (_gate, open) = watch::channel(Gate::Open);
@@ -164,19 +164,13 @@ async fn accept(
 }
 
 /// Returns the listener for the process that dialled, if it is one of these.
-async fn detour(
-    stream: &TcpStream,
-    detours: Vec<(u32, SocketAddr)>,
-) -> io::Result<Option<SocketAddr>> {
+fn detour(stream: &TcpStream, detours: Vec<(u32, SocketAddr)>) -> io::Result<Option<SocketAddr>> {
     if detours.is_empty() {
         return Ok(None);
     }
     let (from, to) = (stream.peer_addr()?.port(), stream.local_addr()?.port());
-    let find = move || {
-        let socket = dialler::Socket::between(from, to).ok_or(io::ErrorKind::NotConnected)?;
-        Ok(detours.into_iter().find_map(|(pid, path)| socket.belongs_to(pid).then_some(path)))
-    };
-    tokio::task::spawn_blocking(find).await?
+    let socket = dialler::Socket::between(from, to)?;
+    Ok(detours.into_iter().find_map(|(pid, path)| socket.belongs_to(pid).then_some(path)))
 }
 
 async fn connect(
