@@ -14,8 +14,8 @@ use crate::checker::deadline::{self, Timed, Way};
 use crate::checker::feed::{self, Evidence};
 use crate::checker::record::{self, Line};
 use crate::checker::{
-    self, Violation, accounts, blind, conservation, crowd, money, office, queue, restore, tickets,
-    user_list, waitlist, witness,
+    self, Violation, accounts, blind, conservation, crowd, money, office, queue, recovery, restore,
+    tickets, user_list, waitlist, witness,
 };
 use crate::history::faults::FaultLog;
 use crate::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
@@ -81,6 +81,8 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
         let done = found.crowd(&lines, Way::Http);
         found.violations.extend(coverage::unheard("the crowd over HTTP", lines.len(), done));
     }
+    let runbooks = history::lines(&recovery::path_of(path))?.unwrap_or_default();
+    found.violations.extend(recovery::check(&runbooks, &found.operations, &mut found.cases));
     found.cases.count("deadline", "calls", found.asked.len());
     // A single simulation may get little done because of its faults.
     if faults.recorded && faults.unrest.is_empty() {

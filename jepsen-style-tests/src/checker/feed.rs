@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use rowlock_proto::RequestKey;
+use rowlock_proto::backup::restores;
 use serde::{Deserialize, Serialize};
 
 use super::{Violation, describe};
@@ -77,7 +78,7 @@ fn key_of(operation: &Operation) -> Option<String> {
 /// Returns for each shard the revision up to which its feed was followed from the beginning without a gap.
 ///
 /// Changes that are gone on all replicas can't be shown to anybody: a follower then goes on behind them, in a session
-/// of its own.
+/// of its own. The revisions that a take-over skips are no gap, so an acknowledged change among them counts as lost.
 fn whole(lines: &[Line]) -> BTreeMap<u32, u64> {
     let mut sessions: BTreeMap<(u32, u64, u64, u64), u64> = BTreeMap::new();
     for line in lines {
@@ -85,10 +86,12 @@ fn whole(lines: &[Line]) -> BTreeMap<u32, u64> {
         let last = sessions.entry(session).or_default();
         *last = line.revision.max(*last);
     }
-    let mut whole = BTreeMap::new();
+    let (mut whole, mut broken) = (BTreeMap::new(), BTreeSet::new());
     for ((shard, after, ..), last) in sessions {
         let reached = whole.entry(shard).or_insert(0);
-        if after <= *reached {
+        if after > *reached && restores(after) == restores(*reached) {
+            broken.insert(shard);
+        } else if !broken.contains(&shard) {
             *reached = last.max(*reached);
         }
     }

@@ -35,6 +35,7 @@ pub mod office;
 pub mod orders;
 pub mod queue;
 pub mod record;
+pub mod recovery;
 pub mod refusals;
 pub mod restore;
 pub mod retry;
@@ -78,6 +79,7 @@ pub const CHECKS: &[(&str, &str)] = &[
         restore::CHECK,
         "a restore is a prefix of each shard's history, neither too short nor too long",
     ),
+    ("recovery", "shards sell during repairs and without a zone, and never after their seal"),
     ("deadline", "every call ends by its deadline"),
     ("cluster", "replicas are equal, invariants hold, nodes stop only where they must"),
     ("coverage", "the scheduled faults happened, and enough requests succeeded"),

@@ -7,12 +7,14 @@
 //! Invariants that are checked of a shard's positions:
 //! - an operation that returned before another was called has the smaller index (a read may share
 //!   it: it takes effect after the entry), and no greater revision;
-//! - term, revision and log time never fall as the index grows;
+//! - term, revision and log time never fall as the index grows, except that terms begin again after a take-over;
 //! - no two commands share a place in the log.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
+
+use rowlock_proto::backup::restores;
 
 use super::cases::{Cases, WITNESS_REFUSALS};
 use super::feed::Evidence;
@@ -228,9 +230,10 @@ fn real_time(shard: u32, placed: &mut [Placed], name: &dyn Fn(usize) -> String) 
 fn monotone(shard: u32, placed: &[Placed], name: &dyn Fn(usize) -> String) -> Vec<Violation> {
     let mut commands: Vec<&Placed> = placed.iter().filter(|answer| !answer.looks).collect();
     commands.sort_by_key(|answer| (answer.at.index, answer.offset, answer.at.revision));
+    let term = |at: Position| (restores(at.revision), at.term);
     let falls = commands.windows(2).filter(|pair| match pair {
         [earlier, later] => {
-            later.at.term < earlier.at.term
+            term(later.at) < term(earlier.at)
                 || later.at.revision < earlier.at.revision
                 || later.at.log_time_ms < earlier.at.log_time_ms
         }

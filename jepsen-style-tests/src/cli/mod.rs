@@ -32,7 +32,7 @@ use crate::workload::{http, standalone};
 use crate::{fuzz, history, model};
 
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
-const RUN_MAX: Duration = Duration::from_secs(300);
+const RUN_MAX: Duration = Duration::from_secs(360);
 const MINUTES_DEFAULT: u64 = 20;
 const CLIENTS_DEFAULT: u16 = 32;
 const RATE_DEFAULT: u32 = 1_000;
@@ -41,8 +41,8 @@ const RATE_MIN: u64 = 500;
 /// Changes of a feed that nodes keep where followers are to come too late. Followers that stay are never so far
 /// behind.
 const FEED_CHANGES: u64 = 5_000;
-/// Shortest run that has time for every kind of fault.
-const WHOLE_MIN: Duration = RUN_MAX;
+/// Shortest total time in which every kind of fault must come: on a slow machine, one run leaves some out.
+const WHOLE_MIN: Duration = Duration::from_secs(18 * 60);
 /// Length of the run that a rolling upgrade gets after those with the other faults.
 const UPGRADE_LENGTH: Duration = Duration::from_secs(150);
 /// Shortest run: any shorter one has no time for a fault and its healing.

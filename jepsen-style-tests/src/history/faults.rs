@@ -78,6 +78,12 @@ named_enum! {
         TruncateSst = "truncate-sst",
         /// A node is started on an empty disk, as if its own were lost. It must take no part.
         WipedDisk = "wiped-disk",
+        /// The cluster is sealed, and a new one takes over from its log archive.
+        TakeOver = "take-over",
+        /// One bit of a running node's files is wrong. `rowctl` must find it, and rebuild the node.
+        Repair = "repair",
+        /// All nodes of a zone are lost with their disks, and replaced.
+        LostZone = "lost-zone",
         /// A node joins, and gets its part of the replicas.
         AddNode = "add-node",
         /// A replica moves to another node. The leader of its shard is killed meanwhile.
@@ -86,6 +92,8 @@ named_enum! {
         RemoveNode = "remove-node",
         /// A node is killed and its disk lost for good; another one takes its place.
         LostDisk = "lost-disk",
+        /// A majority is lost with its disks, and a new cluster is restored from the survivors. It ends a run.
+        LostMajority = "lost-majority",
         /// The previous release is upgraded node by node, rolled back, upgraded again, and finalised.
         RollingUpgrade = "rolling-upgrade",
         /// An API server is killed, at any step of a payment, and started again.
@@ -190,8 +198,11 @@ impl FaultLog {
     /// Returns how often each kind happened while there were callers.
     pub fn counts(&self) -> BTreeMap<Kind, u64> {
         let mut counts = BTreeMap::new();
-        let in_time =
-            |fault: &&Fault| self.until_ns.is_none_or(|until_ns| fault.start_ns < until_ns);
+        let in_time = |fault: &&Fault| {
+            // A lost majority has callers of its own.
+            fault.kind == Kind::LostMajority
+                || self.until_ns.is_none_or(|until_ns| fault.start_ns < until_ns)
+        };
         for fault in self.faults.iter().filter(in_time) {
             *counts.entry(fault.kind).or_insert(0) += 1;
         }

@@ -56,6 +56,8 @@ pub struct ApiTier {
     /// Answers correctly unless it is told otherwise.
     pub psp: Arc<Psp>,
     pub mail: Arc<MailServer>,
+    /// Held during each fault of a server, and by a runbook that allows none.
+    pub fault_turn: Mutex<()>,
     servers: Mutex<Vec<Process>>,
 }
 
@@ -108,7 +110,13 @@ impl ApiTier {
         }
         let tokens = Tokens::new(&SigningKey::from_bytes(&SEED));
         let web = Arc::new(Web::new(tokens, addresses)?);
-        Ok(Arc::new(Self { web, psp, mail, servers: Mutex::new(servers) }))
+        Ok(Arc::new(Self {
+            web,
+            psp,
+            mail,
+            fault_turn: Mutex::default(),
+            servers: Mutex::new(servers),
+        }))
     }
 
     /// Causes these faults in turn, at random times: in any step of a request, and whatever other faults are active.
@@ -121,6 +129,7 @@ impl ApiTier {
                 break;
             }
             tokio::time::sleep(calm).await;
+            let _turn = self.fault_turn.lock().await;
             let number = random.random_range(0..self.web.servers());
             let lasts = Duration::from_millis(random.random_range(LASTS_MS));
             let start_ns = env.clock.now_ns();
@@ -165,6 +174,19 @@ impl ApiTier {
                 anyhow::bail!(finding);
             }
             tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Kills all servers, and starts them with other values of these flags.
+    pub async fn restart_with(&self, flags: &[String]) -> anyhow::Result<()> {
+        for server in self.servers.lock().await.iter_mut() {
+            if let Some(finding) = server.crashed() {
+                anyhow::bail!(finding);
+            }
+            flags.iter().for_each(|flag| server.set_flag(flag));
+            server.kill().await?;
+            server.start()?;
         }
         Ok(())
     }

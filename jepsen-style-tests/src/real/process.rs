@@ -57,6 +57,12 @@ impl Process {
         Ok(())
     }
 
+    /// Gives a flag of the form `--NAME=VALUE` another value from the next start on.
+    pub fn set_flag(&mut self, flag: &str) {
+        self.flags.retain(|old| old.split('=').next() != flag.split('=').next());
+        self.flags.push(flag.to_owned());
+    }
+
     pub fn pid(&self) -> Option<u32> {
         self.child.as_ref()?.id()
     }

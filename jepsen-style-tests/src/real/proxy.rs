@@ -13,7 +13,7 @@
 //! - Cut bytes are held, not dropped: to a side that still waits, a healed cut looks like this. If packets may be
 //!   dropped, partitions do that instead (`packets`), by the ports of these listeners.
 //! - Resetting closes the open connections; refusing also closes new ones at once.
-//! - In a cluster with zones, everybody knows a node by one address: the listener for clients. It passes the connections
+//! - With zones or after a repair, everybody knows a node by one address: the listener for clients. It passes the connections
 //!   of other nodes on to the listeners of their own paths, so that partitions cut the same as without zones.
 
 mod dialler;
@@ -71,6 +71,8 @@ pub struct Network {
     gates: Gates,
     detours: BTreeMap<(End, End), Detours>,
     paths: JoinSet<()>,
+    /// Paths of the cluster that this one replaced, which clients may still use.
+    pub earlier: Option<Box<Self>>,
     addresses: BTreeMap<(End, End), SocketAddr>,
 }
 
@@ -85,6 +87,14 @@ impl Network {
         self.paths.spawn(accept(listener, target, there, back, detours));
         self.addresses.insert((from, to), address);
         Ok(address)
+    }
+
+    /// Passes connections to `listen`, where a node was, on to `target`.
+    pub async fn forward(&mut self, listen: SocketAddr, target: SocketAddr) -> io::Result<()> {
+        let listener = TcpListener::bind(listen).await?;
+        let open = gate(&self.gates, End::Clients, End::Clients);
+        self.paths.spawn(accept(listener, target, open.clone(), open, Detours::default()));
+        Ok(())
     }
 
     /// Names the process of a node, whose connections then take its own paths even if it dials those of clients.

@@ -7,7 +7,7 @@
 //! - The history file itself is checked, as anybody else would read it.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +26,7 @@ use crate::history::workloads::Workload;
 use crate::history::{self, Operation};
 use crate::real::admin;
 use crate::real::api_tier::{self, ApiOptions};
+use crate::real::nemesis::runbooks::{self, Site, lost_majority};
 use crate::real::nemesis::upgrade::{self, Programs, Upgrade};
 use crate::real::nemesis::{self, Played, schedule};
 use crate::real::recovery::backup::{self, Backups};
@@ -111,6 +112,7 @@ struct Kinds {
     of_backups: Vec<Kind>,
     /// The programs from which the cluster is upgraded.
     upgrade: Option<Programs>,
+    loses_majority: bool,
     not_run: BTreeMap<Kind, NotRun>,
 }
 
@@ -135,6 +137,7 @@ impl Kinds {
             _ if options.nodes < tools::needs(kind).nodes => {
                 return impossible(&format!("needs {} nodes", tools::needs(kind).nodes));
             }
+            Kind::LostMajority => self.loses_majority = true,
             Kind::RollingUpgrade => match &options.old_programs {
                 None => return impossible(NO_OLD_PROGRAMS),
                 Some(_) if options.length < upgrade::LENGTH_MIN => return Err(NotRun::NoTime),
@@ -195,16 +198,19 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         let worker = Worker::new(&carts, profile, clients.clone(), options.seed);
         workers.spawn(worker.run(pace, clock.at(options.length)));
     }
-    let (steps, left) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
-    kinds.not_run.extend(left.into_iter().map(|kind| (kind, NotRun::NoTime)));
+    let mut site = Site::new(&cluster, clients.clone(), &history, clock)?;
+    site.api_tier = side_workloads.api_tier.clone();
+    site.lists_lag = options.workloads.contains(&Workload::UserList);
+    let (mut steps, _) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
+    let replaced_at = steps.iter().find(|it| it.kind == Kind::TakeOver).map(|it| clock.at(it.at));
     let mut backups = JoinSet::new();
     if !kinds.of_backups.is_empty() {
         let prepared =
             Backups::prepare(&cluster, env, Arc::clone(&carts), kinds.of_backups.clone());
-        backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(None));
+        backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(replaced_at));
     }
-    let Played { mut faults, mut findings, missed } = match &kinds.upgrade {
-        None => nemesis::play(&mut cluster, &steps, clock).await,
+    let Played { mut faults, mut findings, mut missed } = match &kinds.upgrade {
+        None => nemesis::play(&mut cluster, &site, &mut steps, clock).await,
         Some(old) => {
             let new =
                 Programs { node: options.binary.clone(), api: supervisor::sibling("rowlock-api")? };
@@ -228,6 +234,8 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         }
     }
     faults.sort_by_key(|fault| fault.start_ns);
+    let left = kinds.scheduled.iter().filter(|&&kind| steps.iter().all(|step| step.kind != kind));
+    kinds.not_run.extend(left.map(|&kind| (kind, NotRun::NoTime)));
     let scheduled = steps.iter().map(|step| step.kind);
     let scheduled = scheduled.chain(kinds.upgrade.is_some().then_some(Kind::RollingUpgrade));
     let mut log = FaultLog {
@@ -245,6 +253,17 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let ends = admin::revisions(&cluster.direct_addresses()).await;
     let nodes = cluster.evidence().await;
     findings.extend(side_workloads.close(&ends, FOLLOWED_MAX).await?);
+    if kinds.loses_majority {
+        let events = Vec::from_iter(carts.stages.all().iter().map(|stage| stage.event));
+        let (mut last, start_ns) = (Played::default(), clock.now_ns());
+        let lost = Box::pin(lost_majority::lose(&mut cluster, &site, &events, options.seed)).await;
+        last.add(Kind::LostMajority, start_ns, clock, lost);
+        findings.extend(last.findings);
+        missed.extend(last.missed);
+        log.faults.extend(last.faults);
+        log.write(&FaultLog::path_of(&history))?;
+    }
+    site.record.close()?;
     findings.extend(cluster.panics());
     carts.recorder.close()?;
     drop(cluster);
@@ -296,7 +315,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     cases.note_failures(&all);
     all.extend(cases.over_limit());
     if all.is_empty()
-        && let Err(error) = forget(options)
+        && let Err(error) = forget(&options.dir)
     {
         tracing::warn!(%error, "failed to delete the nodes' data");
     }
@@ -362,10 +381,13 @@ async fn start(options: &Options, kinds: &Kinds) -> Result<Cluster, Error> {
 }
 
 /// Removes the nodes' data, which nobody needs any more.
-fn forget(options: &Options) -> std::io::Result<()> {
-    for entry in std::fs::read_dir(&options.dir)? {
+fn forget(dir: &Path) -> std::io::Result<()> {
+    for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
         let (path, name) = (entry.path(), entry.file_name());
+        if name.to_string_lossy().starts_with(runbooks::SUCCESSOR) {
+            forget(&path)?;
+        }
         if !name.to_string_lossy().starts_with("node-") && name != backup::FOLDER {
             continue;
         }

@@ -339,7 +339,7 @@ impl Cluster {
     /// Starts a node that is not running, on the data it has.
     pub fn restart(&mut self, node: u64) -> Result<(), Error> {
         self.process(node)?.start()?;
-        if let Some(pid) = self.pid(node).filter(|_| self.layout.setup.zones > 0) {
+        if let Some(pid) = self.pid(node) {
             self.network.identify(node, pid);
         }
         Ok(())
@@ -370,6 +370,19 @@ impl Cluster {
     /// find the others through that one, and it has the clock that can be wrong.
     pub fn may_go(&self) -> Vec<u64> {
         self.nodes.keys().copied().filter(|&node| node != self.layout.nodes).collect()
+    }
+
+    /// Becomes `new`, once all nodes have stopped. Their addresses lead to the new nodes from now on, like DNS names.
+    pub async fn give_way_to(&mut self, new: Self) -> Result<(), Error> {
+        let mut old = std::mem::replace(self, new);
+        for (id, node) in old.nodes {
+            let heir = self.nodes.get(&id).or_else(|| self.nodes.values().next());
+            old.network.forward(node.listen, heir.ok_or(Error::NoNode(id))?.listen).await?;
+            self.gone.push(node.process);
+        }
+        self.gone.extend(old.gone);
+        self.network.earlier = Some(Box::new(old.network));
+        Ok(())
     }
 
     /// SIGKILL, and waits until the process is gone.

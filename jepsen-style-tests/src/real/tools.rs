@@ -129,14 +129,17 @@ pub const fn needs(kind: Kind) -> Needs {
         Kind::Reorder | Kind::SlowLink | Kind::ResetLinks | Kind::RollingUpgrade => (&[], 1, 0),
         Kind::KillAll | Kind::PauseLeader => (&[], 1, 1),
         Kind::BitFlipWal | Kind::TruncateWal | Kind::BitFlipManifest | Kind::TruncateSst => {
-            (&[], 1, 3)
+            (&[], 3, 5)
         }
-        Kind::RollingRestart | Kind::BitFlipSst => (&[], 1, 4),
+        Kind::RollingRestart => (&[], 1, 4),
+        Kind::BitFlipSst | Kind::Repair | Kind::LostZone => (&[], 3, 8),
+        Kind::TakeOver => (&[], 1, 40),
+        Kind::LostMajority => (&[], 3, 0),
         Kind::LeaderTransfer
         | Kind::IsolateLeader
         | Kind::PartitionHalves
         | Kind::PartitionOneWay => (&[], 2, 0),
-        Kind::WipedDisk => (&[], 2, 2),
+        Kind::WipedDisk => (&[], 3, 5),
         Kind::PartitionBridge | Kind::PartitionRing | Kind::KillMajority => (&[], 3, 0),
         Kind::AddNode | Kind::ShardMove | Kind::RemoveNode | Kind::LostDisk => (&[], 3, 8),
         // Their bounds need a majority of right clocks, and a log that outlives a replica.

@@ -21,6 +21,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Answered, Client, Error, WatchError};
+use rowlock_proto::backup::restores;
 use rowlock_proto::{EventId, RequestKey};
 use serde::Serialize;
 use tokio::sync::watch;
@@ -381,15 +382,24 @@ async fn follow<S, C: Serialize>(
     while feed.after() < *end.borrow() {
         let batch = tokio::select! {
             biased;
-            batch = feed.next() => batch.map_err(|error| match error {
-                WatchError::Compacted { .. } => Failed::FeedGone,
-                error => Failed::Other(error.to_string()),
-            })?,
+            batch = feed.next() => batch,
             // The last revision is known now, and may have been received already.
             changed = end.changed() => {
                 changed.map_err(|error| Failed::Other(error.to_string()))?;
                 continue;
             }
+        };
+        let batch = match batch {
+            Ok(batch) => batch,
+            // The feed continues in a cluster that has taken over.
+            Err(WatchError::Compacted { oldest: Some(oldest) })
+                if restores(oldest) > restores(feed.after()) =>
+            {
+                feed = client.watch(shard, oldest);
+                continue;
+            }
+            Err(WatchError::Compacted { .. }) => return Err(Failed::FeedGone),
+            Err(error) => return Err(Failed::Other(error.to_string())),
         };
         for change in batch.changes {
             let (index, time_ms) = (change.index, change.time_ms);

@@ -21,6 +21,7 @@ mod scenarios;
 mod script;
 mod setup;
 mod sim;
+mod take_over_histories;
 mod testers;
 mod ticket_histories;
 mod tidy;

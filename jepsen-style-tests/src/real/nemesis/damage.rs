@@ -1,8 +1,7 @@
-//! Damage to the files of stopped nodes: bits that are wrong, parts that are missing.
+//! Damage to the files of nodes: bits that are wrong, parts that are missing.
 //!
 //! At most as many nodes are damaged at once as a majority can spare. Each must refuse to start, or stop once it meets
-//! the damage, and the others go on without them. When the fault is over, the damage is undone, and the nodes come
-//! back.
+//! the damage, and the others go on without them. Then `rowctl node repair` rebuilds them.
 //!
 //! A write-ahead log that lost its very end is not tried: it looks like one whose last write was torn, so it is
 //! accepted, and its node votes without entries that it acknowledged. So a log loses a part before its end.
@@ -15,6 +14,7 @@ use std::time::Duration;
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use tokio::time::Instant;
 
+use super::runbooks::{Site, repair};
 use super::{Aim, Error, Targets};
 use crate::history::faults::Kind;
 use crate::real::admin;
@@ -26,7 +26,7 @@ const REFUSE_MAX: Duration = Duration::from_secs(8);
 /// damage that it has not met.
 const START_MAX: Duration = Duration::from_secs(2);
 /// Longest time for a node to serve, and to write enough to be damaged.
-const WRITTEN_MAX: Duration = Duration::from_secs(12);
+const WRITTEN_MAX: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(200);
 /// Damage near the end of a write-ahead log can't be told from a torn write, so there must be blocks of valid records
 /// behind it.
@@ -36,12 +36,11 @@ const MANIFEST_BYTES_MIN: u64 = 256;
 /// Files are lost in blocks of this size.
 const BLOCK_BYTES: u64 = 4 << 10;
 
-/// Original bytes of a damaged file, which undo the damage.
-struct Undo {
+/// The place of one damage.
+struct Damage {
     node: u64,
     path: PathBuf,
     at: u64,
-    was: Vec<u8>,
 }
 
 fn least(kind: Kind) -> u64 {
@@ -116,22 +115,15 @@ async fn keep_live_tables(dir: &Path) -> Result<(), Error> {
     })
 }
 
-/// Overwrites a part of a file. Returns the old bytes.
-fn overwrite(
-    file: &File,
-    at: u64,
-    with: impl FnOnce(&mut [u8]),
-    length: u64,
-) -> Result<Vec<u8>, Error> {
+/// Overwrites a part of a file.
+fn overwrite(file: &File, at: u64, with: impl FnOnce(&mut [u8]), length: u64) -> Result<(), Error> {
     let mut part = vec![0; usize::try_from(length).unwrap_or(0)];
     file.read_exact_at(&mut part, at)?;
-    let was = part.clone();
     with(&mut part);
-    file.write_all_at(&part, at)?;
-    Ok(was)
+    Ok(file.write_all_at(&part, at)?)
 }
 
-fn hurt(dir: &Path, node: u64, kind: Kind, pick: u64) -> Result<Undo, Error> {
+fn hurt(dir: &Path, node: u64, kind: Kind, pick: u64) -> Result<Damage, Error> {
     let files = targets(dir, kind)?;
     let chosen = match kind {
         // Older files may never be read again.
@@ -144,59 +136,51 @@ fn hurt(dir: &Path, node: u64, kind: Kind, pick: u64) -> Result<Undo, Error> {
     let length = file.metadata()?.len();
     // Between an eighth and half of the file.
     let place = length / 8 + pick % (length * 3 / 8);
-    let (at, was) = match kind {
-        Kind::TruncateSst => {
-            let at = length - 1 - pick % (length / 2);
-            let was = overwrite(&file, at, |_| {}, length - at)?;
-            file.set_len(at)?;
-            (at, was)
-        }
-        // Zeros in the middle of the log: file systems show them for lost blocks.
-        Kind::TruncateWal => {
-            let at = place / BLOCK_BYTES * BLOCK_BYTES;
-            (at, overwrite(&file, at, |lost| lost.fill(0), length / 4)?)
-        }
-        _ => (place, overwrite(&file, place, |byte| byte[0] ^= 1 << (pick >> 32 & 7), 1)?),
+    let at = match kind {
+        Kind::TruncateSst => length - 1 - pick % (length / 2),
+        Kind::TruncateWal => place / BLOCK_BYTES * BLOCK_BYTES,
+        _ => place,
     };
-    file.sync_all()?;
-    Ok(Undo { node, path, at, was })
-}
-
-impl Undo {
-    /// A file that no longer exists was replaced by valid ones: nothing reads a damaged block unnoticed.
-    fn apply(&self) -> Result<(), Error> {
-        if self.path.is_file() {
-            let file = OpenOptions::new().write(true).open(&self.path)?;
-            file.write_all_at(&self.was, self.at)?;
-            file.sync_all()?;
-        }
-        Ok(())
+    match kind {
+        Kind::TruncateSst => file.set_len(at)?,
+        // Zeros in the middle of the log: file systems show them for lost blocks.
+        Kind::TruncateWal => overwrite(&file, at, |lost| lost.fill(0), length / 4)?,
+        _ => overwrite(&file, at, |byte| byte[0] ^= 1 << (pick >> 32 & 7), 1)?,
     }
+    file.sync_all()?;
+    Ok(Damage { node, path, at })
 }
 
-pub(super) async fn damage(cluster: &mut Cluster, aim: &Aim, kind: Kind) -> Targets {
-    let nodes = aim.minority();
+pub(super) async fn damage(cluster: &mut Cluster, site: &Site, aim: &Aim, kind: Kind) -> Targets {
+    let mut nodes = aim.minority();
+    // A cluster's first change of members needs all other nodes.
+    if repair::await_peers(cluster).await?.record.epoch == 0 {
+        nodes.truncate(1);
+    }
     for &node in &nodes {
         ready(cluster, node, kind).await?;
     }
-    let mut damaged = Vec::new();
-    let met = meet(cluster, aim, kind, &nodes, &mut damaged).await;
-    // Undone in any case: no node may start on a damaged file later.
-    for undo in &damaged {
-        cluster.kill(undo.node).await?;
-        undo.apply()?;
+    let met = meet(cluster, aim, kind, &nodes).await;
+    for &node in &nodes {
+        cluster.kill(node).await?;
     }
-    met.map(|()| nodes)
+    let rebuilt = repair::rebuild(cluster, site, &nodes, aim.pick).await;
+    met.and(rebuilt).map(|()| nodes)
 }
 
-/// Damages the nodes, starts them, and checks that they notice. Adds each damage to `damaged`.
-async fn meet(
-    cluster: &mut Cluster,
-    aim: &Aim,
-    kind: Kind,
-    nodes: &[u64],
-    damaged: &mut Vec<Undo>,
-) -> Result<(), Error> {
+/// Damages the write-ahead log of a running node, which reads it only to check it.
+pub(super) async fn damage_running(cluster: &mut Cluster, site: &Site, aim: &Aim) -> Targets {
+    let (node, kind) = (aim.at(0), Kind::BitFlipWal);
+    repair::await_peers(cluster).await?;
+    ready(cluster, node, kind).await?;
+    let damage = hurt(&cluster.disk(node)?.data(), node, kind, aim.pick)?;
+    repair::find_and_rebuild(cluster, site, (node, &damage.path), aim.pick).await?;
+    Ok(vec![node])
+}
+
+/// Damages the nodes, starts them, and checks that they notice.
+async fn meet(cluster: &mut Cluster, aim: &Aim, kind: Kind, nodes: &[u64]) -> Result<(), Error> {
+    let mut damaged = Vec::new();
     for (turn, &node) in (0..).zip(nodes) {
         cluster.kill(node).await?;
         let dir = cluster.disk(node)?.data();
@@ -213,7 +197,7 @@ async fn meet(
     let started = Instant::now();
     let may_run = kind == Kind::BitFlipSst;
     let patience = if may_run { START_MAX + aim.lasts } else { REFUSE_MAX };
-    for Undo { node, path, at, .. } in damaged.iter() {
+    for Damage { node, path, at } in &damaged {
         let left = patience.saturating_sub(started.elapsed());
         let ended = cluster.ends(*node, left).await?;
         let file = path.display();
@@ -232,8 +216,6 @@ async fn meet(
             }
         }
     }
-    // The undamaged nodes go on alone for a while.
-    tokio::time::sleep_until(started + aim.lasts).await;
     Ok(())
 }
 
@@ -254,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn sound_bytes_follow_the_damage_and_all_is_as_before_once_it_is_undone() {
+    fn sound_bytes_follow_the_damage() {
         let files = [
             (Kind::BitFlipWal, "000012.log"),
             (Kind::TruncateWal, "000012.log"),
@@ -266,17 +248,15 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let path = dir.path().join(name);
             let sound = vec![0x5a; 256 << 10];
-            fs::write(&path, &sound).unwrap();
             for pick in [0, 1, 0x1234_5678_9abc_def0, u64::MAX] {
-                let undo = hurt(dir.path(), 1, kind, pick).unwrap();
+                fs::write(&path, &sound).unwrap();
+                hurt(dir.path(), 1, kind, pick).unwrap();
                 let damaged = fs::read(&path).unwrap();
                 assert_ne!(damaged, sound, "{kind} {pick}");
                 if kind != Kind::TruncateSst {
                     let behind = sound.len() * 3 / 4;
                     assert_eq!(damaged[behind..], sound[behind..], "{kind} {pick}");
                 }
-                undo.apply().unwrap();
-                assert_eq!(fs::read(&path).unwrap(), sound, "{kind} {pick}");
             }
         }
     }

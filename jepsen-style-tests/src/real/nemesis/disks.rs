@@ -9,6 +9,7 @@ use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
+use super::runbooks::{Site, repair};
 use super::{Aim, Error, Targets};
 use crate::real::admin;
 use crate::real::supervisor::Cluster;
@@ -150,13 +151,12 @@ pub(super) async fn fill(cluster: &mut Cluster, aim: &Aim) -> Targets {
 }
 
 /// The node is started without its data, under its old id. No other node may accept it as the old one, so it learns
-/// nothing. Then it gets its data back.
-pub(super) async fn wipe(cluster: &mut Cluster, aim: &Aim) -> Targets {
+/// nothing. Then `rowctl node repair` rebuilds it.
+pub(super) async fn wipe(cluster: &mut Cluster, site: &Site, aim: &Aim) -> Targets {
+    repair::await_peers(cluster).await?;
     let node = aim.at(0);
     cluster.kill(node).await?;
-    let data = cluster.disk(node)?.data();
-    let aside = data.with_extension("aside");
-    fs::rename(&data, &aside)?;
+    fs::remove_dir_all(cluster.disk(node)?.data())?;
     cluster.restart(node)?;
     aim.wait().await;
     let address = cluster.direct_address(node)?;
@@ -169,9 +169,7 @@ pub(super) async fn wipe(cluster: &mut Cluster, aim: &Aim) -> Targets {
         }
     };
     let status = tokio::time::timeout(START_MAX, answers).await;
-    cluster.kill(node).await?;
-    fs::remove_dir_all(&data)?;
-    fs::rename(&aside, &data)?;
+    let rebuilt = repair::rebuild(cluster, site, &[node], aim.pick).await;
     let silent = || Error::Found(format!("node {node} does not answer on an empty disk"));
     let status = status.map_err(|_| silent())?;
     match status.replicas.iter().find(|replica| replica.term > 0) {
@@ -179,7 +177,7 @@ pub(super) async fn wipe(cluster: &mut Cluster, aim: &Aim) -> Targets {
             let shard = taken.shard;
             Err(Error::Found(format!("node {node} takes part in shard {shard} without its data")))
         }
-        None => Ok(vec![node]),
+        None => rebuilt.map(|()| vec![node]),
     }
 }
 

@@ -15,11 +15,13 @@ mod legacy;
 mod members;
 mod paths;
 mod processes;
+pub mod runbooks;
 pub mod schedule;
 pub mod upgrade;
 
 use std::time::Duration;
 
+use runbooks::{Site, lost_zone, take_over};
 use schedule::Step;
 
 use crate::history::faults::{Fault, Kind};
@@ -79,7 +81,7 @@ impl Aim {
 }
 
 /// Result of the steps.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Played {
     pub faults: Vec<Fault>,
     /// Misbehaviour of the cluster.
@@ -88,42 +90,60 @@ pub struct Played {
     pub missed: Vec<String>,
 }
 
-/// Plays the steps, one after the other.
-pub async fn play(cluster: &mut Cluster, steps: &[Step], clock: Clock) -> Played {
-    let (mut faults, mut findings, mut missed) = (Vec::new(), Vec::new(), Vec::new());
-    for step in steps {
-        tokio::time::sleep_until(clock.at(step.at)).await;
-        findings.extend(cluster.crashed());
-        let (ids, replicas) = (cluster.ids(), cluster.replicas());
-        let aim = Aim { ids, replicas, pick: step.pick, lasts: step.lasts };
-        let start_ns = clock.now_ns();
-        let acted = act(cluster, step.kind, &aim).await;
-        findings.extend(cluster.crashed());
-        if let Err(error) = mend(cluster) {
-            findings.push(format!("failed to heal fault {}: {error}", step.kind));
-        }
+impl Played {
+    /// Adds the result of a fault that has just ended.
+    pub fn add(&mut self, kind: Kind, start_ns: u64, clock: Clock, acted: Targets) {
         let end_ns = clock.now_ns();
         let target = match acted {
             Ok(nodes) => nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(","),
             Err(error) => {
-                let what = format!("fault {} at {start_ns} ns: {error}", step.kind);
+                let what = format!("fault {kind} at {start_ns} ns: {error}");
+                tracing::warn!(what, "a fault did not go as planned");
                 // A finding means that the fault did happen.
                 if !matches!(error, Error::Found(_)) {
-                    missed.push(what);
-                    continue;
+                    return self.missed.push(what);
                 }
-                findings.push(what);
+                self.findings.push(what);
                 String::new()
             }
         };
-        tracing::info!(kind = %step.kind, target, start_ns, end_ns, "fault healed");
-        faults.push(Fault { kind: step.kind, target, start_ns, end_ns });
+        tracing::info!(%kind, target, start_ns, end_ns, "fault healed");
+        self.faults.push(Fault { kind, target, start_ns, end_ns });
     }
-    Played { faults, findings, missed }
+}
+
+/// Plays the steps, one after the other. Removes those that would delay the run's last faults, since earlier ones took
+/// longer than they should.
+pub async fn play(
+    cluster: &mut Cluster,
+    site: &Site,
+    steps: &mut Vec<Step>,
+    clock: Clock,
+) -> Played {
+    let mut played = Played::default();
+    let last_at = steps.iter().find(|step| step.is_last()).map(|step| step.at);
+    for step in std::mem::take(steps) {
+        if !step.is_last() && last_at.is_some_and(|at| clock.elapsed() >= at) {
+            continue;
+        }
+        steps.push(step);
+        tokio::time::sleep_until(clock.at(step.at)).await;
+        played.findings.extend(cluster.crashed());
+        let (ids, replicas) = (cluster.ids(), cluster.replicas());
+        let aim = Aim { ids, replicas, pick: step.pick, lasts: step.lasts };
+        let start_ns = clock.now_ns();
+        let acted = Box::pin(act(cluster, site, step.kind, &aim)).await;
+        played.findings.extend(cluster.crashed());
+        if let Err(error) = mend(cluster) {
+            played.findings.push(format!("failed to heal fault {}: {error}", step.kind));
+        }
+        played.add(step.kind, start_ns, clock, acted);
+    }
+    played
 }
 
 /// Carries out one fault. Returns the nodes that it was aimed at.
-async fn act(cluster: &mut Cluster, kind: Kind, aim: &Aim) -> Targets {
+async fn act(cluster: &mut Cluster, site: &Site, kind: Kind, aim: &Aim) -> Targets {
     match kind {
         Kind::KillLeader => {
             let nodes = vec![leader(cluster, aim.at(0)).await];
@@ -160,14 +180,18 @@ async fn act(cluster: &mut Cluster, kind: Kind, aim: &Aim) -> Targets {
         Kind::SlowDisk => disks::slow(cluster, aim).await,
         Kind::LyingDisk => disks::lie(cluster, aim).await,
         Kind::DiskFull => disks::fill(cluster, aim).await,
-        Kind::WipedDisk => disks::wipe(cluster, aim).await,
+        Kind::WipedDisk => disks::wipe(cluster, site, aim).await,
         Kind::PowerCut => disks::cut_power(cluster, aim, aim.some(1)).await,
         Kind::PowerCutAll => disks::cut_power(cluster, aim, aim.ids.clone()).await,
         Kind::BitFlipWal
         | Kind::TruncateWal
         | Kind::BitFlipSst
         | Kind::BitFlipManifest
-        | Kind::TruncateSst => damage::damage(cluster, aim, kind).await,
+        | Kind::TruncateSst => damage::damage(cluster, site, aim, kind).await,
+        Kind::Repair => damage::damage_running(cluster, site, aim).await,
+        Kind::LostZone => lost_zone::lose(cluster, site, aim.pick).await,
+        Kind::TakeOver => Box::pin(take_over::take_over(cluster, site, aim.pick)).await,
+        Kind::LostMajority => Err(Error::Tool("a lost majority ends a run".to_owned())),
         Kind::AddNode => members::add(cluster, aim).await,
         Kind::ShardMove => members::move_replica(cluster, aim).await,
         Kind::RemoveNode => members::remove(cluster, aim).await,

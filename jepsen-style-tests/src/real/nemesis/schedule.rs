@@ -17,11 +17,19 @@ const CALM: Duration = Duration::from_secs(14);
 /// The first faults wait until clients are at work.
 const LEAD: Duration = Duration::from_secs(2);
 
-/// Faults by which nodes come and go. From the first of these on, all nodes know one another by the same addresses, so
-/// a fault of one node's paths would hit others too. So they come last, once, and only in a run that is long enough.
-const LAST: [Kind; 4] = [Kind::AddNode, Kind::ShardMove, Kind::RemoveNode, Kind::LostDisk];
-/// These faults may take the length of a run divided by this.
-const LAST_PART: u32 = 2;
+/// Faults that come last, once, and as far as the run is long enough. The nodes that they bring lack the proxies, disks
+/// or clocks that other faults need. A take-over is the first, so that the rest hits its new cluster.
+const LAST: [Kind; 7] = [
+    Kind::TakeOver,
+    Kind::Repair,
+    Kind::LostZone,
+    Kind::AddNode,
+    Kind::ShardMove,
+    Kind::RemoveNode,
+    Kind::LostDisk,
+];
+/// Share of a run that these faults may take.
+const LAST_PERCENT_MAX: u32 = 60;
 
 /// One fault to come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,6 +42,13 @@ pub struct Step {
     pub pick: u64,
 }
 
+impl Step {
+    /// Returns true if it is one of the faults that end a run.
+    pub fn is_last(&self) -> bool {
+        LAST.contains(&self.kind)
+    }
+}
+
 /// Time that a kind takes beyond [`PERIOD`].
 const fn beyond(kind: Kind) -> Duration {
     crate::real::tools::needs(kind).extra_time
@@ -44,17 +59,18 @@ const fn beyond(kind: Kind) -> Duration {
 pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<Kind>) {
     let mut random = StdRng::seed_from_u64(seed ^ 0x6e65_6d65_7369_7300);
     let mut steps = Vec::new();
-    let (last, others): (Vec<Kind>, Vec<Kind>) =
-        kinds.iter().partition(|kind| LAST.contains(*kind));
-    let takes: Duration = last.iter().map(|&kind| PERIOD + beyond(kind)).sum();
+    let others = Vec::from_iter(kinds.iter().copied().filter(|kind| !LAST.contains(kind)));
+    let mut last = Vec::from_iter(LAST.into_iter().filter(|kind| kinds.contains(kind)));
+    let takes = |kinds: &[Kind]| kinds.iter().map(|&kind| PERIOD + beyond(kind)).sum::<Duration>();
     let is_mixed = !others.is_empty();
-    let (mut round, end) = if others.is_empty() {
-        // Without other kinds, these are repeated in this order: nodes have to join before others can go.
-        (last.clone(), length)
-    } else if takes * LAST_PART <= length {
-        (others, length - takes)
+    let (mut round, end) = if is_mixed {
+        while takes(&last) * 100 > length * LAST_PERCENT_MAX {
+            last.pop();
+        }
+        (others, length - takes(&last))
     } else {
-        (others, length)
+        // Without other kinds, these are repeated in this order: nodes have to join before others can go.
+        (std::mem::take(&mut last), length)
     };
     let mut at = LEAD;
     'rounds: while !round.is_empty() {
@@ -72,7 +88,7 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
         at += CALM;
     }
     at = end;
-    for kind in last.into_iter().filter(|_| end < length) {
+    for kind in last {
         let lasts = Duration::from_millis(random.random_range(LASTS_MS));
         steps.push(Step { kind, at, lasts, pick: random.random() });
         at += PERIOD + beyond(kind);
@@ -86,9 +102,9 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
 mod tests {
     use super::*;
 
-    /// API servers and backups have faults all the time, and an upgrade has a run of its own: none has a schedule.
-    const KINDS: &[Kind] = Kind::ALL.split_at(Kind::ALL.len() - 7).0;
-    const LONG: Duration = Duration::from_secs(300);
+    /// The later kinds have no schedule.
+    const KINDS: &[Kind] = Kind::ALL.split_at(Kind::LostMajority as usize).0;
+    const LONG: Duration = Duration::from_secs(360);
 
     #[test]
     fn a_seed_gives_one_schedule() {
@@ -133,16 +149,15 @@ mod tests {
 
     #[test]
     fn nodes_come_and_go_as_often_as_there_is_time_if_nothing_else_is_to_happen() {
-        let (steps, left) = schedule(1, Duration::from_secs(120), &LAST);
+        let (steps, left) = schedule(1, Duration::from_secs(270), &LAST);
         assert_eq!(left, []);
         assert!(steps.iter().map(|step| step.kind).eq(LAST.into_iter().chain(LAST)));
     }
 
     #[test]
-    fn four_minutes_have_room_for_all() {
-        for seed in 0..50 {
-            let (_, left) = schedule(seed, Duration::from_secs(240), KINDS);
-            assert_eq!(left, []);
-        }
+    fn two_minutes_have_room_for_the_runbooks() {
+        let (steps, _) = schedule(1, Duration::from_secs(120), KINDS);
+        let last = steps.iter().filter(|step| step.is_last()).map(|step| step.kind);
+        assert!(last.eq([Kind::TakeOver, Kind::Repair, Kind::LostZone]));
     }
 }

@@ -1,0 +1,100 @@
+//! Promises of the runbooks that the workloads' own checkers can't see.
+//!
+//! - Every shard sells while a zone is lost or a node is rebuilt, and after each runbook.
+//! - A sealed cluster answers nothing, and its log stays where the successor took it over.
+//! - A sale that reached the survivor of a lost majority is in the cluster that is restored from it.
+//!
+//! The workloads go on across a take-over, so their checkers find whatever it loses. An answer's revision tells which
+//! cluster gave it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use rowlock_proto::backup::restores;
+use serde::{Deserialize, Serialize};
+
+use super::cases::Cases;
+use super::{Violation, describe, record};
+use crate::history::{Operation, Outcome};
+
+const CHECK: &str = "recovery";
+const REPORTED_MAX: usize = 5;
+
+/// One observation during a runbook.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Line {
+    /// A purchase that was repeated for a long time.
+    Sale { shard: u32, at_ns: u64, when: String, error: Option<String> },
+    /// A shard of a cluster that has handed over.
+    Sealed {
+        shard: u32,
+        /// The seal was complete at this time.
+        at_ns: u64,
+        /// The successor has the changes up to this revision.
+        revision: u64,
+        /// Revision after a restart of the old nodes, and more requests.
+        last_revision: u64,
+        /// True if it then refused a command and a query as sealed.
+        refuses: bool,
+    },
+    /// An event's paid bookings before a majority was lost, and in the restored cluster.
+    Survived { event: String, acknowledged: BTreeSet<String>, restored: BTreeSet<String> },
+}
+
+/// Returns the path of the record, which lies beside the history.
+pub fn path_of(history: &Path) -> PathBuf {
+    record::path_of(history, CHECK)
+}
+
+pub fn check(lines: &[Line], operations: &[Operation], cases: &mut Cases) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for line in lines {
+        cases.count(CHECK, "observations", 1);
+        match line {
+            Line::Sale { shard, at_ns, when, error } => found.extend(error.iter().map(|error| {
+                let what = format!("shard {shard} sold nothing {when}: {error}");
+                Violation::new(CHECK, what).at(*at_ns)
+            })),
+            &Line::Sealed { shard, at_ns, revision, last_revision, refuses } => {
+                let mut tell = |what: String| {
+                    let what =
+                        format!("shard {shard} was sealed at revision {revision}, but {what}");
+                    found.push(Violation::new(CHECK, what).at(at_ns));
+                };
+                if last_revision > revision {
+                    tell(format!("went on to {last_revision}"));
+                }
+                if !refuses {
+                    tell("did not refuse requests after a restart".to_owned());
+                }
+                let is_late = |operation: &&Operation| {
+                    operation.at.is_some_and(|at| {
+                        (at.shard, restores(at.revision)) == (shard, restores(revision))
+                            && (at.revision > revision || operation.invoke_ns > at_ns)
+                    })
+                };
+                for operation in operations.iter().filter(is_late).take(REPORTED_MAX) {
+                    tell(format!("answered later: {}", describe(operation)));
+                }
+                found.extend(unread(revision, operations).filter(|_| shard == 0));
+            }
+            Line::Survived { event, acknowledged, restored } => {
+                let lost = Vec::from_iter(acknowledged.difference(restored).take(REPORTED_MAX));
+                if !lost.is_empty() {
+                    let what = format!("event {event} lacks sales that the survivor had: {lost:?}");
+                    found.push(Violation::new(CHECK, what));
+                }
+            }
+        }
+    }
+    found
+}
+
+/// The other checkers say nothing about a take-over unless the history has answers from before and after it.
+fn unread(sealed: u64, operations: &[Operation]) -> Option<Violation> {
+    let done = operations.iter().filter(|it| it.outcome == Outcome::Done).filter_map(|it| it.at);
+    let sides: BTreeSet<bool> = done.map(|at| restores(at.revision) > restores(sealed)).collect();
+    let what = "the history does not have answers from both sides of a take-over";
+    (sides.len() < 2).then(|| Violation::new("coverage", what.to_owned()))
+}

@@ -1,0 +1,193 @@
+//! Faults that end by a runbook of the manual, with the real `rowctl`, which is killed at drawn steps and run again.
+//!
+//! Owns: the steps, and the record `history.recovery.jsonl`. Must not: mend anything in a way that an operator can't.
+//!
+//! Invariant: a command of a runbook that fails is a finding, unless the manual says to repeat it.
+
+pub mod lost_majority;
+pub(super) mod lost_zone;
+pub(super) mod repair;
+pub(super) mod take_over;
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use rowlock_client::Client;
+use rowlock_client::tls::Files;
+use rowlock_proto::{BookingId, EventId, RequestKey, ShardId, UserId};
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use super::Error;
+use crate::checker::recovery::{self, Line};
+use crate::history::recorder::{Clock, Recorder};
+use crate::real::admin;
+use crate::real::api_tier::ApiTier;
+use crate::real::recovery::tool::{Exit, Rowctl, Running};
+use crate::real::supervisor::{Cluster, Layout};
+use crate::workload::retry::{PAUSE, insist};
+use crate::workload::{pay, stage};
+
+/// Start of the name of the next cluster's folder, within that of the one before.
+pub const SUCCESSOR: &str = "successor-";
+/// Longest time for one step, even on a slow and busy machine.
+const STEP_MAX: Duration = Duration::from_secs(120);
+/// A command is killed within this time after it has announced a step.
+const KILL_DELAY_MS: u64 = 80;
+/// No hold ends before its payment, however long that is repeated.
+const HOLD_TTL_MS: u64 = 600_000;
+
+/// The parts of a run that an operator deals with, besides the nodes.
+#[derive(Debug)]
+pub struct Site {
+    pub api_tier: Option<Arc<ApiTier>>,
+    /// True if the updaters of users' lists die all the time, so that no seal can wait for them.
+    pub lists_lag: bool,
+    pub record: Recorder<Line>,
+    /// The workloads' clients, and their certificates.
+    clients: Vec<Client>,
+    files: Option<Files>,
+}
+
+impl Site {
+    pub fn new(
+        cluster: &Cluster,
+        clients: Vec<Client>,
+        history: &Path,
+        clock: Clock,
+    ) -> io::Result<Self> {
+        let record = Recorder::create(&recovery::path_of(history), clock)?;
+        let files = cluster.credentials().api_files();
+        Ok(Self { api_tier: None, lists_lag: false, record, clients, files })
+    }
+}
+
+/// Follows one runbook.
+struct Operator<'a> {
+    site: &'a Site,
+    random: StdRng,
+}
+
+fn found(error: impl ToString) -> Error {
+    Error::Found(error.to_string())
+}
+
+fn succeeded(exit: io::Result<Exit>) -> Result<Value, Error> {
+    exit.and_then(Exit::ok).map_err(found)
+}
+
+impl<'a> Operator<'a> {
+    fn new(site: &'a Site, seed: u64) -> Self {
+        Self { site, random: StdRng::seed_from_u64(seed) }
+    }
+
+    /// Kills a command just after it has announced one of `steps`. Returns its result if it ended before that.
+    async fn kill_at(&mut self, mut running: Running, steps: &[&str]) -> io::Result<Option<Exit>> {
+        let step = steps.choose(&mut self.random).copied().unwrap_or_default();
+        let delay = Duration::from_millis(self.random.random_range(0..KILL_DELAY_MS));
+        running.says(step, 2 * STEP_MAX).await;
+        sleep(delay).await;
+        if running.has_ended() {
+            return running.ended(STEP_MAX).await.map(Some);
+        }
+        running.kill().await;
+        Ok(None)
+    }
+
+    /// Kills a command early, and then at one of `steps`: a command that waits reaches them too late for a timer.
+    async fn interrupt(
+        &mut self,
+        rowctl: &Rowctl,
+        args: &[&str],
+        steps: &[&str],
+    ) -> io::Result<Option<Exit>> {
+        match rowctl.interrupt(args, &mut self.random).await? {
+            None if !steps.is_empty() => self.kill_at(rowctl.spawn(args)?, steps).await,
+            exit => Ok(exit),
+        }
+    }
+
+    /// Interrupts a command, and then runs it to its end, which must be a success.
+    async fn run(
+        &mut self,
+        rowctl: &Rowctl,
+        args: &[&str],
+        steps: &[&str],
+    ) -> Result<Value, Error> {
+        match self.interrupt(rowctl, args, steps).await.transpose() {
+            Some(exit) => succeeded(exit),
+            None => succeeded(rowctl.run(args).await),
+        }
+    }
+
+    /// Starts empty nodes with a CA of their own, and waits until they answer.
+    async fn start_successor(&mut self, old: &Cluster) -> Result<Cluster, Error> {
+        let seed: u64 = self.random.random();
+        let data = old.layout().data.join(format!("{SUCCESSOR}{seed:x}"));
+        let layout =
+            Layout { data, bootstrap: false, images: false, clocks: false, ..old.layout().clone() };
+        let new = Cluster::start(layout, seed).await?;
+        admin::settled(&new.direct_addresses(), 0, STEP_MAX).await.map_err(found)?;
+        Ok(new)
+    }
+
+    /// Returns the id for a new event in each shard.
+    fn events(&mut self, client: &Client) -> Vec<EventId> {
+        let id_in = |shard| stage::id_in(client, ShardId(shard), || self.random.random());
+        (0..client.shard_count()).map(id_in).collect()
+    }
+
+    /// Records whether each shard sells to the workloads' clients.
+    async fn expect_sales(&mut self, when: &str) {
+        let site = self.site;
+        let client = site.clients.choose(&mut self.random).expect("a cluster has nodes");
+        self.expect_sales_to(client, when).await;
+    }
+
+    async fn expect_sales_to(&mut self, client: &Client, when: &str) {
+        let sales = self.events(client).into_iter().map(|event| async move {
+            open(client, event, 1).await?;
+            buy(client, event, 0).await
+        });
+        for (shard, sale) in (0..).zip(join_all(sales).await) {
+            let (when, error) = (when.to_owned(), sale.err().map(|error| error.to_string()));
+            self.site.record.append(|at_ns| Line::Sale { shard, at_ns, when, error });
+        }
+    }
+}
+
+async fn open(client: &Client, event: EventId, seats: u32) -> Result<(), rowlock_client::Error> {
+    stage::publish_with_ttl(client, &stage::plain_map(seats), HOLD_TTL_MS, event.0).await.map(drop)
+}
+
+/// Holds a seat and pays for it, with repeats.
+async fn buy(
+    client: &Client,
+    event: EventId,
+    seat: u32,
+) -> Result<BookingId, rowlock_client::Error> {
+    let name = event.0 ^ (u128::from(seat + 1) << 64);
+    let (user, key, seats) = (UserId(name), RequestKey(name), [seat]);
+    let deadline = Instant::now() + STEP_MAX;
+    let held = insist(deadline, || client.hold(event, &seats, user, key)).await?.value;
+    insist(deadline, || pay::buy(client, &held, user, key)).await?;
+    Ok(held.id)
+}
+
+/// Returns false if the condition does not come true in time.
+async fn eventually(condition: impl AsyncFn() -> bool) -> bool {
+    let deadline = Instant::now() + STEP_MAX;
+    while !condition().await {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        sleep(PAUSE).await;
+    }
+    true
+}
