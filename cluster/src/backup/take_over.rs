@@ -74,7 +74,10 @@ pub async fn run(
     let base = base(&catalog, &cluster, args)?;
     restore::check_fit(&map, &base.manifest)?;
     let switch = Switch::of(&catalog.location, &base.history)?;
-    args.confirm(&catalog, base, reporter)?;
+    // A take-over that continues has made its choice, and would be warned of itself while sales wait.
+    if !switch.read().await?.successors.contains_key(&cluster) {
+        args.confirm(&catalog, base, reporter)?;
+    }
     let take_over =
         TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, reporter };
     let taken = Box::pin(take_over.run()).await?;
