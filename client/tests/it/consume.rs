@@ -186,6 +186,43 @@ async fn of_many_that_came_together_only_the_step_that_failed_comes_again() {
     assert_eq!(handled(&client, "api-1", 5, 8).await, [1, 2, 3, 4, 5, 4, 5, 6, 7, 8]);
 }
 
+/// Handler that reports the revisions of each step.
+struct Steps<const MERGES: bool>(mpsc::UnboundedSender<Vec<u64>>);
+
+impl<const MERGES: bool> Handle for Steps<MERGES> {
+    type Error = &'static str;
+    const STEP_MAX: usize = 4;
+    const MERGES_BACKLOG: bool = MERGES;
+
+    async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Self::Error> {
+        self.0.send(changes.iter().map(|it| it.revision).collect()).map_err(|_| "stopped")
+    }
+
+    async fn read_anew(&mut self, _: ShardId, _: Option<u64>) -> Result<u64, Self::Error> {
+        Err("nothing is gone")
+    }
+}
+
+async fn largest_step<const MERGES: bool>() -> usize {
+    let client = fake::cluster(vec![scripts(&Arc::default())]).await;
+    let (to, mut told) = mpsc::unbounded_channel();
+    let mut steps: Vec<Vec<u64>> = Vec::new();
+    let stop = async {
+        while steps.concat().last() != Some(&NEWEST) {
+            steps.push(told.recv().await.unwrap());
+        }
+    };
+    client.consume(ShardId(0), &consumer("api-1"), &mut Steps::<MERGES>(to), stop).await;
+    assert_eq!(steps.concat(), Vec::from_iter(1..=NEWEST));
+    steps.iter().map(Vec::len).max().unwrap()
+}
+
+#[tokio::test]
+async fn backlog_is_handled_in_full_steps_if_the_handler_asks() {
+    assert_eq!(Box::pin(largest_step::<false>()).await, 1);
+    assert_eq!(Box::pin(largest_step::<true>()).await, 4);
+}
+
 #[tokio::test]
 async fn changes_that_are_gone_are_read_from_the_state() {
     let board = Arc::new(Mutex::new(Board { floor: 10, ..Board::default() }));

@@ -386,6 +386,8 @@ impl Handle for Notifier {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
+    // One sale at a time, with a pause after each, would fall thousands of changes behind.
+    const MERGES_BACKLOG: bool = true;
     /// Starts at the end of the feed, also after an operator has removed the consumer: old bookings must not be
     /// notified again.
     const BEGIN: Option<u64> = None;

@@ -19,6 +19,7 @@ use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use rowlock_proto::{ErrorCode, ShardId};
 use rowlock_types::consumers::ConsumerCommand;
 use tokio::time::Instant;
@@ -58,6 +59,10 @@ pub trait Handle: Send {
     /// Largest number of changes handled together. If that fails, all of them may come again, to this holder or the
     /// next; earlier ones only if they were not acknowledged.
     const STEP_MAX: usize = usize::MAX;
+
+    /// True if changes that are waiting are handled together, up to [`Self::STEP_MAX`]. Otherwise they come as the node
+    /// sent them, often one by one, however far the handler is behind.
+    const MERGES_BACKLOG: bool = false;
 
     /// Handles consecutive changes. If that fails they come again, and changes that were handled may come again too.
     fn changes(
@@ -185,6 +190,16 @@ async fn work<H: Handle>(
     let outcome = match tokio::time::timeout_at(until, feed.next_shared()).await {
         // Nothing came, which is no failure.
         Err(_) => return,
+        Ok(Ok(batch)) if H::MERGES_BACKLOG => {
+            let mut changes = batch.into_owned().changes;
+            // An error is met again at the next turn.
+            while changes.len() < H::STEP_MAX
+                && let Some(Ok(more)) = feed.next().now_or_never()
+            {
+                changes.extend(more.changes);
+            }
+            handle(holder, handler, &changes).await
+        }
         Ok(Ok(batch)) => handle(holder, handler, batch.changes()).await,
         Ok(Err(WatchError::Compacted { oldest })) => {
             let consumer = &holder.consumer.name;

@@ -30,6 +30,7 @@ impl consume::Handle for Minimal {
 const _: bool = <Minimal as consume::Handle>::ENCODED;
 const _: Option<u64> = <Minimal as consume::Handle>::BEGIN;
 const _: usize = <Minimal as consume::Handle>::STEP_MAX;
+const _: bool = <Minimal as consume::Handle>::MERGES_BACKLOG;
 
 /// Generic code relies on the bounds that the traits promise.
 fn use_bounds<H: consume::Handle>(handler: &mut H, error: H::Error) -> impl Send {
