@@ -153,7 +153,7 @@ impl Opener {
                 };
                 let shutdown = self.shutdown.clone();
                 tasks.spawn(on_this_machine(async move {
-                    shutdown.run_until_cancelled(bootstrap.bootstrap()).await;
+                    shutdown.run_until_cancelled(bootstrap.run()).await;
                 }));
             }
         }
@@ -269,6 +269,12 @@ struct Bootstrap {
 }
 
 impl Bootstrap {
+    /// Ends with the group. On an emptied disk the wait may never end, and a repair can't delete a replica that is in use.
+    async fn run(self) {
+        let stopped = self.group.shutdown().clone();
+        stopped.run_until_cancelled(self.bootstrap()).await;
+    }
+
     /// Bootstraps the group once all founding members are connected. The first entry records the incarnation of each
     /// one's store, so a node that returns with a wiped disk never has its vote counted. Nor can such a node bootstrap
     /// the group again, since the others refuse its handshake.
