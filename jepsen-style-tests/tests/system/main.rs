@@ -5,6 +5,7 @@ mod injected_bugs;
 mod machine;
 mod models;
 mod restores;
+mod runbooks;
 mod sim;
 mod smoke;
 mod storage;

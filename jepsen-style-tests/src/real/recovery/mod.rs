@@ -6,5 +6,5 @@
 pub mod backup;
 mod location;
 mod markers;
-mod restore;
+pub(crate) mod restore;
 pub mod tool;

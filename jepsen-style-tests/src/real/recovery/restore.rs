@@ -19,7 +19,7 @@ use crate::real::supervisor::{Cluster, Layout};
 
 const SETTLE_MAX: Duration = Duration::from_secs(120);
 /// The refusal of a restore whose killed predecessor had done everything.
-const DONE_ALREADY: &str = "the cluster has this backup already";
+pub(crate) const DONE_ALREADY: &str = "the cluster has this backup already";
 
 /// The material of a restore.
 #[derive(Debug)]

@@ -67,6 +67,7 @@ fn feed_continues_in_a_successor_but_not_across_other_gaps() {
         expired: false,
         key: None,
         digest: String::new(),
+        part: String::new(),
     };
     let lines = [0, REVISIONS_SKIPPED + 5, REVISIONS_SKIPPED + 9].map(line);
     assert_eq!(feed::check(&lines[..2], &[], &BTreeMap::new()), []);

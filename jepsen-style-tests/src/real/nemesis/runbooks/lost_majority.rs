@@ -23,6 +23,7 @@ use super::{Operator, STEP_MAX, Site, buy, found, open, succeeded};
 use crate::checker::recovery::Line;
 use crate::real::admin;
 use crate::real::nemesis::{Error, Targets};
+use crate::real::recovery::restore::DONE_ALREADY;
 use crate::real::recovery::tool::Rowctl;
 use crate::real::supervisor::Cluster;
 use crate::sync::lock;
@@ -63,7 +64,10 @@ pub async fn lose(cluster: &mut Cluster, site: &Site, events: &[EventId], seed: 
 
     let new = operator.start_successor(cluster).await?;
     let (at_new, restore) = (at_old.at(&new), ["backup", "restore", &location]);
-    succeeded(at_new.run_interrupted(&restore, &mut operator.random).await)?;
+    let restored = at_new.run_interrupted(&restore, &mut operator.random).await;
+    if !restored.as_ref().is_ok_and(|exit| exit.stderr.contains(DONE_ALREADY)) {
+        succeeded(restored)?;
+    }
     succeeded(at_new.run(&["verify"]).await)?;
     let client = new.client(0).await?;
     for (event, acknowledged) in sales {

@@ -1,0 +1,49 @@
+//! The runbooks, one after the other, with a `rowctl` that is killed. Their own purchases are the only load.
+
+use std::time::Duration;
+
+use rowlock_jepsen::checker::analysis::analyze;
+use rowlock_jepsen::history::faults::Kind;
+use rowlock_jepsen::history::recorder::Clock;
+use rowlock_jepsen::history::setup::Setup;
+use rowlock_jepsen::real::nemesis;
+use rowlock_jepsen::real::nemesis::runbooks::{Site, lost_majority};
+use rowlock_jepsen::real::nemesis::schedule::Step;
+use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
+use rowlock_jepsen::real::tools::Tools;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_sells_after_each_runbook() {
+    let dir = tempfile::tempdir().unwrap();
+    let layout = Layout {
+        binary: sibling("rowlock-node").expect("run `make build` first"),
+        data: dir.path().to_owned(),
+        nodes: 3,
+        shards: 1,
+        replicas: 3,
+        tools: Tools::none(),
+        images: false,
+        clocks: false,
+        feed_changes: None,
+        bootstrap: true,
+        setup: Setup { tls: true, ..Setup::default() },
+    };
+    let mut cluster = Cluster::start(layout, 1).await.unwrap();
+    let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
+    std::fs::write(&history, "").unwrap();
+    let site =
+        Site::new(&cluster, vec![cluster.client(0).await.unwrap()], &history, clock).unwrap();
+    // The first node loses its disk: it then waits to bootstrap the shard, which must not block its repair.
+    for (pick, kind) in (0..).zip([Kind::WipedDisk, Kind::TakeOver, Kind::LostZone]) {
+        let mut steps = vec![Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick }];
+        let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;
+        let is_sound = played.findings.is_empty() && played.missed.is_empty();
+        assert!(is_sound, "{played:?} in {}", dir.keep().display());
+    }
+    Box::pin(lost_majority::lose(&mut cluster, &site, &[], 1)).await.unwrap();
+    site.record.close().unwrap();
+    let mut found = analyze(&history, &[].into()).unwrap();
+    found.violations.retain(|it| it.check == "recovery");
+    assert_eq!(found.violations, []);
+    assert!(found.cases.counts()["recovery"].checked >= 6);
+}
