@@ -33,7 +33,8 @@ fn registered(path: &str, prefix: &str) -> Vec<Metric> {
         let (call, _) = call.split_once(".clone()").unwrap();
         let name = call.split('"').nth(1).unwrap();
         // The help text is an argument, or a variable that is set just before the call.
-        let help = call.split('"').nth(3).or_else(|| before.rsplit('"').nth(1)).unwrap();
+        let argument = call.split(");").next().unwrap().split('"').nth(3);
+        let help = argument.or_else(|| before.rsplit('"').nth(1)).unwrap();
         let field = call.rsplit(['.', ' ']).next().unwrap();
         let declared = fields(&source).find(|(name, _)| *name == field);
         let (_, declared) = declared.unwrap_or_else(|| panic!("{path} has no field {field}"));
