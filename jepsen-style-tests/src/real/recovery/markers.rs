@@ -68,7 +68,7 @@ impl Markers {
         let (begun_ns, holder) = (Some(clock.now_ns()), Holder::Event(self.sale.event));
         let (patch, key) =
             (AttributePatch::default().set("marker", key.to_string()), RequestKey(key));
-        let write = || client.set_attributes(holder.clone(), patch.clone(), UserId(1), key);
+        let write = || client.set_attributes(holder, patch.clone(), UserId(1), key);
         let at = insist(deadline(), write).await?.at;
         self.answers.push(Answer { begun_ns, end_ns: clock.now_ns(), revision: at.revision });
         Ok(at.log_time_ms)
