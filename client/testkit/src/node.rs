@@ -237,10 +237,11 @@ impl Transport for LocalNode {
     }
 }
 
-/// Returns a command without effect: it unregisters a consumer that does not exist.
+/// Returns a command without effect: it yields the lease of a consumer that does not exist.
 fn tick() -> v1::Call {
-    let unregister = v1::consumer_command::Kind::Unregister(v1::Done {});
-    let consumer = v1::ConsumerCommand { name: "nobody".to_owned(), kind: Some(unregister) };
+    let lease = v1::YieldConsumer { holder: "nobody".to_owned(), lease: 1 };
+    let kind = Some(v1::consumer_command::Kind::Yield(lease));
+    let consumer = v1::ConsumerCommand { name: "nobody".to_owned(), kind };
     let command = v1::Command {
         principal: CLUSTER.to_bytes().to_vec().into(),
         key: key::request_key().to_bytes().to_vec().into(),

@@ -166,10 +166,11 @@ impl Cluster {
                     | RecordKey::Refusals(..)
                     | RecordKey::Requests(_)
 | RecordKey::Journal(_)
-| RecordKey::JournalAge(..)
+                    | RecordKey::JournalAge(..)
                     // An account's address is noted before its payment. Block 0 has the organiser's rules.
                     | RecordKey::AddressNotes(_, 1..)
                     | RecordKey::Consumers
+                    | RecordKey::ConsumerRequests
                     | RecordKey::UserList(..)
                     | RecordKey::Memberships(_)
                     | RecordKey::Till(..)

@@ -259,9 +259,12 @@ async fn emails(it: &Runner, client: &Client) -> Result<(), Stop> {
     Ok(())
 }
 
-/// A consumer's lease is taken and given back. Late copies may repeat each step, so only their success is checked.
+/// A consumer's lease is taken and given back. Before version 3, a late copy can register it again.
 async fn consumer(it: &Runner, client: &Client) -> Result<(), Stop> {
     let (shard, name) = (ShardId(0), format!("c{:x}", it.id() >> 64));
+    if ask(|| client.cluster_version(shard)).await? < ClusterVersion::V3 {
+        return Err(Stop::Unserved);
+    }
     it.send(|_| client.register_consumer(shard, &name, None)).await?;
     let lease = it
         .send(|_| client.lease_consumer(shard, &name, "one", Duration::from_secs(60)))

@@ -14,6 +14,7 @@
 //! - A clock is ahead: a lease is given to another only twice the clock bound after its end, so that it
 //!   has ended in real time too (P5 has the same rule for holds).
 //! - A command arrives twice: every command is idempotent, except that a repeated renewal extends the lease.
+//! - A copy of a registration arrives after the removal, or the reverse: from cluster version 3 its key is recognised.
 //! - A consumer is unregistered and registered anew: numbers of leases are never used again.
 //!
 //! Leases and acknowledgements add no changes to the feed: otherwise a consumer's own progress would give it more to
@@ -23,9 +24,11 @@
 //! - A position never goes back, and is never after the shard's revision.
 //! - No two leases of a shard have the same number.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::RequestKey;
+use rowlock_proto::shard::hash64;
 use rowlock_types::consumers::Lease;
 use rowlock_types::{
     Answer, ChangeKind, ConsumerChange, ConsumerCommand, ConsumerView, Refusal, Reply,
@@ -34,10 +37,12 @@ use rowlock_types::{
 use crate::clock::Clock;
 use crate::outbox::Outbox;
 use crate::record_key::RecordKey;
-use crate::request::{refuse, require};
+use crate::request::{fingerprint, refuse, require};
 
 /// Limit of consumers of one shard, since each can delay the truncation of the feed.
 pub const CONSUMERS_MAX: usize = 64;
+/// Most registrations and removals that a shard remembers. Both are rare, and a copy is late by seconds.
+const REQUESTS_MAX: usize = 4 * CONSUMERS_MAX;
 
 /// All consumers of a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +62,34 @@ pub struct Consumer {
 }
 
 impl Consumers {
+    /// Like [`Self::apply`], but skips the registrations and removals whose hashes are in `recent`.
+    pub(crate) fn apply_once(
+        &mut self,
+        outbox: &mut Outbox,
+        recent: &mut VecDeque<u64>,
+        key: RequestKey,
+        command: &ConsumerCommand,
+    ) -> Answer {
+        let (ConsumerCommand::Register { name, .. } | ConsumerCommand::Unregister { name }) =
+            command
+        else {
+            return self.apply(outbox, command);
+        };
+        let is_removal = matches!(command, ConsumerCommand::Unregister { .. });
+        let hashes = [hash64(&key.to_bytes()), hash64(name.as_bytes())];
+        let request = fingerprint(is_removal.into(), hashes.into_iter());
+        if recent.contains(&request) {
+            return if is_removal { Ok(Reply::Done) } else { self.answer(name) };
+        }
+        let reply = self.apply(outbox, command)?;
+        if key != RequestKey(0) {
+            recent.push_front(request);
+            recent.truncate(REQUESTS_MAX);
+            outbox.touch(RecordKey::ConsumerRequests);
+        }
+        Ok(reply)
+    }
+
     pub(crate) fn apply(&mut self, outbox: &mut Outbox, command: &ConsumerCommand) -> Answer {
         match command {
             ConsumerCommand::Register { name, after } => self.register(outbox, name, *after),

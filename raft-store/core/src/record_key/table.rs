@@ -167,6 +167,12 @@ macro_rules! record_table {
                 save: state.journal.by_age.contains(&(started_ms, id)).then_some(&()).map(encode_value),
                 load: decode(bytes).map(|()| state.journal.index(started_ms, id))?,
             }
+            /// Hashes of the latest requests that registered or removed a consumer.
+            73 ConsumerRequests: Always, Owner::Shard {
+                keys: [RecordKey::ConsumerRequests],
+                save: unless_default(&state.consumer_requests).map(encode_value),
+                load: state.consumer_requests = decode(bytes)?,
+            }
         }
 
         events {

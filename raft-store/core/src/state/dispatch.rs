@@ -154,6 +154,9 @@ impl State {
             CommandKind::UserList(list) => {
                 self.directory.apply_user_list_command(outbox, principal, list)
             }
+            CommandKind::Consumer(consumer) if outbox.version >= ClusterVersion::V3 => {
+                self.consumers.apply_once(outbox, &mut self.consumer_requests, key, consumer)
+            }
             CommandKind::Consumer(consumer) => self.consumers.apply(outbox, consumer),
             CommandKind::Email(email) => self.directory.emails.apply(outbox, principal, email),
             CommandKind::SetClusterRecord { epoch, record } => {

@@ -18,7 +18,7 @@ pub mod rows;
 pub(crate) mod stored;
 pub(crate) mod sweeps;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
@@ -64,6 +64,7 @@ pub struct State {
     attributes: Cached<(u8, u128), Attributes>,
     directory: Directory,
     consumers: Consumers,
+    consumer_requests: VecDeque<u64>,
     cluster: ClusterRecord,
     row_eviction: RowEviction,
     /// See [`Self::check_declarations`].

@@ -7,7 +7,7 @@ use rowlock_proto::shard::Slot;
 use rowlock_types::attributes::{AttributePatch, Holder};
 use rowlock_types::budgets::DAY_MS;
 use rowlock_types::requests::{RequestId, StepOrigin};
-use rowlock_types::{Command, CommandKind, EventPatch, SYSTEM};
+use rowlock_types::{Command, CommandKind, ConsumerCommand, EventPatch, SYSTEM};
 
 use super::fixture::{World, booking};
 use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
@@ -155,4 +155,21 @@ fn journal_matches_its_golden_bytes() {
     let golden = Golden { file: "v3-requests.txt", commands, changes, world: finished, kinds };
     check_written(&golden);
     check_read(&golden);
+}
+
+#[test]
+fn p4_late_copy_neither_registers_nor_removes_a_consumer_from_version_3() {
+    let register = ConsumerCommand::Register { name: "mail".to_owned(), after: None };
+    let remove = ConsumerCommand::Unregister { name: "mail".to_owned() };
+    for (version, expected) in [(2, [0, 1, 0, 0, 1]), (3, [0, 1, 1, 0, 0])] {
+        let mut world = World::on_sale(EVENT, 4, |_| {});
+        world.done(CommandKind::RaiseVersion { version });
+        let sent = [(1, &remove), (2, &register), (1, &remove), (3, &remove), (2, &register)];
+        let counts = sent.map(|(key, command)| {
+            drop(world.answer(SYSTEM, key, CommandKind::Consumer(command.clone())));
+            world.state = world.reloaded();
+            world.state.consumers().len()
+        });
+        assert_eq!(counts, expected, "version {version}");
+    }
 }
