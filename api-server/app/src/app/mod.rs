@@ -70,6 +70,8 @@ use crate::tokens::oidc::Issuers;
 const IN_FLIGHT_MAX: usize = 4_096;
 /// Limit of emails that are being written and queued at once. Beyond it, requests that would send an email get 503.
 const EMAILS_MAX: u32 = 1_024;
+/// Limit of emails that are being retried because they could not be written. Further ones are dropped.
+const EMAIL_RETRIES_MAX: u32 = 4_096;
 
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
@@ -255,6 +257,8 @@ pub struct Parts {
     link_prefix: String,
     /// One permit for each email that is being written and queued.
     pub email_permits: Arc<Semaphore>,
+    /// An email that fails trades its permit for one of these, so that retries for a dead shard keep no new email out.
+    pub(crate) email_retry_permits: Semaphore,
     /// One permit for each unsigned webhook that is being handled.
     pub unsigned_webhook_permits: Semaphore,
     pub metrics: Metrics,
@@ -288,6 +292,7 @@ impl App {
     /// Waits until the emails that requests have begun in the background are accepted or queued.
     pub async fn until_emails_are_queued(&self) {
         drop(self.email_permits.acquire_many(EMAILS_MAX).await);
+        drop(self.email_retry_permits.acquire_many(EMAIL_RETRIES_MAX).await);
     }
 
     pub fn new(
@@ -364,6 +369,7 @@ impl App {
             link_prefix: options.link_prefix,
             imports: Arc::new(Semaphore::new(IMPORTS_MAX)),
             email_permits: Arc::new(Semaphore::new(EMAILS_MAX as usize)),
+            email_retry_permits: Semaphore::new(EMAIL_RETRIES_MAX as usize),
             unsigned_webhook_permits: Semaphore::new(UNSIGNED_WEBHOOKS_MAX),
             metrics,
             has_metrics_listener: options.has_metrics_listener,

@@ -20,6 +20,7 @@ use rowlock_client::types::{
 };
 use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::secrets::{EmailToken, hash};
 use super::{identities, orders, person, sessions};
@@ -97,34 +98,41 @@ where
     }
     let permit = std::sync::Arc::clone(&app.email_permits).try_acquire_owned();
     let permit = permit.map_err(|_| {
+        app.email_queue.give_up("too many emails are being sent");
         Problem::new(ErrorCode::Overloaded, "too many emails are being sent; try again later")
     })?;
-    let app = app.clone();
-    // Uses the request's language, since the requester is most likely the recipient.
-    let job = Language::current().scope(retry(Box::new(move || job.clone()(app.clone()).boxed())));
-    let sending = async move {
-        if let Err(problem) = job.await {
-            // Never log the recipient.
-            tracing::warn!(code = problem.code().as_str(), "sending an email failed");
-        }
-        drop(permit);
-    };
     // Boxed, so that tokio's task code is not compiled again for each kind of job.
-    tokio::spawn(sending.boxed());
+    let sending = retry(app.clone(), permit, Box::new(move |app| job.clone()(app).boxed()));
+    // Uses the request's language, since the requester is most likely the recipient.
+    tokio::spawn(Language::current().scope(sending).boxed());
     Ok(())
 }
 
 type Attempt = BoxFuture<'static, Result<(), Problem>>;
 
-async fn retry(mut attempt: Box<dyn FnMut() -> Attempt + Send>) -> Result<(), Problem> {
-    for pause_s in RETRY_PAUSES_S {
-        match attempt().await {
-            Err(problem) if problem.code().http_status() >= 500 => {}
-            result => return result,
+async fn retry(
+    app: App,
+    permit: OwnedSemaphorePermit,
+    mut attempt: Box<dyn FnMut(App) -> Attempt + Send>,
+) {
+    let mut pauses_s = RETRY_PAUSES_S.into_iter();
+    let (mut first_permit, mut retry_permit) = (Some(permit), None);
+    while let Err(problem) = attempt(app.clone()).await {
+        let code = problem.code();
+        let Some(pause_s) = pauses_s.next().filter(|_| code.http_status() >= 500) else {
+            // Only the code is logged, since the detail may name the recipient.
+            app.email_queue.give_up(code.as_str());
+            return;
+        };
+        retry_permit = retry_permit.or_else(|| app.email_retry_permits.try_acquire().ok());
+        if retry_permit.is_none() {
+            app.email_queue.give_up("too many emails are being retried");
+            return;
         }
+        // Released last, so that a server that stops always finds one permit to wait for.
+        drop(first_permit.take());
         tokio::time::sleep(Duration::from_secs(pause_s)).await;
     }
-    attempt().await
 }
 
 async fn send_link(

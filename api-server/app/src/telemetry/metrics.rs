@@ -375,7 +375,7 @@ impl EmailMetrics {
         for outcome in ["sent", "failed", "deferred", "rejected", "dropped"] {
             metrics.emails.get_or_create(&OutcomeLabels { outcome }).inc_by(0);
         }
-        let what = "Attempts to send an email by outcome, and deferred emails that were dropped";
+        let what = "Attempts to send an email by outcome, and emails that were dropped";
         registry.register("rowlock_emails", what, metrics.emails.clone());
         let what = "Emails in this server's queue; those that wait in the cluster or the change feed are not counted";
         registry.register("rowlock_emails_queued", what, metrics.queued.clone());

@@ -36,6 +36,29 @@ async fn reset_that_is_accepted_during_an_outage_is_sent_after_it() {
 }
 
 #[tokio::test]
+async fn email_that_is_being_retried_leaves_room_for_a_new_one() {
+    let server = Server::new().without_search();
+    let permits = &server.app.email_permits;
+    permits.forget_permits(permits.available_permits() - 1);
+    server.cluster.faults.down.store(true, Ordering::SeqCst);
+    http!(server, anyone POST "/auth/password-reset" {"email": "ann@example.org"} => 202);
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    tokio::time::resume();
+    http!(server, anyone POST "/auth/password-reset" {"email": "bea@example.org"} => 202);
+}
+
+#[tokio::test]
+async fn email_without_room_is_counted_as_dropped() {
+    let server = Server::new().without_search();
+    let permits = &server.app.email_permits;
+    permits.forget_permits(permits.available_permits());
+    register(&server).await;
+    let metrics = server.metrics().await;
+    assert!(metrics.contains("rowlock_emails_total{outcome=\"dropped\"} 1\n"), "{metrics}");
+}
+
+#[tokio::test]
 async fn address_is_verified_by_emailed_token() {
     let server = Server::new();
     let made = register(&server).await;

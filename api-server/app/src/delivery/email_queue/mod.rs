@@ -276,7 +276,7 @@ impl EmailQueue {
 
     pub(crate) fn give_up(&self, reason: &str) {
         self.metrics.count("dropped");
-        tracing::warn!(reason, "a deferred email was dropped");
+        tracing::warn!(reason, "an email was dropped");
     }
 
     /// Retries the emails of one place until `stop`.
