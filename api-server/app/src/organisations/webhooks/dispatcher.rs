@@ -25,7 +25,7 @@ pub(super) const CONSUMER: &str = "webhooks";
 const STEP_MAX: usize = 256;
 /// Timeout of one batch. Endpoints that have not accepted all of its messages by then are marked as lagging.
 const STEP_TIME_MAX: Duration = Duration::from_secs(3);
-/// An endpoint that needs this long for one batch counts as slow. The dispatcher then treats it as lagging for
+/// An endpoint that needs this long per message counts as slow. The dispatcher then treats it as lagging for
 /// [`SLOW_FOR`].
 const SLOW_TIME: Duration = Duration::from_secs(1);
 const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
@@ -35,6 +35,11 @@ const CONCURRENCY_MAX: usize = 64;
 /// Identifies an endpoint: its organisation, and its number within the organisation.
 type EndpointId = (OrganisationId, u128);
 type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
+
+/// Judges by the mean, because a backlog takes long at a fast endpoint too.
+fn was_slow(elapsed: Duration, deliveries: usize) -> bool {
+    elapsed / u32::try_from(deliveries.max(1)).unwrap_or(u32::MAX) >= SLOW_TIME
+}
 
 /// Sends new messages to one endpoint. If the endpoint is lagging, the messages are only recorded as missed. Returns
 /// the endpoint's id if it was slow.
@@ -64,7 +69,7 @@ async fn deliver(
         }
         // The endpoint was changed meanwhile, so the messages are recorded as missed.
     }
-    let is_slow = began.elapsed() >= SLOW_TIME;
+    let is_slow = was_slow(began.elapsed(), sent.deliveries.len());
     let progress = match sent.first_failed {
         Some(left) => Progress::Missed { after: left.saturating_sub(1), until: last.revision },
         None => Progress::Taken,
@@ -118,6 +123,8 @@ impl Handle for Dispatcher {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
+    // Each batch reads its organisations from the cluster, which is too slow to do for every sale.
+    const MERGES_BACKLOG: bool = true;
     /// Starts at the end of the feed, so that changes from before webhooks were enabled are not sent.
     const BEGIN: Option<u64> = None;
 
@@ -146,5 +153,18 @@ impl Handle for Dispatcher {
             Some(oldest) => Ok(oldest),
             None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_backlog_does_not_make_a_fast_endpoint_slow() {
+        const { assert!(Dispatcher::MERGES_BACKLOG) };
+        assert!(!was_slow(STEP_TIME_MAX, 60));
+        assert!(was_slow(SLOW_TIME, 1));
+        assert!(was_slow(STEP_TIME_MAX, 0));
     }
 }
