@@ -10,7 +10,9 @@
 //! - A buyer pays and gets no seats (P6): an order under review keeps its seats like any other, and only its tickets
 //!   are withheld. Refusals come before any charge.
 //! - The review flag can't be written: nothing is charged, and the buyer tries again.
-//! - This server dies after the payment, before it records the provider's risk score: only that score is lost.
+//! - The feed reports a sale before its server has recorded the provider's risk score, or that server dies: the
+//!   notifier asks for the score too. Only `same-card`, which each server counts for itself, can come after the email.
+//! - The provider gives no score: the tickets are not withheld.
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -26,6 +28,7 @@ use crate::app::App;
 use crate::identity::caller::Caller;
 use crate::limits::address::Origin;
 use crate::limits::rate_limit;
+use crate::money::payment::ownership::is_foreign;
 use crate::risk::rules::{self, Signals, reasons};
 use crate::risk::throwaway::is_throwaway;
 
@@ -143,29 +146,61 @@ pub(crate) async fn before_payment(app: &App, booking: &Booking) -> Result<(), P
     }
 }
 
-/// Asks the payment provider for its risk score of a payment, if the organiser wants to review orders. The order is
-/// already paid, so a high score can lead to a review, but never to a refusal.
-pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answered<Booking> {
-    let booking = &paid.value;
+/// Asks the payment provider about a payment, if the organiser wants to review orders. If that adds a reason, returns
+/// all reasons, and whether they call for a review.
+async fn score_payment(
+    app: &App,
+    booking: &Booking,
+    counts_card: bool,
+) -> Result<Option<(Vec<Reason>, bool)>, Error> {
     let known = booking.extras.risk.as_deref().cloned().unwrap_or_default();
     let is_asked = known.reasons.iter().any(|reason| rules::uses_provider_data(&reason.rule));
-    if booking.intent.is_empty() || known.judged.is_some() || is_asked {
-        return paid;
+    if booking.intent.is_empty() || is_foreign(app, booking) || known.judged.is_some() || is_asked {
+        return Ok(None);
     }
-    let limits = app.risk.limits(&app.inventory, booking.event).await.unwrap_or_default();
+    let limits = app.risk.limits(&app.inventory, booking.event).await?;
     if limits.look_from == 0 {
-        return paid;
+        return Ok(None);
     }
     let Ok(facts) = with_timeout(app.provider.fraud_signals(&booking.intent)).await else {
-        return paid;
+        return Ok(None);
     };
-    let same_card = facts.card.map_or(0, |card| app.risk.tracker.record_card(booking.user, &card));
-    let reported = Signals { provider: facts.risk, same_card, ..Signals::default() };
-    let reasons: Vec<Reason> = known.reasons.into_iter().chain(reasons(&reported)).collect();
-    if reasons.len() == booking.extras.risk.as_ref().map_or(0, |known| known.reasons.len()) {
-        return paid;
+    let card = facts.card.filter(|_| counts_card);
+    let same_card = card.map_or(0, |card| app.risk.tracker.record_card(booking.user, &card));
+    let added = reasons(&Signals { provider: facts.risk, same_card, ..Signals::default() });
+    if added.is_empty() {
+        return Ok(None);
     }
+    let reasons: Vec<Reason> = known.reasons.into_iter().chain(added).collect();
     let look = known.look || reaches_limit(total_score(&reasons), limits.look_from);
+    Ok(Some((reasons, look)))
+}
+
+/// Withholds the tickets of a new sale if the provider's score calls for a review. Returns true if it did.
+///
+/// This races with [`after_payment`], and the later note wins. It counts no cards and writes only to withhold, so that
+/// neither note ends a review that the other began.
+pub(crate) async fn withhold_if_risky(app: &App, booking: &Booking) -> Result<bool, Error> {
+    let noted = match score_payment(app, booking, false).await {
+        Ok(Some((reasons, true))) => {
+            app.inventory.note_risk(booking.id, reasons, true, CLUSTER).await
+        }
+        Ok(_) => return Ok(false),
+        Err(error) => Err(error),
+    };
+    match noted {
+        Ok(_) => Ok(true),
+        // A retry would fail too, and all later notifications would wait for it.
+        Err(error) if error.code().is_some() || error.is_disk_low() => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Records the provider's risk score of a payment. The order is already paid, so a high score can lead to a review, but
+/// never to a refusal.
+pub(crate) async fn after_payment(app: &App, paid: Answered<Booking>) -> Answered<Booking> {
+    let booking = &paid.value;
+    let Ok(Some((reasons, look))) = score_payment(app, booking, true).await else { return paid };
     match app.inventory.note_risk(booking.id, reasons, look, CLUSTER).await {
         Ok(noted) => noted,
         Err(error) => {

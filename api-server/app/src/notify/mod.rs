@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Owns: who is notified, and by which transport. `trigger` selects the changes that cause a notification, and
-//! `templates` has the texts. Must not: affect a booking.
+//! `templates` has the texts. Must not: affect a booking, except that `risk_checks` scores a sale before its tickets leave.
 //!
 //! Email and SMS have separate consumers, so that an outage of one doesn't delay the other. The code handles these
 //! failures:
@@ -39,6 +39,7 @@ use api_base::email::{Email, Fault};
 use api_base::problem::Problem;
 use api_base::sms::{self, SmsSender, to_e164};
 use api_base::ticket_days::DaysByType;
+use api_domain::moves::moved_from;
 use api_domain::owner::{Contact, Owner, StoredOrder};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
@@ -63,6 +64,7 @@ use crate::auth::emails;
 use crate::brand::language::{email_language, order_language};
 use crate::delivery::email_budget::BookingEmail;
 use crate::delivery::email_queue::{Job, Outcome, Place, Priority};
+use crate::money::risk_checks;
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
@@ -152,6 +154,13 @@ impl Notifier {
     /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
     async fn notify(&self, id: BookingId, trigger: Trigger, by: UserId) -> Result<(), Error> {
         let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+        // A moved order carries the payment of its predecessor, which may have passed a review.
+        if trigger == Trigger::Sold
+            && moved_from(&order, &order.ledger).is_none()
+            && Box::pin(risk_checks::withhold_if_risky(&self.app, &order)).await?
+        {
+            return Ok(());
+        }
         self.notify_recipients(&order, &event, trigger, by).await
     }
 

@@ -1,5 +1,7 @@
 //! Bot and fraud protection: which orders are refused, reviewed or let through.
 
+use api_app::money::payment::pay::{Payment, pay_in_current_task};
+use api_app::request::Request;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
@@ -77,6 +79,31 @@ async fn order_under_review_is_paid_but_tickets_are_withheld() {
     let rules = http!(server, "organiser" GET "/events/{event}/risk");
     let rule = rules.list("/rules").iter().find(|rule| rule["rule"] == "payment-provider");
     check!(rule.unwrap() => .orders == 2, .fine == 1, .fraud == 1);
+}
+
+#[tokio::test]
+async fn risky_sale_that_is_not_scored_yet_gets_its_email_only_after_approval() {
+    let (server, event) = Server::with_event().await;
+    http!(server, "organiser" PUT "/events/{event}/risk" {"lookFrom": 40} => 200);
+    server.add_user("alice").await;
+    let booked = server.book(&event, "alice").await;
+    let held = server.app.inventory.booking(booked.id().parse().unwrap()).await.unwrap().value;
+    let payment = Payment {
+        booking: held.id,
+        user: held.user,
+        method: "pm_card_riskLevelElevated".to_owned(),
+        amount: None,
+        shown: None,
+        request: Request::from_number(1),
+        fingerprint: [0; 32],
+    };
+    // Unlike the route, this stops before it asks for the provider's score.
+    Box::pin(pay_in_current_task(&server.app, payment)).await.unwrap();
+    server.send_emails().await;
+    assert_eq!(server.emails().len(), 0);
+    http!(server, "organiser" GET "/events/{event}/risk/orders?waiting=true" => .orders len 1);
+    http!(server, "organiser" POST "/bookings/{booked}/judgement" {"fine": true} => 200);
+    assert_eq!(server.until_emails(1).await.len(), 1);
 }
 
 #[tokio::test]
