@@ -69,8 +69,10 @@ impl utoipa::Modify for Bearer {
 /// The rules of repeats, which are added to the description of each such header.
 const REPEATS: &str = "A repeat with the same key and body has no second effect. It answers with what the first \
     request made or changed, as that is now; POST /bookings shows the hold as it was granted. Never use a key for another body: \
-    orders of places or money are then refused with 422 idempotency-key-reused, and other requests may be. A key belongs to its caller and route, and lasts at least 24 hours, or for an \
-    organiser's last 1,000 changes to an event. A refused request may be judged again; a refused hold stays refused for \
+    orders of places or money are then refused with 422 idempotency-key-reused, and other requests may be. A key belongs to its caller and route, and lasts 24 hours. \
+    Beyond 100,000 keys in a shard, the busiest event loses its oldest; holds, payments and scans don't count. \
+    Until cluster version 3 is finalised, an event keeps the keys of its organiser's last 1,000 changes. \
+    A refused request may be judged again; a refused hold stays refused for \
     ten minutes.";
 /// JSON pointer to the description of a JSON body.
 const JSON_CONTENT: &str = "/content/application~1json";
