@@ -20,6 +20,18 @@ const FINDINGS_MAX: usize = 50;
 pub const CONFIRM_STEP: u128 = 8;
 /// The same for a release.
 pub const RELEASE_STEP: u128 = 1;
+/// For each request that has several commands under one key, their names. Any other key acts in one entry.
+const SHARED_KEYS: [&[&str]; 5] = [
+    // A move as before cluster version 3: the sale, and then the return or the sale's refund.
+    &["confirm-direct", "move-out", "refund-booking"],
+    // The rejection of an order in a review.
+    &["refund-places", "judge-order"],
+    // New codes, once for each ticket.
+    &["transfer-ticket"],
+    // A chargeback and its reversal, once for each order that has a share of the payment.
+    &["mark-chargeback"],
+    &["reverse-chargeback"],
+];
 
 /// One change as one follower received it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -41,7 +53,7 @@ pub struct Line {
     pub expired: bool,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub key: Option<String>,
-    /// Tells apart the commands that one request sends under its key, such as the three of a move. Each may act once.
+    /// The command's name. Its subject follows after a space if a request may send it for several.
     #[serde(default)]
     pub part: String,
     /// First part of the change's SHA-256.
@@ -200,7 +212,7 @@ pub fn check(
             let part = entries.entry((line.shard, line.index)).or_default();
             *part = line.part.as_str().max(*part);
         }
-        if entries.len() > BTreeSet::from_iter(entries.values()).len() {
+        if entries.len() > 1 && !is_one_request(&Vec::from_iter(entries.values().copied())) {
             tell(format!("request {key} took effect in {} entries: {entries:?}", entries.len()));
         }
     }
@@ -220,6 +232,13 @@ pub fn check(
     let gave_up = |what| Violation { undecided: true, ..Violation::new(CHECK, what) };
     found.extend(gone.into_iter().map(gave_up));
     found
+}
+
+/// Returns true if these are different parts of one request of [`SHARED_KEYS`].
+fn is_one_request(parts: &[&str]) -> bool {
+    let commands = || parts.iter().filter_map(|part| part.split(' ').next());
+    BTreeSet::from_iter(parts).len() == parts.len()
+        && SHARED_KEYS.iter().any(|names| commands().all(|it| names.contains(&it)))
 }
 
 fn compare(
@@ -391,13 +410,24 @@ mod tests {
     }
 
     #[test]
-    fn p4_each_command_of_a_request_may_act_once() {
-        let (mut lines, operations) = good();
-        let second = |revision| Line { part: "move-out".to_owned(), ..line(1, revision, 90) };
-        lines.push(second(4));
-        assert_eq!(wrong(&lines, &operations), Vec::<String>::new());
-        lines.push(second(5));
-        refused(&lines, &operations, "took effect in 3 entries");
+    fn p4_key_acts_again_only_as_another_part_of_a_known_request() {
+        let passes = |parts: &[&str]| {
+            let entry = |(revision, part): (u64, &&str)| Line {
+                part: (*part).to_owned(),
+                ..line(1, revision, 90)
+            };
+            check(&Vec::from_iter((1..).zip(parts).map(entry)), &[], &BTreeMap::new()).is_empty()
+        };
+        assert!(passes(&["confirm-direct", "move-out"]));
+        assert!(passes(&["refund-places", "judge-order"]));
+        assert!(passes(&["transfer-ticket a 0", "transfer-ticket a 1"]));
+        assert!(passes(&["mark-chargeback a", "mark-chargeback b"]));
+        assert!(!passes(&["hold-seats", "hold-cart"]));
+        assert!(!passes(&["refund-places", "refund-booking"]));
+        assert!(!passes(&["mark-chargeback a", "reverse-chargeback a"]));
+        assert!(!passes(&["exchange-places a 0", "exchange-places a 1"]));
+        assert!(!passes(&["confirm-direct", "move-out", "move-out"]));
+        assert!(!passes(&["register-consumer", "register-consumer"]));
     }
 
     #[test]
