@@ -191,6 +191,12 @@ impl Psp {
         self.with_ledger(|ledger| ledger.random_faults = Some(random_faults));
     }
 
+    pub fn fails_randomly(&self) -> bool {
+        self.with_ledger(|ledger| {
+            ledger.random_faults.as_ref().is_some_and(|it| !it.faults.is_empty())
+        })
+    }
+
     /// Answers all calls with a server error while `down` is set.
     pub fn set_down(&self, down: bool) {
         self.with_ledger(|ledger| ledger.down = down);

@@ -195,6 +195,16 @@ impl FaultLog {
             && self.unrest.iter().all(|&(start_ns, end_ns)| end_ns < from_ns || start_ns > to_ns)
     }
 
+    /// True if an API server may have been killed between `from_ns` and `to_ns`.
+    pub fn may_kill_api(&self, from_ns: u64, to_ns: u64) -> bool {
+        !self.recorded
+            || self.faults.iter().any(|fault| {
+                matches!(fault.kind, Kind::KillApi | Kind::TakeOver | Kind::RollingUpgrade)
+                    && fault.end_ns >= from_ns
+                    && fault.start_ns <= to_ns
+            })
+    }
+
     /// Returns how often each kind happened while there were callers.
     pub fn counts(&self) -> BTreeMap<Kind, u64> {
         let mut counts = BTreeMap::new();

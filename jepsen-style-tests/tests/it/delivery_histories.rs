@@ -4,6 +4,7 @@ use rowlock_jepsen::checker::cases::Cases;
 use rowlock_jepsen::checker::delivery::owed::{Op, Order};
 use rowlock_jepsen::checker::delivery::{Call, Email, Entry, Webhook, check};
 use rowlock_jepsen::checker::record::End;
+use rowlock_jepsen::history::faults::{Fault, FaultLog, Kind};
 
 const SECRET: &str = "whsec_AAAA";
 const PUBLISHED: &str = r#"{"type":"event.published"}"#;
@@ -40,7 +41,16 @@ fn webhook(number: usize, change: fn(&mut Webhook)) -> Call {
     done(Entry::Webhook(message))
 }
 
-fn findings(doctor: fn(&mut Vec<Call>)) -> String {
+/// Each fault begins at the given second, and lasts one.
+pub(crate) fn fault_log(faults: &[(Kind, u64)]) -> FaultLog {
+    let fault = |&(kind, second): &(Kind, u64)| {
+        let [start_ns, end_ns] = [second, second + 1].map(|it| it * 1_000_000_000);
+        Fault { kind, target: String::new(), start_ns, end_ns }
+    };
+    FaultLog { faults: faults.iter().map(fault).collect(), recorded: true, ..FaultLog::default() }
+}
+
+fn findings(faults: &[(Kind, u64)], doctor: fn(&mut Vec<Call>)) -> String {
     let mut calls = vec![
         op(Op::Subscribe { endpoint: 0, types: Vec::new() }),
         op(Op::Publish),
@@ -54,18 +64,22 @@ fn findings(doctor: fn(&mut Vec<Call>)) -> String {
         (call.start_ns, call.end_ns) = (at, at);
     }
     let mut cases = Cases::default();
-    check(&calls, &mut cases).into_iter().chain(cases.over_limit()).map(|it| it.what).collect()
+    check(&calls, &fault_log(faults), &mut cases)
+        .into_iter()
+        .chain(cases.over_limit())
+        .map(|it| it.what)
+        .collect()
 }
 
 #[track_caller]
 fn rejects(words: &str, doctor: fn(&mut Vec<Call>)) {
-    let found = findings(doctor);
+    let found = findings(&[], doctor);
     assert!(found.contains(words), "{found}");
 }
 
 #[test]
 fn deliveries_with_repeats_are_accepted() {
-    assert_eq!(findings(|it| it.extend_from_within(3..)), "");
+    assert_eq!(findings(&[], |it| it.extend_from_within(3..)), "");
 }
 
 #[test]
@@ -79,7 +93,6 @@ fn lost_unowed_or_incomplete_email_is_rejected() {
     rejects("Cancelled: Tosca", |it| it.push(op(Op::Cancel)));
     rejects("is on its way", |it| it.push(op(Op::Refund(order()))));
     rejects("An invitation", |it| it.push(op(Op::Invite("bob".to_owned()))));
-    rejects("1 of 1 emails undecided", |it| it.push(op(Op::Reset("ann".to_owned()))));
     rejects("no emails were owed", Vec::clear);
 }
 
@@ -104,4 +117,15 @@ fn lost_unowed_reordered_or_badly_signed_webhook_is_rejected() {
         )
     });
     rejects("Publish ended as", |it| it[1].end = End::Unknown);
+}
+
+#[test]
+fn lost_background_email_is_rejected_unless_a_kill_explains_it() {
+    let lost =
+        |faults: &[(Kind, u64)]| findings(faults, |it| it.push(op(Op::Reset("ann".to_owned()))));
+    assert!(lost(&[]).contains("never arrived"));
+    assert!(lost(&[(Kind::KillAll, 0), (Kind::PauseApi, 0)]).contains("never arrived"));
+    assert!(lost(&[(Kind::KillApi, 20)]).contains("never arrived"));
+    assert!(lost(&[(Kind::KillApi, 1)]).contains("1 of 1 emails undecided"));
+    assert!(lost(&[(Kind::KillAll, 0), (Kind::KillApi, 20)]).contains("1 of 1 emails undecided"));
 }

@@ -5,6 +5,7 @@ use rowlock_jepsen::checker::engine::{
     Ask, Call, HELD, PART, PRICE, Response, SOLD, Settled, Shown, Step, check,
 };
 use rowlock_jepsen::checker::record::End;
+use rowlock_jepsen::history::faults::FaultLog;
 
 struct Record {
     calls: Vec<Call>,
@@ -63,7 +64,10 @@ impl Record {
         let Self { mut calls, bookings, sold_seats } = self;
         let ask = Ask { order: String::new(), key: String::new(), step: Step::Last };
         calls.push(Call::new("e", ask, End::Done(Response::Last { bookings, sold_seats })));
-        check(&calls, &mut Cases::default()).into_iter().map(|it| it.what).collect()
+        check(&calls, &FaultLog::default(), &mut Cases::default())
+            .into_iter()
+            .map(|it| it.what)
+            .collect()
     }
 }
 
@@ -96,5 +100,9 @@ fn engine_record_with_wrong_seats_keys_or_money_is_rejected() {
     rejects("without a charge", |it| it.bookings[1].charged = 0);
     rejects("no list shows", |it| it.bookings[0].booking.open_attempt = Some(1));
     rejects("sold nothing", |it| it.calls.clear());
-    assert!(check(&Record::right().calls, &mut Cases::default())[0].what.contains("not read"));
+    assert!(
+        check(&Record::right().calls, &FaultLog::default(), &mut Cases::default())[0]
+            .what
+            .contains("not read")
+    );
 }

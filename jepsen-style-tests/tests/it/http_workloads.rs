@@ -11,12 +11,15 @@ use rowlock_jepsen::checker::cases::Cases;
 use rowlock_jepsen::checker::orders::{self, Ask, Ended, Response};
 use rowlock_jepsen::checker::record::{Call, End};
 use rowlock_jepsen::checker::{Violation, tickets};
+use rowlock_jepsen::history::faults::{FaultLog, Kind};
 use rowlock_jepsen::history::recorder::Clock;
 use rowlock_jepsen::workload::driver::WorkloadEnv;
 use rowlock_jepsen::workload::tickets::run_in_sequence;
 use rowlock_jepsen::workload::web::Web;
 use rowlock_testkit::TestCluster;
 use rowlock_testkit::node::CLUSTER_ID;
+
+use crate::delivery_histories::fault_log;
 
 async fn tickets_with(bug: Option<Bug>) -> Vec<Violation> {
     let (node, psp) = (TestCluster::start().await, Psp::start().await.unwrap());
@@ -54,7 +57,11 @@ fn order_histories_that_differ_or_decide_too_little_are_rejected() {
     let failed_checks = |histories: Vec<Ended>| {
         let call = |ended| Call::new("history 1", Ask::History, End::Done(Response::Ended(ended)));
         let mut cases = Cases::default();
-        let found = orders::check(&Vec::from_iter(histories.into_iter().map(call)), &mut cases);
+        let found = orders::check(
+            &Vec::from_iter(histories.into_iter().map(call)),
+            &FaultLog::default(),
+            &mut cases,
+        );
         Vec::from_iter(found.into_iter().chain(cases.over_limit()).map(|it| it.check))
     };
     let right = Ended { checked: 3, ..Ended::default() };
@@ -64,4 +71,24 @@ fn order_histories_that_differ_or_decide_too_little_are_rejected() {
     assert_eq!(failed_checks(vec![right, wrong]), ["orders"]);
     assert_eq!(failed_checks(vec![open; 3]), ["coverage"]);
     assert_eq!(failed_checks(Vec::new()), ["coverage"]);
+}
+
+#[test]
+fn lost_risk_score_or_email_is_rejected_unless_a_fault_explains_it() {
+    let passes = |ended: &Ended, faults: &[(Kind, u64)]| {
+        let (line, key) = ("POST /api/v1/bookings/b/payment".to_owned(), String::new());
+        let calls = [
+            Call::new("h", Ask::Request { server: 0, line, key }, End::Done(Response::Nothing)),
+            Call::new("h", Ask::History, End::Done(Response::Ended(ended.clone()))),
+        ];
+        let calls = calls.map(|it| Call { start_ns: 60_000_000_000, end_ns: 61_000_000_000, ..it });
+        orders::check(&calls, &fault_log(faults), &mut Cases::default()).is_empty()
+    };
+    let email = Ended { checked: 1, undecided: Some("lost".to_owned()), ..Ended::default() };
+    assert!(passes(&email, &[(Kind::KillApi, 30)]));
+    assert!(!passes(&email, &[(Kind::KillApi, 70)]));
+    let score = Ended { lacks_risk_score: true, ..email };
+    assert!(passes(&score, &[(Kind::KillAll, 60)]));
+    assert!(!passes(&score, &[(Kind::KillAll, 30), (Kind::KillApi, 30), (Kind::Backup, 60)]));
+    assert!(passes(&Ended { provider_fails: true, ..score }, &[]));
 }

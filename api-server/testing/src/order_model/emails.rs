@@ -13,10 +13,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tokio::time::Instant;
 
-use super::Stop;
 use super::history::{History, keep_waiting, printed_cents};
 use super::model::{Holder, Order, Ticket};
 use super::tickets::PICTURE;
+use super::{Loss, Stop};
 
 /// Routes whose emails don't come from the feed, and the wait for those.
 const SENT_BY_REQUEST: [&str; 3] =
@@ -81,7 +81,7 @@ impl History<'_> {
                 return Ok(());
             }
         }
-        Err(if may_be_lost { Stop::Undecided(missing) } else { Stop::Failed(missing) })
+        Err(if may_be_lost { Stop::Undecided(Loss::Email, missing) } else { Stop::Failed(missing) })
     }
 
     async fn receive(&mut self) {

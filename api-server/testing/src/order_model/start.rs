@@ -3,9 +3,9 @@
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 
-use super::Stop;
 use super::history::{History, dollars};
 use super::model::{Date, Holder, Kind, Order, Origin, RETURN_FEE, Tax, Terms, Ticket};
+use super::{Loss, Stop};
 use crate::bodies::{changed, event_body, seat};
 
 pub(super) fn start_time(day: u32) -> String {
@@ -199,7 +199,10 @@ impl History<'_> {
             && order.is_under_review
             && paid.at("/tickets/0/status") == "VALID"
         {
-            return Err(Stop::Undecided("the provider's risk score was lost".to_owned()));
+            return Err(Stop::Undecided(
+                Loss::RiskScore,
+                "the provider's risk score was lost".to_owned(),
+            ));
         }
         Ok(order)
     }

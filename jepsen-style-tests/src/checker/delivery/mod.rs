@@ -5,7 +5,7 @@
 //! - A message may come again, but only under the same id. A webhook message then has the same body too.
 //! - Apart from repeats, an endpoint gets an event's messages in order, and none before it has accepted the previous one.
 //! - Each webhook message has a current timestamp, and a signature for each secret that preceded its operation.
-//! - A missing email that is written after its request's answer is undecided, since a killed server may lose it.
+//! - A missing email that is written after its request's answer is undecided only if a server was killed in time to lose it.
 
 pub mod owed;
 
@@ -18,7 +18,9 @@ use serde_json::Value;
 use self::owed::{Duty, Expected, Message, Model, Op, WITH_TICKETS};
 use super::Violation;
 use super::cases::Cases;
+use super::expiry::SETTLE_NS;
 use super::record::{self, End};
+use crate::history::faults::FaultLog;
 
 const EMAILS: &str = "emails";
 pub const BACKGROUND_EMAILS: &str = "background-emails";
@@ -27,6 +29,8 @@ const WEBHOOKS: &str = "webhooks";
 pub const SHOP_TYPES: [&str; 3] = ["hold.expired", "payment.unresolved", "refund.owed"];
 /// The tolerance that the manual recommends to receivers.
 const AGE_S_MAX: u64 = 300;
+/// Time after its answer within which a busy server sends or stores an email, if the cluster is healthy.
+const STORED_NS_MAX: u64 = 10_000_000_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -62,8 +66,8 @@ pub struct Webhook {
 /// An operation or an arrival. The answer is a webhook's secret, or empty.
 pub type Call = record::Call<Entry, String>;
 
-pub fn check(calls: &[Call], cases: &mut Cases) -> Vec<Violation> {
-    let Findings { mut wrong, missing } = findings(calls, cases);
+pub fn check(calls: &[Call], faults: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
+    let Findings { mut wrong, missing } = findings(calls, faults, cases);
     wrong.extend(missing);
     for check in [EMAILS, WEBHOOKS] {
         if cases.counts().get(check).is_none_or(|it| it.checked == 0) {
@@ -80,7 +84,7 @@ pub struct Findings {
     pub missing: Vec<Violation>,
 }
 
-pub fn findings(calls: &[Call], cases: &mut Cases) -> Findings {
+pub fn findings(calls: &[Call], faults: &FaultLog, cases: &mut Cases) -> Findings {
     let mut events: BTreeMap<&str, Vec<&Call>> = BTreeMap::new();
     let mut found = Findings::default();
     let mut contents = BTreeMap::new();
@@ -99,7 +103,7 @@ pub fn findings(calls: &[Call], cases: &mut Cases) -> Findings {
     for (id, calls) in events {
         let mut event = Event { id, calls, model: Model::default(), endpoints: BTreeMap::new() };
         event.replay(&mut found);
-        event.check_emails(cases, &mut found);
+        event.check_emails(faults, cases, &mut found);
         for (&number, endpoint) in &event.endpoints {
             event.check_webhooks(number, endpoint, cases, &mut found);
         }
@@ -187,7 +191,16 @@ impl Event<'_> {
         }
     }
 
-    fn check_emails(&self, cases: &mut Cases, found: &mut Findings) {
+    /// Returns true if a server was killed while only its memory may have had the email of the operation at `start_ns`.
+    fn may_be_lost(&self, start_ns: u64, faults: &FaultLog) -> bool {
+        let ends = self.calls.iter().filter(|it| it.start_ns == start_ns).map(|it| it.end_ns);
+        let stored_ns = ends.max().unwrap_or(start_ns).saturating_add(STORED_NS_MAX);
+        // Without the cluster, a server retries for minutes.
+        let is_prompt = faults.quiet(start_ns.saturating_sub(SETTLE_NS), stored_ns);
+        faults.may_kill_api(start_ns, if is_prompt { stored_ns } else { u64::MAX })
+    }
+
+    fn check_emails(&self, faults: &FaultLog, cases: &mut Cases, found: &mut Findings) {
         let mut open: Vec<_> = self
             .model
             .expected
@@ -218,11 +231,11 @@ impl Event<'_> {
             };
             found.wrong.push(self.violation(EMAILS, call.start_ns, &format!("{email:?} {what}")));
         }
-        cases.tolerate(
-            BACKGROUND_EMAILS,
-            open.iter().filter(|it| it.duty == Duty::Background).count(),
-        );
-        for it in open.iter().filter(|it| it.duty == Duty::Owed) {
+        let lost = open.extract_if(.., |it| {
+            it.duty == Duty::Background && self.may_be_lost(it.since_ns, faults)
+        });
+        cases.tolerate(BACKGROUND_EMAILS, lost.count());
+        for it in open.iter().filter(|it| it.duty != Duty::Allowed) {
             found.missing.push(self.violation(
                 EMAILS,
                 it.since_ns,

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::Violation;
 use super::cases::Cases;
 use super::record::{self, End};
+use crate::history::faults::FaultLog;
 
 const CHECK: &str = "engine";
 /// The price of a seat, and the amount of a partial refund, in minor units.
@@ -91,7 +92,7 @@ fn shown(call: &Call) -> Option<&Shown> {
 }
 
 /// Checks a record, whose calls are in the order of their ends.
-pub fn check(calls: &[Call], cases: &mut Cases) -> Vec<Violation> {
+pub fn check(calls: &[Call], _: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
     let mut events: BTreeMap<&str, Vec<&Call>> = BTreeMap::new();
     for call in calls {
         events.entry(&call.of).or_default().push(call);

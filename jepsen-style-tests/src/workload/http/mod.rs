@@ -3,7 +3,7 @@
 //! Owns: their registry, which `run` and `check` read. Must not: know what any of them does.
 //!
 //! A module is named after its workload and its record. It has a description `ABOUT`, a function `start`, and a function
-//! `check`, which gets the recorded calls and counts its cases.
+//! `check`, which gets the recorded calls and faults, and counts its cases.
 
 use std::io;
 use std::path::Path;
@@ -21,6 +21,7 @@ use crate::checker::analysis::Analysis;
 use crate::checker::cases::Cases;
 use crate::checker::deadline::Way;
 use crate::checker::record::{Call, Line, path_of};
+use crate::history::faults::FaultLog;
 use crate::history::workloads::Workload;
 use crate::history::{self, Asked};
 
@@ -78,7 +79,7 @@ pub fn named(name: &str) -> Result<&'static Registered, Failed> {
 fn check<A: DeserializeOwned, T: DeserializeOwned>(
     workload: Workload,
     history: &Path,
-    check: impl Fn(&[Call<A, T>], &mut Cases) -> Vec<Violation>,
+    check: impl Fn(&[Call<A, T>], &FaultLog, &mut Cases) -> Vec<Violation>,
     found: &mut Analysis,
 ) -> io::Result<()> {
     let record = path_of(history, workload.as_str());
@@ -94,6 +95,7 @@ fn check<A: DeserializeOwned, T: DeserializeOwned>(
         calls.push(call);
     }
     found.answered.insert(workload, done);
-    found.violations.extend(check(&calls, &mut found.cases));
+    let faults = FaultLog::read(&FaultLog::path_of(history))?;
+    found.violations.extend(check(&calls, &faults, &mut found.cases));
     Ok(())
 }

@@ -26,6 +26,7 @@ use crate::checker::cases::Cases;
 pub(super) use crate::checker::delivery::check;
 use crate::checker::delivery::{BACKGROUND_EMAILS, Call, Email, Entry, Webhook, findings};
 use crate::checker::record::{End, Line};
+use crate::history::faults::FaultLog;
 use crate::sync::lock;
 use crate::workload::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
 use crate::workload::web::mail_server::UNRELIABLE_DOMAIN;
@@ -73,7 +74,9 @@ pub(super) async fn start(
     registered.map_err(|_| Failed::Other("no API server follows the feed".to_owned()))?;
     driver.spawn(ORGANISERS, &Pace::After(500..2_000), |caller| Box::pin(sale::run(caller)));
     Ok(driver.ending_with(|shared, _, _| async move {
-        shared.until_all_arrived().await;
+let log = shared.env.history.as_deref().map(|it| FaultLog::read(&FaultLog::path_of(it)));
+let faults = log.transpose()?.unwrap_or_default();
+shared.until_all_arrived(&faults).await;
         drop(endpoints);
         Ok(())
     }))
@@ -144,14 +147,14 @@ impl Shared {
         }
     }
 
-    async fn until_all_arrived(&self) {
+    async fn until_all_arrived(&self, faults: &FaultLog) {
         self.state.services.psp.fail_randomly(0, &[]);
         let began = Instant::now();
         while began.elapsed() < ARRIVAL_MAX {
             sleep(Duration::from_secs(2)).await;
             self.collect_emails();
             let mut cases = Cases::default();
-            let found = findings(&lock(&self.state.calls), &mut cases);
+            let found = findings(&lock(&self.state.calls), faults, &mut cases);
             let may_come = began.elapsed() < BACKGROUND_MAX
                 && cases.counts().get(BACKGROUND_EMAILS).is_some_and(|it| it.undecided > 0);
             if found.missing.is_empty() && !may_come {
