@@ -30,6 +30,7 @@ use crate::real::nemesis::runbooks::{self, Site, lost_majority};
 use crate::real::nemesis::upgrade::{self, Programs, Upgrade};
 use crate::real::nemesis::{self, Played, schedule};
 use crate::real::recovery::backup::{self, Backups};
+use crate::real::recovery::turn::Turn;
 use crate::real::side_workloads::SideWorkloads;
 use crate::real::supervisor::{self, Cluster, Layout};
 use crate::real::tools::{self, Tool, Tools};
@@ -205,9 +206,10 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let replaced_at = steps.iter().find(|it| it.kind == Kind::TakeOver).map(|it| clock.at(it.at));
     let mut backups = JoinSet::new();
     if !kinds.of_backups.is_empty() {
+        let turn = Turn::reserve(Arc::clone(&site.backup_turn), replaced_at).await;
         let prepared =
             Backups::prepare(&cluster, env, Arc::clone(&carts), kinds.of_backups.clone());
-        backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(replaced_at));
+        backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(turn));
     }
     let Played { mut faults, mut findings, mut missed } = match &kinds.upgrade {
         None => nemesis::play(&mut cluster, &site, &mut steps, clock).await,
@@ -226,12 +228,6 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     if let Some(played) = backups.join_next().await.transpose()? {
         faults.extend(played.faults);
         findings.extend(played.findings);
-        // A take-over ends the first round of a short run.
-        if options.length < backup::ROUND_MAX {
-            let is_left = |kind: &mut Kind| faults.iter().all(|fault| fault.kind != *kind);
-            let left = kinds.of_backups.extract_if(.., is_left);
-            kinds.not_run.extend(left.map(|kind| (kind, NotRun::NoTime)));
-        }
     }
     faults.sort_by_key(|fault| fault.start_ns);
     let left = kinds.scheduled.iter().filter(|&&kind| steps.iter().all(|step| step.kind != kind));

@@ -10,6 +10,7 @@ use rowlock_jepsen::history::setup::Setup;
 use rowlock_jepsen::real::admin;
 use rowlock_jepsen::real::recovery::backup::Backups;
 use rowlock_jepsen::real::recovery::tool::INJECTED_BUG;
+use rowlock_jepsen::real::recovery::turn::Turn;
 use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
 use rowlock_jepsen::real::tools::Tools;
 use rowlock_jepsen::workload::cart::Carts;
@@ -52,7 +53,7 @@ async fn round(kinds: &[Kind], bug: &str) -> Analysis {
     let mut buyers = seat_register::start(&env).await.unwrap();
     let mut backups = Backups::prepare(&cluster, env, carts, kinds.to_vec()).await.unwrap();
     backups.rowctl.env.push((INJECTED_BUG, bug.into()));
-    let played = backups.play(None).await;
+    let played = backups.play(Turn::default()).await;
     assert!(played.findings.is_empty(), "{played:?} in {}", dir.keep().display());
     buyers.leave().await.unwrap();
     // Flushes their history.

@@ -128,6 +128,9 @@ pub async fn play(
         }
         steps.push(step);
         tokio::time::sleep_until(clock.at(step.at)).await;
+        if step.kind == Kind::TakeOver {
+            drop(site.backup_turn.lock().await);
+        }
         played.findings.extend(cluster.crashed());
         let (ids, replicas) = (cluster.ids(), cluster.replicas());
         let aim = Aim { ids, replicas, pick: step.pick, lasts: step.lasts };

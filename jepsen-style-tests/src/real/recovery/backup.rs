@@ -23,12 +23,13 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_proto::EventId;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::location;
 use super::markers::Markers;
 use super::restore::{Restored, Source};
 use super::tool::{Rowctl, Running};
+use super::turn::Turn;
 use crate::checker::restore::{Bounds, CLOCK_ERROR_NS, Line, RECORD};
 use crate::history::faults::{Fault, Kind};
 use crate::history::recorder::Recorder;
@@ -45,8 +46,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const PAUSE_MS: std::ops::Range<u64> = 10_000..25_000;
 /// No round begins closer to the end.
 pub const ROUND_MIN: Duration = Duration::from_secs(20);
-/// A run of this length must have a whole round.
-pub const ROUND_MAX: Duration = Duration::from_secs(240);
 /// Folder of the location and the restored clusters, within that of the run.
 pub const FOLDER: &str = "backups";
 /// Number of the carts' newest events that are compared, and of random older ones.
@@ -106,9 +105,9 @@ impl Backups {
         })
     }
 
-    /// Plays one round, and more until the callers leave. The cluster is not used after `replaced_at`.
-    pub async fn play(mut self, replaced_at: Option<Instant>) -> Played {
-        let played = Box::pin(self.rounds(replaced_at)).await;
+    /// Plays one round, and more until the callers leave or a take-over is due.
+    pub async fn play(mut self, turn: Turn) -> Played {
+        let played = Box::pin(self.rounds(turn)).await;
         self.stop_archiver().await;
         let failure = played.and(self.record.close().context("write the record of restores")).err();
         let mut findings = self.rowctl.panics();
@@ -116,33 +115,59 @@ impl Backups {
         Played { faults: self.faults, findings, missed: Vec::new() }
     }
 
-    async fn rounds(&mut self, replaced_at: Option<Instant>) -> anyhow::Result<()> {
-        let end = replaced_at.unwrap_or_else(|| self.env.end());
+    async fn rounds(&mut self, mut turn: Turn) -> anyhow::Result<()> {
+        let end = turn.ends_at.unwrap_or_else(|| self.env.end());
         for round in 0.. {
             // The number of draws depends on timing, so each round begins afresh.
             self.random = self.env.random(SALT + ((round + 1) << 32));
-            let saved = Box::pin(self.save(round));
-            let sources = match replaced_at {
-                Some(end) => timeout_at(end, saved).await.unwrap_or(Ok(Vec::new()))?,
-                None => saved.await?,
-            };
+            let Some(guard) = turn.take() else { break };
+            let began = Instant::now();
+            let sources = Box::pin(self.save(round)).await?;
+            let saving = began.elapsed();
+            drop(guard);
             let mut events: Vec<_> =
                 self.carts.stages.all().iter().rev().map(|it| it.event).collect();
             events.get_mut(EVENTS_COMPARED..).unwrap_or_default().shuffle(&mut self.random);
             events.truncate(2 * EVENTS_COMPARED);
-            let service = ["--backup-every=8s", "--keep-last=2", "--files-only"];
-            self.start_archiver("run", &service).await?;
-            for source in sources {
-                let restored = Box::pin(self.restore(&source, &events)).await;
-                restored.with_context(|| format!("restore {}", source.name))?;
-            }
+            Box::pin(self.restore_all(&sources, &events, turn.ends_at)).await?;
             let next = Instant::now() + Duration::from_millis(self.random.random_range(PAUSE_MS));
-            if next + ROUND_MIN > end {
+            if next + ROUND_MIN.max(saving) > end {
                 break;
             }
             sleep_until(next).await;
         }
         Ok(())
+    }
+
+    /// Restores beside `backup run`, which ends at `replaced_at`: a take-over has an archive of its own.
+    async fn restore_all(
+        &mut self,
+        sources: &[Source],
+        events: &[EventId],
+        replaced_at: Option<Instant>,
+    ) -> anyhow::Result<()> {
+        self.start_archiver("run", &["--backup-every=8s", "--keep-last=2", "--files-only"]).await?;
+        let mut service = self.archiver.take();
+        let stop = async {
+            if let Some(at) = replaced_at {
+                sleep_until(at).await;
+                drop(service.take());
+            }
+            std::future::pending::<anyhow::Result<()>>().await
+        };
+        let restores = async {
+            for source in sources {
+                let restored = Box::pin(self.restore(source, events)).await;
+                restored.with_context(|| format!("restore {}", source.name))?;
+            }
+            anyhow::Ok(())
+        };
+        let restored = tokio::select! {
+            never = stop => never,
+            restored = restores => restored,
+        };
+        self.archiver = service;
+        restored
     }
 
     /// Does the part of a round that needs the old cluster, and returns what to restore.

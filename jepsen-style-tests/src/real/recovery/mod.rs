@@ -8,3 +8,4 @@ mod location;
 mod markers;
 pub(crate) mod restore;
 pub mod tool;
+pub mod turn;

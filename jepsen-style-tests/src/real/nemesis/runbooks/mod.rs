@@ -22,6 +22,7 @@ use rowlock_client::Client;
 use rowlock_client::tls::Files;
 use rowlock_proto::{BookingId, EventId, RequestKey, ShardId, UserId};
 use serde_json::Value;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::Error;
@@ -49,6 +50,8 @@ pub struct Site {
     pub api_tier: Option<Arc<ApiTier>>,
     /// True if the updaters of users' lists die all the time, so that no seal can wait for them.
     pub lists_lag: bool,
+    /// Held while backups need the cluster.
+    pub backup_turn: Arc<Mutex<()>>,
     pub record: Recorder<Line>,
     /// The workloads' clients, and their certificates.
     clients: Vec<Client>,
@@ -64,7 +67,14 @@ impl Site {
     ) -> io::Result<Self> {
         let record = Recorder::create(&recovery::path_of(history), clock)?;
         let files = cluster.credentials().api_files();
-        Ok(Self { api_tier: None, lists_lag: false, record, clients, files })
+        Ok(Self {
+            api_tier: None,
+            lists_lag: false,
+            backup_turn: Arc::default(),
+            record,
+            clients,
+            files,
+        })
     }
 }
 
