@@ -23,6 +23,7 @@ use crate::checker::analysis::Analysis;
 use crate::history::faults::{FaultLog, Kind};
 use crate::history::setup::Setup;
 use crate::history::workloads::{self, Workload};
+use crate::real::nemesis::schedule;
 use crate::real::nemesis::upgrade::Programs;
 use crate::real::run::{self, Options};
 use crate::real::tools::{Tool, Tools};
@@ -45,6 +46,9 @@ const FEED_CHANGES: u64 = 5_000;
 const WHOLE_MIN: Duration = Duration::from_secs(18 * 60);
 /// Length of the run that a rolling upgrade gets after those with the other faults.
 const UPGRADE_LENGTH: Duration = Duration::from_secs(150);
+/// Length and number of the further runs for faults whose turn never came, since earlier ones took too long.
+const MAKE_UP_LENGTH: Duration = Duration::from_secs(90);
+const MAKE_UPS_MAX: usize = 4;
 /// Shortest run: any shorter one has no time for a fault and its healing.
 const RUN_MIN: Duration = Duration::from_secs(8);
 
@@ -391,9 +395,17 @@ fn run_all(
         .build()
         .context("start the async runtime")?;
     let old_programs = old_programs(args);
-    for (number, (length, kinds)) in (0..).zip(runs(args, total, old_programs.is_some())) {
+    let planned = runs(args, total, old_programs.is_some()).into_iter().map(Some);
+    let further = std::iter::repeat_n(None, if total >= WHOLE_MIN { MAKE_UPS_MAX } else { 0 });
+    for (number, plan) in (0..).zip(planned.chain(further)) {
+        let makes_up = plan.is_none();
+        let (length, kinds) =
+            plan.unwrap_or_else(|| (MAKE_UP_LENGTH, schedule::make_up(verdict.overdue())));
+        if kinds.is_empty() {
+            break;
+        }
         let is_upgrade = old_programs.is_some() && kinds.contains(&Kind::RollingUpgrade);
-        let only = if is_upgrade { kinds.clone() } else { args.only.clone() };
+        let only = if is_upgrade || makes_up { kinds.clone() } else { args.only.clone() };
         let only = only.into_iter().filter(|kind| kinds.contains(kind)).collect();
         let args = &RunArgs { only, ..args.clone() };
         let seed = seed.wrapping_add(number);

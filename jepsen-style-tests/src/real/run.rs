@@ -194,10 +194,13 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let carts = Carts::new(Recorder::create(&history, clock)?, stages);
     let profile = CallerProfile { sent_max: SENT_MAX, ..CallerProfile::default() };
     let pace = Duration::from_secs(options.workers as u64) / options.rate.max(1);
+    // Otherwise the callers' own pauses, added to the outages, could keep a run below its minimum. The margin is for the
+    // outages at its end.
+    let rate = 1.2 * options.rate_min as f64 / options.workers as f64;
     let mut workers = JoinSet::new();
     for _ in 0..options.workers {
         let worker = Worker::new(&carts, profile, clients.clone(), options.seed);
-        workers.spawn(worker.run(pace, clock.at(options.length)));
+        workers.spawn(worker.run_at_least(rate, pace, clock.at(options.length)));
     }
     let mut site = Site::new(&cluster, clients.clone(), &history, clock)?;
     site.api_tier = side_workloads.api_tier.clone();

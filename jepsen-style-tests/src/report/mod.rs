@@ -296,12 +296,16 @@ impl Verdict {
 
     /// Fails the verdict if a fault that can be caused here happened in none of the runs.
     pub fn insist(&mut self, of: &Source, replay: &str) {
-        for kind in std::mem::take(&mut self.late) {
-            if !self.faults.contains_key(kind.as_str()) {
-                let what = format!("there was no time for {kind}: run it for longer");
-                self.fail(of, replay, &Violation::new("coverage", what));
-            }
+        for kind in self.overdue() {
+            let what = format!("there was no time for {kind}: run it for longer");
+            self.fail(of, replay, &Violation::new("coverage", what));
         }
+        self.late.clear();
+    }
+
+    /// Returns the faults for which no run has had time.
+    pub fn overdue(&self) -> Vec<Kind> {
+        self.late.iter().copied().filter(|kind| !self.faults.contains_key(kind.as_str())).collect()
     }
 
     /// Lists once each the faults that happened in no run.

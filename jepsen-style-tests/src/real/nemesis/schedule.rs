@@ -98,6 +98,13 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
     (steps, left)
 }
 
+/// Returns the faults for a further run, of the `overdue` ones. Those that end a run get their own, where they begin at
+/// once.
+pub fn make_up(overdue: Vec<Kind>) -> Vec<Kind> {
+    let (last, others): (Vec<_>, Vec<_>) = overdue.into_iter().partition(|it| LAST.contains(it));
+    if last.is_empty() { others } else { last }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -152,6 +159,13 @@ mod tests {
         let (steps, left) = schedule(1, Duration::from_secs(270), &LAST);
         assert_eq!(left, []);
         assert!(steps.iter().map(|step| step.kind).eq(LAST.into_iter().chain(LAST)));
+    }
+
+    #[test]
+    fn overdue_last_fault_begins_its_further_run() {
+        let (steps, _) = schedule(1, LONG, &make_up(vec![Kind::Pause, Kind::LostDisk]));
+        assert_eq!((steps[0].kind, steps[0].at), (Kind::LostDisk, LEAD));
+        assert_eq!(make_up(vec![Kind::Pause]), [Kind::Pause]);
     }
 
     #[test]
