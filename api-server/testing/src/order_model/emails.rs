@@ -144,6 +144,16 @@ impl History<'_> {
         valid.filter_map(|(order, it)| Some((self.address(order, it.holder)?, it))).collect()
     }
 
+    /// Expects an email with `words` for the holder of each ticket that is valid in `valid`, but not in `void`.
+    pub(super) fn expect_for_tickets(&mut self, valid: &[Order], void: &[Order], words: &str) {
+        let unchanged = self.valid_tickets(void);
+        for (address, ticket) in self.valid_tickets(valid) {
+            if unchanged.iter().all(|it| it.1.id != ticket.id) {
+                self.due_emails.push((address, words.to_owned()));
+            }
+        }
+    }
+
     fn check_recipient(&self, email: &Email) {
         let orders = self.earlier.iter().chain(&self.before).chain(&self.orders);
         let mut people = orders.flat_map(|order| {

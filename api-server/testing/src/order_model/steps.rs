@@ -249,7 +249,7 @@ impl History<'_> {
         let voids = self.one_in(2);
         let body = json!({"reference": reference, "amount": dollars(amount), "reason": "fraud", "voidTickets": voids});
         self.staff("POST /bookings/{}/chargebacks", &id, body).await;
-        let mut recorded = 0;
+        let (before, mut recorded) = (self.orders.clone(), 0);
         for at in 0..self.orders.len() {
             let seen = self.get(&format!("/bookings/{}", self.orders[at].id)).await;
             let order = &mut self.orders[at];
@@ -266,6 +266,7 @@ impl History<'_> {
             }
         }
         assert_eq!(recorded, amount, "the shares of a chargeback");
+        self.expect_for_tickets(&before, &self.orders.clone(), "Your tickets are no longer valid");
         Some(())
     }
 
@@ -274,7 +275,9 @@ impl History<'_> {
         let reference = self.any(standing)?.reference;
         let ids = format!("{} {reference}", self.orders[0].id);
         self.staff("POST /bookings/{}/chargebacks/{}/reverse", &ids, Value::Null).await;
+        let before = self.orders.clone();
         self.orders.iter_mut().for_each(|it| it.reverse(&reference));
+        self.expect_for_tickets(&self.orders.clone(), &before, "Your tickets are valid again");
         Some(())
     }
 
@@ -320,6 +323,7 @@ impl History<'_> {
             .await;
         self.orders[at].renew_codes();
         self.orders[at].end_link();
+        self.expect_email(at, Holder::Buyer, "New ticket codes");
         Some(())
     }
 
