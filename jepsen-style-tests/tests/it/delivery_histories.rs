@@ -92,6 +92,7 @@ fn lost_unowed_or_incomplete_email_is_rejected() {
     rejects("lacks its tickets", |it| it[5] = tickets("m", "ann", false));
     rejects("Cancelled: Tosca", |it| it.push(op(Op::Cancel)));
     rejects("is on its way", |it| it.push(op(Op::Refund(order()))));
+    rejects("Tickets are available", |it| it.push(op(Op::Offer("bob".to_owned()))));
     rejects("An invitation", |it| it.push(op(Op::Invite("bob".to_owned()))));
     rejects("no emails were owed", Vec::clear);
 }

@@ -73,6 +73,8 @@ pub enum Op {
     },
     /// An attempt is left open.
     Stall(Order),
+    /// Seats become free while only the user with this address is on the waitlist.
+    Offer(String),
     Register(String),
     Verify(String),
     Reset(String),
@@ -183,6 +185,7 @@ impl<'a> Model<'a> {
                 self.webhook("hold.expired", json!({"reference": reference}), duty)
             }
             Op::Stall(order) => self.about(order, "payment.unresolved", duty),
+            Op::Offer(to) => self.email(to, "Tickets are available: Tosca", duty),
             Op::Resend(order) => self.requested(&order.buyer, TICKETS, background, copies),
             Op::Register(to) => {
                 self.requested(to, "Confirm your email address", background, copies)
