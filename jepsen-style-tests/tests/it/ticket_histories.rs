@@ -59,7 +59,7 @@ fn check(steps: &[Step], lasts_ns: u64, limit: Duration) -> Vec<Violation> {
     let dir = tempfile::tempdir().unwrap();
     let found = tickets::check(&lines, &dir.path().join("history.jsonl"), limit);
     let has_timeline = dir.path().join("history.porcupine-0.html").is_file();
-    assert_eq!(has_timeline, found.iter().any(|it| !it.undecided));
+    assert_eq!(has_timeline, found.iter().any(|it| it.check == tickets::CHECK && !it.undecided));
     found
 }
 
@@ -170,6 +170,15 @@ fn search_that_gives_up_is_a_violation() {
     steps.push((45, Action::ReadSeats, seats("SOLD")));
     let found = check(&steps, 5, Duration::from_millis(10));
     assert!(found.len() == 1 && found[0].undecided, "{found:?}");
+}
+
+#[test]
+fn long_history_without_transfers_scans_and_refunds_fails() {
+    let mut steps = vec![(1, hold(), booking("a", "PENDING")), (2, PAY, DONE)];
+    assert!(is_legal(&steps));
+    steps.extend((3..=1_000).map(|key| (key, READ, booking("a", "CONFIRMED"))));
+    let found = check(&steps, 5, SEARCH_MAX);
+    assert!(found.len() == 1 && found[0].what.ends_with("transfer, scan, refund"), "{found:?}");
 }
 
 #[test]

@@ -24,6 +24,10 @@ use super::{Violation, coverage};
 pub const CHECK: &str = "porcupine";
 /// Longest search for one event. The usual one takes milliseconds.
 pub const SEARCH_MAX: Duration = Duration::from_secs(60);
+/// Callers learn tickets and codes from answers. If those lack them, later changes are never even sent.
+const REQUIRED_VERBS: [&str; 5] = ["hold", "pay", "transfer", "scan", "refund"];
+/// Successful calls among which each required verb must be.
+const REQUIRED_AFTER: usize = 1_000;
 
 pub type Line = record::Line<Request, Response, ()>;
 type Call = record::Call<Request, Response>;
@@ -118,6 +122,14 @@ pub fn check(lines: &[Line], history: &Path, limit: Duration) -> Vec<Violation> 
             *sent += 1;
             *done += usize::from(call.end.done().is_some());
         }
+    }
+    let total: usize = counts.values().map(|&(_, done)| done).sum();
+    let mut missing = REQUIRED_VERBS.to_vec();
+    missing.retain(|verb| counts.get(verb).is_none_or(|&(_, done)| done == 0));
+    if total >= REQUIRED_AFTER && !missing.is_empty() {
+        let what =
+            format!("{total} calls of tickets succeeded, but none of: {}", missing.join(", "));
+        found.push(Violation::new("coverage", what));
     }
     for (verb, (sent, done)) in counts {
         found.extend(coverage::unheard(&format!("callers who {verb} over HTTP"), sent, done));
