@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rowlock_proto::shard::mix64;
 
 use super::sim::{PlanArgs, verdict_of};
 use crate::checker::Violation;
@@ -59,7 +60,7 @@ pub(super) fn run(args: &Args) -> Verdict {
     tracing::info!(first_seed = first, minutes, seeds = args.seeds, "soak begins");
     let (start, failed) = (Instant::now(), AtomicUsize::new(0));
     let examine = |seed: u64, outcome: &mut Outcome| {
-        if outcome.violations.is_empty() && seed.wrapping_sub(first).is_multiple_of(REPEAT_EVERY) {
+        if outcome.violations.is_empty() && is_repeated(seed.wrapping_sub(first)) {
             outcome.cases.count(CHECK, "seeds", 1);
             let found = repeat(&sweep, seed, outcome).unwrap_or_else(|error| {
                 let what = format!("the seed could not be repeated: {error:#}");
@@ -82,6 +83,11 @@ pub(super) fn run(args: &Args) -> Verdict {
         sweep_while(&sweep, goes_on, examine)
     });
     verdict_of(&sweep, swept)
+}
+
+/// Picks one seed of each block. Remainders of a seed decide parts of its plan, so a fixed stride would miss some.
+const fn is_repeated(number: u64) -> bool {
+    number % REPEAT_EVERY == mix64(number / REPEAT_EVERY) % REPEAT_EVERY
 }
 
 /// Returns a flag that SIGINT and SIGTERM set.
@@ -141,6 +147,15 @@ fn compare(first: &Outcome, trace: &str, path: &Path) -> anyhow::Result<Option<V
 mod tests {
     use super::*;
     use crate::history::{Entry, Function, Kind, Value};
+
+    #[test]
+    fn one_seed_in_fifty_is_repeated_whatever_its_remainder() {
+        let repeated: Vec<u64> = (0..5_000).filter(|&number| is_repeated(number)).collect();
+        assert_eq!((repeated[0], repeated.len()), (0, 100));
+        for divisor in 2..=10 {
+            assert!((0..divisor).all(|rest| repeated.iter().any(|it| it % divisor == rest)));
+        }
+    }
 
     #[test]
     fn repeat_with_another_trace_fails_at_the_first_difference() {
