@@ -492,8 +492,8 @@ fn explore(name: Option<&str>, search: model::Search) -> ExitCode {
         print!("{report}");
         violations.extend(report.violation());
     }
-    let options = violations.first().map(|it| format!("--name {}", it.check));
-    findings::write("model", None, &options.unwrap_or_default(), &violations);
+    let options = violations.first().map(|it| format!("--name {}", it.check)).unwrap_or_default();
+    findings::write("model", None, &options, &violations, &findings::Timeline::default());
     if violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -531,7 +531,7 @@ fn measured(args: &AvailabilityArgs) -> anyhow::Result<availability::Report> {
         .context("start the async runtime")?;
     runtime.block_on(async {
         tokio::select! {
-            report = availability::measure(&options) => Ok(report?),
+            report = availability::measure(&options) => report,
             () = interrupted() => anyhow::bail!("interrupted"),
         }
     })

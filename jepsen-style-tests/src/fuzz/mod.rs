@@ -137,7 +137,7 @@ pub fn run(args: &Args) -> anyhow::Result<Report> {
         |it: &Failure| Violation::new(it.target, format!("{} ({})", it.what, it.replay));
     let violations: Vec<Violation> = report.failures.iter().map(violation).collect();
     let options = format!("--seed {seed} --seconds {}", args.seconds);
-    findings::write("fuzz", Some(&data), &options, &violations);
+    findings::write("fuzz", Some(&data), &options, &violations, &findings::Timeline::default());
     report.ok = report.failures.is_empty();
     if report.ok {
         std::fs::remove_dir_all(&data).ok();

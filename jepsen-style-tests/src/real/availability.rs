@@ -28,13 +28,14 @@ use tokio::time::Instant;
 
 use crate::checker::deadline::CALL_TIMEOUT;
 use crate::checker::{Violation, setup};
+use crate::history::Outcome;
 use crate::history::setup::Setup;
 use crate::real::nemesis::disks::Tampering;
 use crate::real::proxy::{End, Gate};
 use crate::real::supervisor::{self, Cluster, Layout};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{admin, nemesis};
-use crate::report::findings;
+use crate::report::findings::{self, Timeline};
 use crate::sync::lock;
 use crate::workload::stage::{self, Bounds, Stage};
 
@@ -130,6 +131,7 @@ struct Samples {
     taken: Arc<Mutex<Vec<Sample>>>,
     /// Number of calls, in all measurements, that outlived their deadline.
     late: Arc<AtomicUsize>,
+    timeline: Timeline,
 }
 
 impl Samples {
@@ -182,11 +184,18 @@ async fn probe(
     for &seat in seats.iter().cycle() {
         tokio::time::sleep_until(due).await;
         let (owner, key) = (UserId(random.random()), RequestKey(random.random()));
-        let start = Instant::now();
+        let (start_ns, start) = (into.timeline.now_ns(), Instant::now());
         let held = client.hold(stage.event, &[seat], owner, key).await;
         let end = Instant::now();
         let sample = Sample { shard, due, start, end, ok: is_answer(&held) };
         into.add(sample);
+        let outcome = match &held {
+            Ok(_) => Outcome::Done,
+            Err(_) if sample.ok => Outcome::Refused,
+            Err(rowlock_client::Error::Unknown) => Outcome::Unknown,
+            Err(_) => Outcome::Undecided,
+        };
+        into.timeline.operation(start_ns, outcome);
         if let Ok(held) = held {
             // A hold that is not released expires by itself.
             drop(client.release(held.value.id, owner, RequestKey(key.0 ^ 1)).await);
@@ -203,7 +212,7 @@ struct Bench {
 }
 
 impl Bench {
-    async fn start(options: &Options) -> Result<Self, Error> {
+    async fn start(options: &Options, timeline: &Timeline) -> Result<Self, Error> {
         let layout = Layout {
             binary: options.binary.clone(),
             data: options.dir.clone(),
@@ -231,7 +240,7 @@ impl Bench {
                 break;
             }
         }
-        let samples = Samples::default();
+        let samples = Samples { timeline: timeline.clone(), ..Samples::default() };
         let mut probers = JoinSet::new();
         for (&shard, stage) in &stages {
             for number in 0..PROBERS_PER_SHARD {
@@ -299,7 +308,7 @@ impl Bench {
         let (node, mut shards) =
             most.ok_or_else(|| Error::Start("no node is leader".to_owned()))?;
         self.take();
-        let killed = Instant::now();
+        let (start_ns, killed) = (self.samples.timeline.now_ns(), Instant::now());
         self.cluster.kill(node).await?;
         let mut outage = Duration::ZERO;
         while !shards.is_empty() && killed.elapsed() < OUTAGE_MAX {
@@ -313,6 +322,7 @@ impl Bench {
                 }
             }
         }
+        self.samples.timeline.fault("kill-leader", format!("node {node}"), start_ns);
         self.cluster.restart(node)?;
         self.settle().await?;
         Ok(if shards.is_empty() { outage } else { OUTAGE_MAX })
@@ -324,9 +334,22 @@ fn of(samples: &[Sample]) -> Latencies {
     latencies(waits, samples.iter().filter(|sample| !sample.ok).count())
 }
 
-/// Measures all.
-pub async fn measure(options: &Options) -> Result<Report, Error> {
-    let mut bench = Bench::start(options).await?;
+/// Measures all, and writes the HTML report of a failure.
+pub async fn measure(options: &Options) -> anyhow::Result<Report> {
+    let timeline = Timeline::default();
+    let ended = Box::pin(run(options, &timeline)).await.map_err(anyhow::Error::from);
+    let found = match &ended {
+        Ok((_, found)) => found.clone(),
+        Err(error) => vec![timeline.aborted(error)],
+    };
+    let (kills, seconds) = (options.kills, options.phase.as_secs());
+    let replay = format!("--seed {} --seconds {seconds} --kills {kills}", options.seed);
+    findings::write("availability", Some(&options.dir), &replay, &found, &timeline);
+    ended.map(|(report, _)| report)
+}
+
+async fn run(options: &Options, timeline: &Timeline) -> Result<(Report, Vec<Violation>), Error> {
+    let mut bench = Bench::start(options, timeline).await?;
     let node = NODES;
     let mut not_run = Vec::new();
     let (mut healthy, mut follower) = (Vec::new(), BTreeMap::new());
@@ -335,6 +358,7 @@ pub async fn measure(options: &Options) -> Result<Report, Error> {
         let mut tampering = None;
         bench.take();
         healthy.extend(bench.watch(options.phase / SHARES).await);
+        let start_ns = timeline.now_ns();
         match state {
             "dead" => bench.cluster.kill(node).await?,
             "paused" => bench.cluster.pause(node, true)?,
@@ -356,6 +380,7 @@ pub async fn measure(options: &Options) -> Result<Report, Error> {
         }
         let samples = bench.watch(options.phase).await;
         follower.insert(state, of(&samples));
+        timeline.fault(state, format!("node {node}"), start_ns);
         if let Some(tampering) = tampering {
             tampering.end().await?;
         }
@@ -390,10 +415,10 @@ pub async fn measure(options: &Options) -> Result<Report, Error> {
     let mut found: Vec<_> =
         found.into_iter().map(|it| Violation::new("availability", it)).collect();
     found.extend(setup::check(&bench.cluster.layout().setup, &bench.cluster.evidence().await));
-    let (ok, kills, seconds) = (found.is_empty(), options.kills, options.phase.as_secs());
-    let replay = format!("--seed {} --seconds {seconds} --kills {kills}", options.seed);
-    findings::write("availability", Some(&options.dir), &replay, &found);
-    Ok(Report { ok, healthy, follower, kills, next_write, calls_past_deadline: late, not_run })
+    let (ok, kills) = (found.is_empty(), options.kills);
+    let report =
+        Report { ok, healthy, follower, kills, next_write, calls_past_deadline: late, not_run };
+    Ok((report, found))
 }
 
 #[cfg(test)]

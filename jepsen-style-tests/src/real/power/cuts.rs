@@ -94,10 +94,12 @@ impl Store<'_> {
                 }
                 run.listen(&mut self.checker, random.random_range(0..LINES_MAX))?;
             }
+            let start_ns = self.bench.timeline.now_ns();
             run.freeze()?;
             self.disk.power_off()?;
             let opened = run.end(&mut self.checker)?;
             self.disk.power_on()?;
+            self.bench.timeline.fault("power-cut", format!("opening {}", self.runs), start_ns);
             if opened.is_some_and(|opened| !self.decide(opened)) {
                 return Ok((cut, false));
             }
@@ -123,6 +125,7 @@ impl Store<'_> {
         // A store that does not open is a finding even without a cut before it.
         let count = if opened == Outcome::Whole { count } else { count.max(1) };
         self.report.cut(self.mode, &opened, count, &label);
+        self.report.explain(self.bench.timeline.now_ns(), &self.checker);
         opened == Outcome::Whole
     }
 }

@@ -95,6 +95,16 @@ impl DurabilityChecker {
         self.shards.iter().map(|acknowledged| acknowledged.next).collect()
     }
 
+    /// Returns the promises of each shard, as names and values.
+    pub(super) fn state(&self) -> Vec<(String, String)> {
+        let describe = |(shard, it): (usize, &Acknowledged)| {
+            let Acknowledged { vote, next, terms, .. } = it;
+            let promises = format!("{next} entries, vote {vote}, terms by first index {terms:?}");
+            (format!("shard {shard}"), promises)
+        };
+        self.shards.iter().enumerate().map(describe).collect()
+    }
+
     /// Takes in a line. Returns what is wrong with it, if anything is.
     pub(super) fn record(&mut self, report: &ReplicaReport) -> Option<String> {
         let wrong = match report {

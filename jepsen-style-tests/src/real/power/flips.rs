@@ -125,6 +125,7 @@ pub(super) fn run(
     for (log, bit) in choose(&logs, flips, &mut random) {
         let Log { name, bytes, .. } = &logs[log];
         copy(&dir, &damaged).context("copy a store")?;
+        let start_ns = bench.timeline.now_ns();
         let mut bytes = bytes.clone();
         bytes[bit / 8] ^= 1 << (bit % 8);
         fs::write(damaged.join(name), bytes).context("damage a log")?;
@@ -132,6 +133,8 @@ pub(super) fn run(
         let outcome = Run::start(bench, &checker, &look)?.opened(&mut checker);
         let label = format!("bit {} of byte {} of {}", bit % 8, bit / 8, name.display());
         report.flip(mode, &outcome, &label);
+        report.explain(bench.timeline.now_ns(), &checker);
+        bench.timeline.fault("flipped-bit", label, start_ns);
         fs::remove_dir_all(&damaged).context("remove a copy")?;
         bar.inc(1);
     }

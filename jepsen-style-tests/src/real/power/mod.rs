@@ -30,7 +30,8 @@ use rowlock_raft_store::engine::rocks::Recovery;
 
 use crate::real::namespaces;
 use crate::real::tools::{self, Tool};
-use crate::report::{Output, findings, folder};
+use crate::report::findings::{self, Timeline};
+use crate::report::{Output, folder};
 
 pub use report::{Counts, Report, Row};
 
@@ -98,6 +99,7 @@ struct Bench<'a> {
     binary: PathBuf,
     dir: &'a Path,
     seed: u64,
+    timeline: Timeline,
 }
 
 fn bar(length: u64, what: &str, mode: Mode) -> anyhow::Result<ProgressBar> {
@@ -114,23 +116,26 @@ pub fn run(args: &Args) -> anyhow::Result<Report> {
     // Must come before any thread starts: existing threads would stay in the old namespaces.
     let images = namespaces::enter().and_then(|()| tools::images(&dir));
     let binary = std::env::current_exe().context("find this program")?;
-    let bench = Bench { binary, dir: &dir, seed };
+    let bench = Bench { binary, dir: &dir, seed, timeline: Timeline::default() };
     let mut report = Report::new(seed, dir.clone());
     if let Err(why) = &images
         && args.cuts > 0
     {
         report.not_run.push(format!("power cuts: {} are unavailable: {why}", Tool::Images));
     }
-    for &mode in &args.mode {
+    let ended = args.mode.iter().try_for_each(|&mode| {
         if images.is_ok() {
             cuts::run(&bench, mode, args.cuts, &mut report)?;
         }
         flips::run(&bench, mode, args.flips, &mut report)?;
         // A mode takes many minutes, so its result is shown even if the next one is interrupted.
         tracing::info!("{} is done\n{}", mode.as_str(), report.table());
-    }
+        anyhow::Ok(())
+    });
+    report.violations.extend(ended.as_ref().err().map(|error| bench.timeline.aborted(error)));
     let options = format!("--seed {seed} --cuts {} --flips {}", args.cuts, args.flips);
-    findings::write("power", Some(&dir), &options, &report.violations());
+    findings::write("power", Some(&dir), &options, &report.violations, &bench.timeline);
+    ended?;
     if report.ok {
         std::fs::remove_dir_all(&dir).ok();
     }

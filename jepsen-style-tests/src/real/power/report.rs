@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use super::Mode;
+use super::durability::DurabilityChecker;
 use super::run::Outcome;
 use crate::checker::Violation;
 
@@ -56,11 +57,15 @@ pub struct Report {
     pub modes: BTreeMap<&'static str, Row>,
     pub not_run: Vec<String>,
     pub data: PathBuf,
+    /// The findings that decide the verdict.
+    #[serde(skip)]
+    pub(super) violations: Vec<Violation>,
 }
 
 impl Report {
     pub(super) fn new(seed: u64, data: PathBuf) -> Self {
-        Self { ok: true, seed, acknowledged: 0, modes: BTreeMap::new(), not_run: Vec::new(), data }
+        let (modes, not_run, violations) = Default::default();
+        Self { ok: true, seed, acknowledged: 0, modes, not_run, data, violations }
     }
 
     fn add(&mut self, mode: Mode, outcome: &Outcome, label: &str, is_fine: bool) -> &mut Row {
@@ -69,7 +74,11 @@ impl Report {
         if let Some(what) =
             outcome.finding().filter(|_| !is_fine && row.findings.len() < REPORTED_MAX)
         {
-            row.findings.push(format!("{label}: {what}"));
+            let what = format!("{label}: {what}");
+            if mode == Mode::Shipped {
+                self.violations.push(Violation::new("power", what.clone()));
+            }
+            row.findings.push(what);
         }
         row
     }
@@ -86,11 +95,11 @@ impl Report {
         self.add(mode, outcome, label, is_fine).flips.add(outcome, 1);
     }
 
-    /// Returns the findings that decide the verdict.
-    pub(super) fn violations(&self) -> Vec<Violation> {
-        let shipped = self.modes.get(Mode::Shipped.as_str());
-        let findings = shipped.into_iter().flat_map(|row| &row.findings);
-        findings.map(|what| Violation::new("power", what.clone())).collect()
+    /// Gives the finding of the last cut or flip, if it had one, its time and the checker's state.
+    pub(super) fn explain(&mut self, at_ns: u64, checker: &DurabilityChecker) {
+        if let Some(last) = self.violations.last_mut().filter(|it| it.at_ns.is_none()) {
+            (last.at_ns, last.state) = (Some(at_ns), checker.state());
+        }
     }
 
     /// For people.
@@ -139,6 +148,17 @@ mod tests {
         assert!(report.table().contains("point-in-time: bit 3 of byte 6: kept 3 entries"));
         report.cut(Mode::Shipped, &Outcome::Refused("damaged".to_owned()), 1, "cut 3");
         assert!(!report.ok, "a crash alone must leave a store that opens");
-        assert_eq!(report.violations().len(), 1);
+        assert_eq!(report.violations.len(), 1);
+    }
+
+    #[test]
+    fn finding_keeps_the_time_and_state_of_its_own_opening() {
+        let mut report = Report::new(1, PathBuf::new());
+        for (at_ns, outcome) in [(1, Outcome::Whole), (2, Outcome::Hung), (3, Outcome::Whole)] {
+            report.cut(Mode::Shipped, &outcome, 1, "cut");
+            report.explain(at_ns, &DurabilityChecker::new());
+        }
+        assert_eq!(report.violations[0].at_ns, Some(2));
+        assert_eq!(report.violations[0].state[0].0, "shard 0");
     }
 }

@@ -13,6 +13,7 @@ use nix::unistd::Pid;
 
 use super::durability::{DurabilityChecker, ReplicaReport};
 use super::{Bench, Mode};
+use crate::history;
 
 /// An opening that takes longer counts as endless: a normal one takes a few hundredths of a second if the machine is
 /// not busy.
@@ -83,7 +84,9 @@ impl Run {
         let mut child = command.spawn().context("start a replica")?;
         let output = child.stdout.take().context("can't read the replica's output")?;
         let (tell, said) = channel();
+        let timeline = bench.timeline.clone();
         std::thread::spawn(move || {
+            let mut start_ns = timeline.now_ns();
             let mut output = BufReader::new(output);
             let mut line = String::new();
             // A line that was cut off by the end of its process is ignored.
@@ -91,6 +94,13 @@ impl Run {
                 let said = serde_json::from_str(&line).unwrap_or_else(|error| {
                     ReplicaReport::Wrong { what: format!("{error}: {line}") }
                 });
+                // A replica reports only the ends of its steps, so each is drawn from the end of the one before.
+                let has_failed =
+                    matches!(said, ReplicaReport::Refused { .. } | ReplicaReport::Wrong { .. });
+                let outcome =
+                    if has_failed { history::Outcome::Refused } else { history::Outcome::Done };
+                timeline.operation(start_ns, outcome);
+                start_ns = timeline.now_ns();
                 if tell.send(said).is_err() {
                     return;
                 }
