@@ -291,6 +291,11 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     let wanted = if only.is_empty() { super::Kind::DRAWN } else { &only };
     let missing = wanted.iter().filter(|kind| !sum.faults.contains_key(kind.as_str()));
     verdict.not_run = missing.map(|kind| kind.as_str().to_owned()).collect();
+    // One seed is a replay, and may draw only some of the chosen faults.
+    if !only.is_empty() && sweep.seeds > 1 && sweep.steps.is_none() && !verdict.not_run.is_empty() {
+        let what = format!("{} never happened: run more seeds", verdict.not_run.join(", "));
+        verdict.fail(&sweep.source(), &sweep.replay(), &Violation::new("coverage", what));
+    }
     for (seed, violations, shrunk) in &sum.failed {
         let replay = again(sweep, *seed, 1, shrunk.as_deref().or(sweep.steps.as_deref()));
         for violation in violations.iter().take(REPORTED_MAX) {
@@ -385,6 +390,16 @@ mod tests {
         );
         assert!(!fails(&sweep_of(FULL_SWEEP_SEEDS - 1), zero));
         assert!(!fails(&Sweep { steps: Some(Vec::new()), ..full }, zero));
+    }
+
+    #[test]
+    fn chosen_fault_that_never_happened_fails_the_sweep() {
+        let choice = Choice { only: [crate::sim::Kind::Kill].into(), ..Choice::default() };
+        let sweep = Sweep { choice, ..sweep_of(2) };
+        let mut sum = Sum { operations: 100, done: 100, ..Sum::default() };
+        assert!(verdict(&sweep, &sum).failures[0].what.contains("kill never happened"));
+        sum.faults.insert("kill", 1);
+        assert!(verdict(&sweep, &sum).ok);
     }
 
     #[test]
