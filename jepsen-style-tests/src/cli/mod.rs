@@ -414,7 +414,7 @@ fn run_all(
         let replay = replay(args, seed, length);
         let options = Options {
             binary: binary.clone(),
-            dir,
+            dir: dir.clone(),
             seed,
             length,
             nodes: nodes(args, seed),
@@ -438,7 +438,9 @@ fn run_all(
                 () = interrupted() => None,
             }
         });
-        if take(verdict, seed, &replay, ended).is_break() {
+        let flow = take(verdict, seed, &replay, ended);
+        verdict.report_rest(&dir);
+        if flow.is_break() {
             break;
         }
     }

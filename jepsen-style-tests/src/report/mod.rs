@@ -15,7 +15,8 @@ use serde::Serialize;
 use crate::checker::cases::{Cases, Count};
 use crate::checker::setup::Evidence;
 use crate::checker::{Violation, user_cache};
-use crate::history::faults::Kind;
+use crate::history;
+use crate::history::faults::{FaultLog, Kind};
 use crate::history::setup::Setup;
 use crate::history::workloads::Workload;
 
@@ -251,7 +252,8 @@ impl Verdict {
         }
     }
 
-    /// Writes one page into `dir` for the failures that have none: those of a whole sweep, or of a run without a history.
+    /// Writes one page into `dir` for the failures that have none: those of a whole sweep, or of an aborted run, with as much
+    /// of its history as `dir` has.
     pub fn report_rest(&mut self, dir: &Path) {
         let rest: Vec<&mut Failure> =
             self.failures.iter_mut().filter(|it| it.report.is_none()).collect();
@@ -259,7 +261,12 @@ impl Verdict {
         let violation =
             |it: &&mut Failure| Violation::new("verdict", format!("{}: {}", it.of, it.what));
         let violations: Vec<Violation> = rest.iter().map(violation).collect();
+        let file = dir.join("history.jsonl");
+        let asked = history::asked(&history::read(&file).unwrap_or_default());
+        let log = FaultLog::read(&FaultLog::path_of(&file)).unwrap_or_default();
         let about = page::About {
+            length: Duration::from_nanos(asked.iter().map(|it| it.start_ns).max().unwrap_or(0)),
+            faults: page::Period::all_of(&log),
             text: format!("{} operations in {}.", self.operations, self.length),
             replay: &first.replay,
             violations: &violations,
@@ -267,7 +274,7 @@ impl Verdict {
             ..page::About::default()
         };
         let path = dir.join("verdict.html");
-        match page::write(&path, &[], &about) {
+        match page::write(&path, &asked, &about) {
             Ok(()) => rest.into_iter().for_each(|it| it.report = Some(path.clone())),
             Err(error) => tracing::error!(%error, "failed to write the HTML report"),
         }
@@ -379,6 +386,20 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn report_of_an_aborted_run_shows_its_recorded_faults() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = "node 17".to_owned();
+        let fault = history::faults::Fault { kind: Kind::Pause, target, start_ns: 1, end_ns: 2 };
+        let log = FaultLog { faults: vec![fault], recorded: true, ..FaultLog::default() };
+        log.write(&FaultLog::path_of(&dir.path().join("history.jsonl"))).unwrap();
+        let mut verdict = Verdict::new("h".into());
+        verdict.give_up(&Source::Seed(1), "again", &anyhow::anyhow!("interrupted"));
+        verdict.report_rest(dir.path());
+        let page = std::fs::read_to_string(verdict.failures[0].report.as_ref().unwrap()).unwrap();
+        assert!(page.contains("node 17"));
+    }
 
     #[test]
     fn fault_that_never_ran_is_reported() {
