@@ -1,9 +1,17 @@
 //! Reads the log of a shard, and gets halted replicas past an entry: by a copy of a replica that has applied it
 //! (`rebuild.rs`), or, if none has, by skipping it.
+//!
+//! An applied entry must never be skipped, so a skip asks every node. The map lists only voters, but a replica that is
+//! joining or leaving applies entries too, and may have led the shard. The code handles these cases:
+//! - A replica has applied the entry, or a voter is silent: the skip is refused.
+//! - A replica has crashed or is empty, and may have forgotten the entry: the skip needs `--accept-loss`.
+//! - A replica runs an earlier release, which can't report that doubt: the same.
+//! - Any other node is silent, and may have a replica: the same, or a dead node would keep the shard halted for good.
+//! - A different node answers at a node's address: the node counts as silent.
 
 pub(crate) mod rebuild;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_client::types::{RequestKey, UserId};
@@ -25,11 +33,11 @@ pub(crate) async fn read(
 ) -> anyhow::Result<Vec<Entry>> {
     let map = admin::map(&context.endpoints()?).await?;
     let (replicas, silent): (Vec<_>, Vec<_>) =
-        replicas(&map, shard, node).await?.into_iter().partition(Result::is_ok);
+        ask(&map, shard, node).await?.replicas.into_iter().partition(Result::is_ok);
     let mut silent = silent.into_iter().filter_map(Result::err);
     let furthest = replicas.into_iter().flatten().max_by_key(|it| it.status.last_log_index);
     let Some(replica) = furthest else {
-        let none = || anyhow::anyhow!("that node has no replica of shard {shard}");
+        let none = || anyhow!("that node has no replica of shard {shard}");
         return Err(silent.next().unwrap_or_else(none));
     };
     for error in silent {
@@ -54,10 +62,18 @@ pub(crate) async fn skip(
     accept_loss: bool,
 ) -> anyhow::Result<Skipped> {
     let map = admin::map(&context.endpoints()?).await?;
-    let replicas: anyhow::Result<Vec<_>> = replicas(&map, shard, None).await?.into_iter().collect();
-    let mut replicas = replicas
-        .context("every replica of the shard must answer, since any may have applied the entry")?;
-    check(&replicas, shard, index, accept_loss)?;
+    let Answers { replicas, silent_others } = ask(&map, shard, None).await?;
+    let replicas: anyhow::Result<Vec<_>> = replicas.into_iter().collect();
+    let mut replicas = replicas.context(
+        "every replica of the shard must answer, since any may have applied the entry (start the node, and run \
+         this again)",
+    )?;
+    check(&replicas, &silent_others, shard, index, accept_loss)?;
+    for node in silent_others {
+        context.reporter.note(&format!(
+            "node {node} does not answer, and may keep the entry: run `rowctl verify` if it returns"
+        ));
+    }
     let nodes = replicas.iter().map(|replica| replica.node).collect();
     // A running replica refuses if it has applied the entry by now. The halted ones must then still have it.
     replicas.sort_by_key(Replica::is_halted);
@@ -95,37 +111,84 @@ impl Replica {
     fn is_halted(&self) -> bool {
         self.status.role == "halted"
     }
+
+    /// Returns the reason why the replica may have applied an entry beyond its applied index.
+    fn doubt(&self, index: u64) -> Option<&'static str> {
+        if !has_begun(&self.status) {
+            Some("is empty, as after the loss of a disk")
+        } else if self.status.unapplied_from == 0 {
+            Some("runs an earlier release, which can't tell")
+        } else if self.status.unapplied_from > index {
+            Some("got the entry before a crash or an upgrade")
+        } else {
+            None
+        }
+    }
 }
 
-/// Asks all replicas of a shard, or the one on the node `only`. Only a voter's silence is an error.
-async fn replicas(
-    map: &v1::ClusterMap,
-    shard: u32,
-    only: Option<u64>,
-) -> anyhow::Result<Vec<anyhow::Result<Replica>>> {
+/// The nodes' answers about one shard.
+#[derive(Default)]
+struct Answers {
+    /// Has an error for each voter that is silent or lacks the shard.
+    replicas: Vec<anyhow::Result<Replica>>,
+    /// Silent nodes that are not voters. Each may have a replica that is joining or leaving.
+    silent_others: Vec<u64>,
+}
+
+impl Answers {
+    fn add(
+        &mut self,
+        map: &v1::ClusterMap,
+        entry: &v1::ShardEntry,
+        node: u64,
+        reply: anyhow::Result<v1::StatusReply>,
+    ) {
+        let votes = entry.replicas.iter().any(|it| it.node == node);
+        let addr = addr_of(map, node).to_owned();
+        let found = reply.and_then(|reply| {
+            ensure!(
+                reply.node == node && reply.cluster == map.cluster,
+                "a different node answers at {addr}"
+            );
+            Ok(reply.replicas.into_iter().find(|it| it.shard == entry.shard))
+        });
+        match found {
+            Ok(Some(status)) => self.replicas.push(Ok(Replica { node, addr, votes, status })),
+            Ok(None) if votes => self.replicas.push(Err(anyhow!("node {node} lacks the shard"))),
+            Ok(None) => {}
+            Err(error) if votes => self.replicas.push(Err(error.context(format!("node {node}")))),
+            Err(_) => self.silent_others.push(node),
+        }
+    }
+}
+
+fn addr_of(map: &v1::ClusterMap, node: u64) -> &str {
+    map.nodes.iter().find(|it| it.node == node).map_or("", |it| it.addr.as_str())
+}
+
+/// Asks all nodes, or the node `only`, for their replicas of a shard.
+async fn ask(map: &v1::ClusterMap, shard: u32, only: Option<u64>) -> anyhow::Result<Answers> {
     let entry = map.shards.iter().find(|entry| entry.shard == shard);
     let entry = entry.with_context(|| format!("there is no shard {shard}"))?;
     let voters = || entry.replicas.iter().map(|it| it.node);
     let others = map.nodes.iter().map(|it| it.node).filter(|&node| voters().all(|it| it != node));
     let nodes = voters().chain(others).filter(|&node| only.is_none_or(|only| node == only));
-    let asked = nodes.map(|node| async move {
-        let votes = voters().any(|it| it == node);
-        let addr = map.nodes.iter().find(|it| it.node == node).map(|it| it.addr.clone());
-        let addr = addr.unwrap_or_default();
-        let status = admin::status(&addr).await.with_context(|| format!("node {node}"));
-        let replica = status.and_then(|status| {
-            let status = status.replicas.into_iter().find(|it| it.shard == shard);
-            let status = status.with_context(|| format!("node {node} lacks the shard"))?;
-            Ok(Replica { node, addr, votes, status })
-        });
-        (votes || replica.is_ok()).then_some(replica)
-    });
-    Ok(join_all(asked).await.into_iter().flatten().collect())
+    let asked = nodes.map(|node| async move { (node, admin::status(addr_of(map, node)).await) });
+    let mut answers = Answers::default();
+    for (node, reply) in join_all(asked).await {
+        answers.add(map, entry, node, reply);
+    }
+    Ok(answers)
 }
 
-/// Refuses an entry that does not halt a majority, or that a replica has applied, or may have applied before it lost
-/// its memory or its disk.
-fn check(replicas: &[Replica], shard: u32, index: u64, accept_loss: bool) -> anyhow::Result<()> {
+/// Refuses an entry that does not halt a majority, or that a node has applied or may have applied.
+fn check(
+    replicas: &[Replica],
+    silent: &[u64],
+    shard: u32,
+    index: u64,
+    accept_loss: bool,
+) -> anyhow::Result<()> {
     if let Some(ahead) = replicas.iter().find(|it| it.status.applied_index >= index) {
         bail!(
             "node {} has applied entry {index}, so it must not be skipped. To rebuild halted replicas from one \
@@ -146,14 +209,18 @@ fn check(replicas: &[Replica], shard: u32, index: u64, accept_loss: bool) -> any
          entry {index}. See `rowctl status` in a minute: if most are halted by then, run this \
          again; if not, look at the memory and disk of the node whose replica is halted"
     );
-    let is_unsure = |it: &&Replica| it.status.unapplied_from > index || !has_begun(&it.status);
-    let unsure: Vec<u64> = voters().filter(is_unsure).map(|it| it.node).collect();
+    // One flag overrides all doubts, so the error lists them all.
+    let silent = silent.iter().map(|&node| (node, "does not answer: start it, and run this again"));
+    let doubts = replicas.iter().filter_map(|it| Some((it.node, it.doubt(index)?))).chain(silent);
+    let (unsure, reasons): (Vec<u64>, Vec<String>) =
+        doubts.map(|(node, reason)| (node, format!("node {node} {reason}"))).unzip();
     ensure!(
         unsure.is_empty() || accept_loss,
-        "{} may have applied and acknowledged entry {index} before a crash or the loss of a disk. Install a fixed \
-         version, which loses nothing. If you can't wait, read the entry with `rowctl log show {shard} --details`, \
-         and give up its commands with --accept-loss",
-        named("node", &unsure)
+        "{} may have applied and acknowledged entry {index} ({}). A fixed version loses nothing. If you can't wait \
+         for one, read the entry with `rowctl log show {shard} --from {index} --details`, and give up its commands \
+         with --accept-loss",
+        named("node", &unsure),
+        reasons.join("; ")
     );
     Ok(())
 }
@@ -210,36 +277,87 @@ mod tests {
         Replica { node, addr: String::new(), votes: true, status }
     }
 
+    fn check_needs_accepted_loss(third: Replica, reason: &str) {
+        let replicas = [replica(1, "halted", 8), replica(2, "halted", 8), third];
+        let refused = check(&replicas, &[], 0, 9, false).unwrap_err().to_string();
+        for part in ["node 3 may have applied", reason, "--accept-loss"] {
+            assert!(refused.contains(part), "{refused}");
+        }
+        check(&replicas, &[], 0, 9, true).unwrap();
+    }
+
     #[test]
-    fn p3_entry_that_may_have_been_applied_is_skipped_only_if_its_loss_is_accepted() {
-        let mut crashed = replica(3, "halted", 8);
-        crashed.status.unapplied_from = 10;
-        for third in [crashed, replica(3, "learner", 0)] {
-            let replicas = [replica(1, "halted", 8), replica(2, "halted", 8), third];
-            let refused = check(&replicas, 0, 9, false).unwrap_err().to_string();
-            assert!(refused.contains("node 3 may have applied"), "{refused}");
-            check(&replicas, 0, 9, true).unwrap();
+    fn p3_skip_with_a_replica_of_an_earlier_release_needs_accepted_loss() {
+        for (role, votes) in [("halted", true), ("follower", true), ("learner", false)] {
+            let mut earlier = Replica { votes, ..replica(3, role, 8) };
+            earlier.status.unapplied_from = 0;
+            check_needs_accepted_loss(earlier, "earlier release");
+        }
+    }
+
+    #[test]
+    fn p3_skip_with_a_crashed_or_empty_replica_needs_accepted_loss_even_if_it_has_no_vote() {
+        for votes in [true, false] {
+            let mut crashed = Replica { votes, ..replica(3, "halted", 8) };
+            crashed.status.unapplied_from = 10;
+            check_needs_accepted_loss(crashed, "crash");
+            check_needs_accepted_loss(Replica { votes, ..replica(3, "learner", 0) }, "disk");
+        }
+    }
+
+    #[test]
+    fn p3_skip_with_a_silent_non_voter_needs_accepted_loss() {
+        let learner = Replica { votes: false, ..replica(2, "learner", 8) };
+        let replicas = [replica(1, "halted", 8), learner];
+        check(&replicas, &[], 0, 9, false).unwrap();
+        let refused = check(&replicas, &[4], 0, 9, false).unwrap_err().to_string();
+        assert!(refused.contains("node 4 does not answer: start it"), "{refused}");
+        check(&replicas, &[4], 0, 9, true).unwrap();
+    }
+
+    #[test]
+    fn p3_node_is_left_out_only_if_it_has_no_vote_and_itself_reports_no_replica() {
+        let voter = v1::ReplicaEntry { node: 1, ..Default::default() };
+        let entry = v1::ShardEntry { replicas: vec![voter], ..Default::default() };
+        // Counts replicas, errors and other silent nodes.
+        let count = |node: u64, reply: Option<v1::StatusReply>| {
+            let mut answers = Answers::default();
+            answers.add(&v1::ClusterMap::default(), &entry, node, reply.context("no answer"));
+            let found = answers.replicas.iter().flatten().count();
+            [found, answers.replicas.len() - found, answers.silent_others.len()]
+        };
+        for (node, if_lacking, if_silent) in [(1, [0, 1, 0], [0, 1, 0]), (4, [0; 3], [0, 0, 1])] {
+            let lacking = || v1::StatusReply { node, ..Default::default() };
+            let having =
+                || v1::StatusReply { replicas: vec![v1::ReplicaStatus::default()], ..lacking() };
+            assert_eq!(count(node, Some(having())), [1, 0, 0]);
+            assert_eq!(count(node, Some(lacking())), if_lacking);
+            let other_node = v1::StatusReply { node: 9, ..having() };
+            let other_cluster = v1::StatusReply { cluster: vec![7_u8; 16].into(), ..having() };
+            for reply in [None, Some(other_node), Some(other_cluster)] {
+                assert_eq!(count(node, reply), if_silent);
+            }
         }
     }
 
     #[test]
     fn p3_entry_that_a_learner_has_applied_is_never_skipped() {
         let learner = Replica { votes: false, ..replica(2, "learner", 9) };
-        let refused = check(&[replica(1, "halted", 8), learner], 0, 9, true).unwrap_err();
+        let refused = check(&[replica(1, "halted", 8), learner], &[], 0, 9, true).unwrap_err();
         assert!(refused.to_string().contains("rowctl shard rebuild 0"), "{refused}");
     }
 
     #[test]
     fn only_an_entry_that_halts_the_shard_may_be_skipped() {
         let halted = [replica(1, "halted", 8), replica(2, "halted", 8), replica(3, "follower", 7)];
-        assert!(check(&halted, 0, 9, false).is_ok());
-        assert!(check(&halted, 0, 10, false).is_err());
+        assert!(check(&halted, &[], 0, 9, false).is_ok());
+        assert!(check(&halted, &[], 0, 10, false).is_err());
         let one = [replica(1, "halted", 8), replica(2, "leader", 9)];
-        let refused = check(&one, 0, 9, false).unwrap_err().to_string();
+        let refused = check(&one, &[], 0, 9, false).unwrap_err().to_string();
         assert!(refused.contains("node 2 has applied entry 9"), "{refused}");
         // These two were just started, and may have acknowledged the entry before.
         let started = [replica(1, "halted", 8), replica(2, "leader", 5), replica(3, "follower", 5)];
-        let refused = check(&started, 0, 9, false).unwrap_err().to_string();
+        let refused = check(&started, &[], 0, 9, false).unwrap_err().to_string();
         assert!(refused.contains("2 of 3 replicas of shard 0 are not halted"), "{refused}");
     }
 }

@@ -39,7 +39,7 @@ enum Action {
         shard: u32,
         /// The entry that `rowctl status` names.
         index: u64,
-        /// Go on although a replica has crashed since it got the entry, and may have acknowledged its commands.
+        /// Go on although a crashed, empty or older replica, or a silent non-voter, may have acknowledged the entry.
         #[arg(long)]
         accept_loss: bool,
     },

@@ -20,7 +20,7 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tonic::Code;
 
-use super::{Replica, replicas};
+use super::{Replica, ask};
 use crate::admin;
 use crate::admin::majority::named;
 use crate::context::Context;
@@ -50,7 +50,7 @@ pub(crate) async fn rebuild(context: &Context, shard: u32) -> anyhow::Result<Reb
     let (mut goal, mut since) = (None, Instant::now());
     loop {
         let (found, silent): (Vec<_>, Vec<_>) =
-            replicas(&map, shard, None).await?.into_iter().partition(Result::is_ok);
+            ask(&map, shard, None).await?.replicas.into_iter().partition(Result::is_ok);
         let found: Vec<Replica> = found.into_iter().flatten().collect();
         if let Some((halted, sources)) = next_copy(&found) {
             let (node, attempt) = (halted.node, attempts.entry(halted.node).or_default());
