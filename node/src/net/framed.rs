@@ -290,6 +290,19 @@ mod tests {
         }
     }
 
+    /// The heartbeats of a leader that receives nothing would otherwise block elections for good.
+    #[tokio::test(start_paused = true)]
+    async fn connection_that_sends_but_never_receives_ends() {
+        let ((incoming, _silent), began) = (duplex(SOCKET_BYTES), Instant::now());
+        let io = tokio::io::join(incoming, tokio::io::sink());
+        let beats = stream::iter(0..100).then(|_| tokio::time::sleep(Duration::from_millis(70)));
+        let mut source = pin!(beats.map(|()| message(1)));
+        let error = Framed::new(io, Side::Client).next(&mut source).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+        assert_eq!(began.elapsed().as_millis(), 1_500);
+        assert_eq!(100 - source.count().await, 1_500 / 70, "heartbeats were sent until the end");
+    }
+
     #[tokio::test(start_paused = true)]
     async fn bad_bytes_end_the_connection() {
         let read = async |bytes: &[u8]| {
