@@ -461,7 +461,10 @@ async fn order_paid_in_test_mode_is_not_moved_to_real_tickets() {
 #[tokio::test]
 async fn p4_move_under_version_2_that_fails_at_any_step_is_completed_or_undone_by_a_repeat() {
     let mut undone = 0;
-    for (calls, is_disturbed) in (0..60).flat_map(|calls| [(calls, false), (calls, true)]) {
+    // Counting calls can miss the one moment between the sale and the return, since the number of queries varies.
+    let by_commands = (0..20).map(|n| (true, n / 4, n % 4 < 2, n % 2 == 0));
+    let by_calls = (0..60).map(|n| (false, n, false, n % 2 == 0));
+    for (counts_commands, calls, is_disturbed, is_upgraded) in by_commands.chain(by_calls) {
         let theatre = Theatre::on(
             Server::of_cluster(&Cluster::at_version(ClusterVersion::V2), |_| {}).without_search(),
         )
@@ -469,14 +472,16 @@ async fn p4_move_under_version_2_that_fails_at_any_step_is_completed_or_undone_b
         let (date, order) = (theatre.add("2099-04-03T19:30").await, theatre.order().await);
         let new = theatre.hold(&date, &[0, 1]).await;
         let body = json!({"toBookingId": new});
-        theatre.fail_after(calls);
+        let faults = &theatre.server.cluster.faults;
+        let left = if counts_commands { &faults.commands_left } else { &faults.calls_left };
+        left.store(calls, Ordering::SeqCst);
         let first = theatre.move_as("olga", &order, body.clone()).await;
-        theatre.fail_after(u64::MAX);
+        left.store(u64::MAX, Ordering::SeqCst);
         let states = async || {
             [theatre.booking(&order).await, theatre.booking(&new).await]
                 .map(|it| it.text_at("/status").to_owned())
         };
-        if calls % 2 == 0 {
+        if is_upgraded {
             theatre.server.cluster.finalize().await;
         }
         let between = states().await;
@@ -493,9 +498,9 @@ async fn p4_move_under_version_2_that_fails_at_any_step_is_completed_or_undone_b
             assert_eq!(states().await, ["REFUNDED", "CONFIRMED"]);
             check!(theatre.booking(&order).await => .refunds[*].amount == [160.0]);
         }
-        if first.status == 200 {
+        if first.status == 200 && !counts_commands {
             break;
         }
     }
-    assert!(undone > 0, "no failure came between the sale and the return");
+    assert_eq!(undone, 2, "moves that were undone, with and without the upgrade");
 }

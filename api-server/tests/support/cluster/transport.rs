@@ -42,6 +42,8 @@ pub(crate) struct Faults {
     pub(crate) down: AtomicBool,
     /// Number of further calls until everything is unavailable.
     pub(crate) calls_left: AtomicU64,
+    /// Number of further commands until they fail. Unlike the number of queries, it does not depend on timing.
+    pub(crate) commands_left: AtomicU64,
     /// While set, nobody can read an organisation's members.
     pub(crate) organisations_down: AtomicBool,
     /// The next read of an organisation is answered only once this receives a message, with the data from before.
@@ -75,6 +77,7 @@ impl Default for Faults {
             panics: AtomicU64::new(0),
             down: AtomicBool::new(false),
             calls_left: AtomicU64::new(u64::MAX),
+            commands_left: AtomicU64::new(u64::MAX),
             organisations_down: AtomicBool::new(false),
             late: Mutex::new(None),
             before_sale_end: Mutex::new(None),
@@ -117,8 +120,9 @@ impl Faults {
                 _ => false,
             },
             Body::Command(command) => {
-                matches!(command.kind, Some(Command::FinishRequest(_)))
-                    && self.lose_outcomes.load(Ordering::SeqCst)
+                let is_outcome = matches!(command.kind, Some(Command::FinishRequest(_)));
+                (is_outcome && self.lose_outcomes.load(Ordering::SeqCst))
+                    || !take(&self.commands_left)
             }
         };
         is_lost || !take(&self.calls_left) || self.down.load(Ordering::SeqCst)
