@@ -126,7 +126,13 @@ impl History {
         let ended = match stop {
             None => ended,
             Some(Stop::Failed(why)) => Ended { failed: Some(why), state, ..ended },
-            Some(Stop::Undecided(loss, why)) => Ended { undecided: Some(why), lacks_risk_score: loss == Loss::RiskScore, provider_fails: self.shared.state.0.psp.fails_randomly(), state, ..ended },
+            Some(Stop::Undecided(loss, why)) => Ended {
+                undecided: Some(why),
+                lacks_risk_score: loss == Loss::RiskScore,
+                provider_fails: self.shared.state.0.psp.fails_randomly(),
+                state,
+                ..ended
+            },
         };
         let has_passed = ended.failed.is_none();
         let call = Call::new(self.name(), Ask::History, End::Done(Response::Ended(ended)));

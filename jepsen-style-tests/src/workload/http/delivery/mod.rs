@@ -74,9 +74,9 @@ pub(super) async fn start(
     registered.map_err(|_| Failed::Other("no API server follows the feed".to_owned()))?;
     driver.spawn(ORGANISERS, &Pace::After(500..2_000), |caller| Box::pin(sale::run(caller)));
     Ok(driver.ending_with(|shared, _, _| async move {
-let log = shared.env.history.as_deref().map(|it| FaultLog::read(&FaultLog::path_of(it)));
-let faults = log.transpose()?.unwrap_or_default();
-shared.until_all_arrived(&faults).await;
+        let log = shared.env.history.as_deref().map(|it| FaultLog::read(&FaultLog::path_of(it)));
+        let faults = log.transpose()?.unwrap_or_default();
+        shared.until_all_arrived(&faults).await;
         drop(endpoints);
         Ok(())
     }))

@@ -56,9 +56,9 @@ impl Sale<'_> {
         self.post(Op::Publish, format!("{event}/publish"), Value::Null).await?;
         let map = self.prepare(self.by_staff(format!("GET {event}/seats"), Value::Null)).await?;
         self.seats = list(&map["seats"]).map(|it| text(&it["id"])).collect();
-if self.caller.random.random_ratio(1, 4) {
-return Box::pin(self.offer(&event)).await.map(drop);
-}
+        if self.caller.random.random_ratio(1, 4) {
+            return Box::pin(self.offer(&event)).await.map(drop);
+        }
         self.sell().await;
         // The dispatcher knows the organisation by now, and must notice these changes.
         self.subscribe(1, &[&SHOP_TYPES[..], &["booking.confirmed", "event.paused"]].concat())
@@ -123,28 +123,29 @@ return Box::pin(self.offer(&event)).await.map(drop);
         Some(format!("{path}/{}", text(&made["id"])))
     }
 
-/// Frees seats for a user on the waitlist. Nothing is sold afterwards, since the offer may have any seat.
-async fn offer(&mut self, event: &str) -> Option<Value> {
-let (email, token) = self.register().await?;
-let all = json!({"seatIds": self.seats, "reason": "camera"});
-self.prepare(self.by_staff(format!("POST {event}/block-seats"), all)).await?;
-let wish = json!({"quantity": 1, "categories": ["Balcony"]});
-self.prepare(Request::new(&token, format!("POST {event}/waitlist"), wish)).await?;
-let all = json!({"seatIds": self.seats});
-self.post(Op::Offer(email), format!("{event}/unblock-seats"), all).await
-}
+    /// Frees seats for a user on the waitlist. Nothing is sold afterwards, since the offer may have any seat.
+    async fn offer(&mut self, event: &str) -> Option<Value> {
+        let (email, token) = self.register().await?;
+        let all = json!({"seatIds": self.seats, "reason": "camera"});
+        self.prepare(self.by_staff(format!("POST {event}/block-seats"), all)).await?;
+        let wish = json!({"quantity": 1, "categories": ["Balcony"]});
+        self.prepare(Request::new(&token, format!("POST {event}/waitlist"), wish)).await?;
+        let all = json!({"seatIds": self.seats});
+        self.post(Op::Offer(email), format!("{event}/unblock-seats"), all).await
+    }
 
-/// Returns the address and the token of a new user.
-async fn register(&mut self) -> Option<(String, String)> {
-let email = self.address();
-let body = json!({"email": email, "password": "correct horse"});
-let made = self.post(Op::Register(email.clone()), "/auth/register".to_owned(), body).await?;
-Some((email, text(&made["accessToken"])))
-}
+    /// Returns the address and the token of a new user.
+    async fn register(&mut self) -> Option<(String, String)> {
+        let email = self.address();
+        let body = json!({"email": email, "password": "correct horse"});
+        let made =
+            self.post(Op::Register(email.clone()), "/auth/register".to_owned(), body).await?;
+        Some((email, text(&made["accessToken"])))
+    }
 
-async fn open_account(&mut self) -> Option<Value> {
-let (email, token) = self.register().await?;
-let again = Request::new(&token, "POST /users/me/verification", Value::Null);
+    async fn open_account(&mut self) -> Option<Value> {
+        let (email, token) = self.register().await?;
+        let again = Request::new(&token, "POST /users/me/verification", Value::Null);
         self.send(Op::Verify(email.clone()), again).await?;
         self.post(
             Op::Reset(email.clone()),
