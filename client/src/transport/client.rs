@@ -355,7 +355,7 @@ impl Client {
             if let Some(follower) = follower {
                 follower.rest();
             }
-            let step = route.next(&outcome, self.jitter());
+            let step = route.next(node.id, &outcome, self.jitter());
             if let Some(cause) = map.denial(shard) {
                 return Err(route.end_denied(&cause));
             }

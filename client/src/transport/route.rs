@@ -64,12 +64,24 @@ pub(crate) struct Route {
     attempts: u32,
     /// Counts the replicas' answers that the shard is down.
     down: u32,
+    /// The node that was last named as the leader.
+    hint: Option<NodeId>,
+    /// Nodes that can't lead, although their followers may still name them.
+    failed: Vec<NodeId>,
     reason: &'static str,
 }
 
 impl Route {
     pub(crate) fn of_command() -> Self {
-        Self { command: true, doubt: false, attempts: 0, down: 0, reason: "no node answered" }
+        Self {
+            command: true,
+            doubt: false,
+            attempts: 0,
+            down: 0,
+            hint: None,
+            failed: Vec::new(),
+            reason: "no node answered",
+        }
     }
 
     pub(crate) fn of_query() -> Self {
@@ -77,13 +89,25 @@ impl Route {
     }
 
     /// `jitter` is random, 0 to 255, so that callers that were refused together don't retry together.
-    pub(crate) fn next(&mut self, outcome: &Outcome, jitter: u8) -> Step {
+    pub(crate) fn next(&mut self, from: NodeId, outcome: &Outcome, jitter: u8) -> Step {
         self.attempts = self.attempts.saturating_add(1);
         let pause = self.pause(jitter);
+        self.failed.retain(|&node| node != from);
+        // A node that knows no leader may be about to win an election. If it was named already, it has lost its lead.
+        let is_deposed = self.hint == Some(from)
+            && matches!(outcome, Outcome::Unavailable { .. } | Outcome::NotLeader { leader: None });
+        if is_deposed || matches!(outcome, Outcome::Down | Outcome::Lost { sent: false }) {
+            self.failed.push(from);
+        }
         match outcome {
+            // Otherwise a leader and a follower that are cut off together would keep the call between them.
+            Outcome::NotLeader { leader: Some(node) } if self.failed.contains(node) => {
+                Step::NextReplica { pause }
+            }
             // Leader hints that prove wrong again and again are followed only after a pause.
             Outcome::NotLeader { leader: Some(node) } => {
                 self.reason = "the shard's leader can't be found";
+                self.hint = Some(*node);
                 let pause = if self.attempts <= 2 { Duration::ZERO } else { pause };
                 Step::Leader { node: *node, pause }
             }

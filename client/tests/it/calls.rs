@@ -93,6 +93,20 @@ async fn the_leader_is_followed_and_remembered() {
 }
 
 #[tokio::test]
+async fn call_reaches_the_majority_past_an_old_leader_and_its_follower() {
+    // An old leader that has restarted knows no leader, and does not report the shard as down.
+    for down in [true, false] {
+        let old_leader = each(move |call| {
+            let retry = v1::Retry { kind: Kind::Unavailable.into(), down, ..v1::Retry::default() };
+            v1::Answer { id: call.id, at: None, body: Some(v1::answer::Body::Retry(retry)) }
+        });
+        let follower_of = |leader| each(move |call| retry(call, Kind::NotLeader, leader));
+        let nodes = vec![old_leader, follower_of(1), follower_of(5), follower_of(5), each(grant)];
+        assert_eq!(hold(&fake::cluster(nodes).await, 3).await, Ok(vec![3]));
+    }
+}
+
+#[tokio::test]
 async fn a_refusal_is_final_and_names_its_seats_and_its_place() {
     let client = fake::cluster(vec![each(|call| v1::Answer {
         id: call.id,

@@ -1,5 +1,7 @@
 use super::*;
 
+const ASKED: NodeId = NodeId(1);
+
 fn busy() -> Outcome {
     Outcome::Overloaded { after: Duration::ZERO }
 }
@@ -8,16 +10,33 @@ fn busy() -> Outcome {
 fn a_named_leader_is_gone_to_at_once_and_later_with_a_pause() {
     let mut route = Route::of_command();
     let hint = Outcome::NotLeader { leader: Some(NodeId(3)) };
-    assert_eq!(route.next(&hint, 0), Step::Leader { node: NodeId(3), pause: Duration::ZERO });
-    route.next(&hint, 0);
-    let Step::Leader { pause, .. } = route.next(&hint, 0) else { panic!("a leader was named") };
+    assert_eq!(
+        route.next(ASKED, &hint, 0),
+        Step::Leader { node: NodeId(3), pause: Duration::ZERO }
+    );
+    route.next(ASKED, &hint, 0);
+    let Step::Leader { pause, .. } = route.next(ASKED, &hint, 0) else {
+        panic!("a leader was named")
+    };
     assert!(pause > Duration::ZERO);
+}
+
+#[test]
+fn hint_at_a_failed_node_is_not_followed_until_that_answers_again() {
+    let hint = Outcome::NotLeader { leader: Some(ASKED) };
+    for failure in [Outcome::Down, Outcome::Lost { sent: false }] {
+        let mut route = Route::of_command();
+        route.next(ASKED, &failure, 0);
+        assert!(matches!(route.next(NodeId(2), &hint, 0), Step::NextReplica { .. }));
+        route.next(ASKED, &Outcome::FateUnknown, 0);
+        assert!(matches!(route.next(NodeId(2), &hint, 0), Step::Leader { node: ASKED, .. }));
+    }
 }
 
 #[test]
 fn a_wrong_node_means_a_new_map() {
     let mut route = Route::of_query();
-    assert_eq!(route.next(&Outcome::WrongNode, 9), Step::Refetch { pause: Duration::ZERO });
+    assert_eq!(route.next(ASKED, &Outcome::WrongNode, 9), Step::Refetch { pause: Duration::ZERO });
 }
 
 #[test]
@@ -25,19 +44,19 @@ fn pauses_grow_to_their_bound_and_follow_hints() {
     let mut route = Route::of_command();
     let mut last = Duration::ZERO;
     for _ in 0..12 {
-        let Step::Same { pause } = route.next(&busy(), 255) else { panic!("stay and wait") };
+        let Step::Same { pause } = route.next(ASKED, &busy(), 255) else { panic!("stay and wait") };
         assert!(pause >= last && pause <= PAUSE_MAX);
         last = pause;
     }
     assert_eq!(last, PAUSE_MAX);
     let hint = Outcome::Overloaded { after: Duration::from_millis(900) };
-    assert_eq!(route.next(&hint, 0), Step::Same { pause: Duration::from_millis(900) });
+    assert_eq!(route.next(ASKED, &hint, 0), Step::Same { pause: Duration::from_millis(900) });
 }
 
 #[test]
 fn jitter_spreads_over_half_the_pause() {
-    let low = Route::of_command().next(&busy(), 0);
-    let high = Route::of_command().next(&busy(), 255);
+    let low = Route::of_command().next(ASKED, &busy(), 0);
+    let high = Route::of_command().next(ASKED, &busy(), 255);
     assert_eq!(low, Step::Same { pause: PAUSE_FIRST / 2 });
     assert_eq!(high, Step::Same { pause: PAUSE_FIRST });
 }
@@ -49,8 +68,8 @@ fn unknown_is_said_only_of_commands_that_were_sent() {
         let mut route = Route::of_command();
         let mut query = Route::of_query();
         for outcome in outcomes {
-            route.next(outcome, 0);
-            query.next(outcome, 0);
+            route.next(ASKED, outcome, 0);
+            query.next(ASKED, outcome, 0);
         }
         assert_eq!(route.end(cut_off_sent) == Error::Unknown, unknown, "{outcomes:?}");
         assert!(matches!(query.end(cut_off_sent), Error::Unavailable { .. }), "{outcomes:?}");
@@ -72,7 +91,7 @@ fn a_shard_that_is_down_is_given_up_once_every_replica_was_asked() {
     let steps = |first: &Outcome| {
         let mut route = Route::of_command();
         let asked = [first, &Outcome::Down, &gone, &Outcome::Down, &gone, &Outcome::Down];
-        asked.map(|outcome| route.next(outcome, 0) == Step::GiveUp)
+        asked.map(|outcome| route.next(ASKED, outcome, 0) == Step::GiveUp)
     };
     assert_eq!(steps(&gone), [false, false, false, false, false, true]);
     assert_eq!(steps(&sent), [false; 6], "the first attempt may have sold seats");
@@ -81,10 +100,10 @@ fn a_shard_that_is_down_is_given_up_once_every_replica_was_asked() {
 #[test]
 fn disk_low_ends_a_call_at_once_and_does_not_settle_an_earlier_attempt() {
     let mut route = Route::of_command();
-    assert_eq!(route.next(&Outcome::DiskLow, 0), Step::GiveUp);
+    assert_eq!(route.next(ASKED, &Outcome::DiskLow, 0), Step::GiveUp);
     assert!(route.end(false).is_disk_low());
-    route.next(&Outcome::FateUnknown, 0);
-    route.next(&Outcome::DiskLow, 0);
+    route.next(ASKED, &Outcome::FateUnknown, 0);
+    route.next(ASKED, &Outcome::DiskLow, 0);
     assert_eq!(route.end(false), Error::Unknown);
 }
 
@@ -96,11 +115,11 @@ fn unavailable_error_has_the_code_of_the_last_outcome_and_its_released_text() {
         (Outcome::DiskLow, UnavailableCode::DiskLow, "disk-low"),
         (Outcome::Sealed, UnavailableCode::Sealed, "sealed"),
     ] {
-        route.next(&outcome, 0);
+        route.next(ASKED, &outcome, 0);
         assert_eq!(route.end(false).unavailable_code(), Some(code));
         assert!(route.end(false).to_string().contains(text));
     }
-    route.next(&Outcome::Down, 0);
+    route.next(ASKED, &Outcome::Down, 0);
     assert_eq!(route.end(false).unavailable_code(), None);
     assert_eq!(Error::unavailable("overloaded.example:7001: no answer").unavailable_code(), None);
 }
