@@ -17,7 +17,7 @@ use rowlock_proto::{EventId, NodeId, ShardId, UserId};
 
 use super::parts::script::{ask, cash};
 use super::plan::Kind;
-use super::world::Shape;
+use super::world::{Shape, World};
 use crate::checker::Violation;
 use crate::checker::analysis::Analysis;
 use crate::workload::stage::{self, PRICE};
@@ -80,6 +80,12 @@ impl Lasting {
     pub(super) fn sync_us_max(&self, id: NodeId) -> u64 {
         if self.victims.contains(&id) { self.sync_us_max } else { 0 }
     }
+}
+
+/// Cuts a node off from the others for good. Clients still reach it.
+pub fn isolate(world: &World, id: NodeId) {
+    let lasting = Lasting::new(Kind::LastingPartition, world.shape(), id, &mut world.random());
+    *world.lasting() = lasting;
 }
 
 /// Opens an event in each shard, and sells its seats one by one.

@@ -1,4 +1,4 @@
-//! Simulated leaders with a slow, hung or full disk, or a starved process.
+//! Simulated leaders with a slow, hung or full disk, a starved process, or no majority.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use rowlock_client::{Client, Error};
 use rowlock_jepsen::sim::world::{SYNC_US_MAX, World};
-use rowlock_jepsen::sim::{calm, in_virtual_time};
+use rowlock_jepsen::sim::{calm, in_virtual_time, lasting};
 use rowlock_jepsen::workload::stage::{Bounds, make};
 use rowlock_node::simulated::Node;
 use rowlock_proto::{BookingId, EventId, NodeId, RequestKey, ShardId, UserId};
@@ -205,4 +205,21 @@ fn cluster_without_any_reserve_still_answers_reads() {
         assert!(scene.release(held).await.unwrap_err().is_disk_low());
         scene.client.booking(held).await.unwrap();
     });
+}
+
+#[test]
+fn feed_at_a_replica_that_is_cut_off_continues_at_the_majority() {
+    for victim in VOTERS {
+        play(async |scene| {
+            let mut feed = scene.client.watch(ShardId(0), 0);
+            feed.next().await.unwrap();
+            lasting::isolate(&scene.world, victim);
+            sleep(3 * SECOND).await;
+            let held = scene.client.hold(scene.event, &[1], USER, scene.key()).await.unwrap();
+            let deadline = Instant::now() + 5 * SECOND;
+            while feed.after() < held.at.revision {
+                tokio::time::timeout_at(deadline, feed.next()).await.unwrap().unwrap();
+            }
+        });
+    }
 }

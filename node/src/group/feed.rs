@@ -115,15 +115,17 @@ impl Feed {
         }
     }
 
-    /// Waits for changes, or until a heartbeat is due. Returns false if the replica is stalled: the watcher must switch
-    /// to another, or it would mistake the silence for an idle shard.
+    /// Waits for changes, or until a heartbeat is due. Returns false if the replica is stalled or cut off from the
+    /// majority: the watcher must switch to another, or it would mistake the silence for an idle shard.
     async fn wait(&mut self) -> bool {
         loop {
             let wait = if self.is_stalled() { STALLED_WAIT } else { IDLE_INTERVAL };
             tokio::select! {
                 biased;
                 changed = self.progress.changed() => if changed.is_err() { return false },
-                () = tokio::time::sleep(wait) => return !self.is_stalled(),
+                () = tokio::time::sleep(wait) => {
+                    return !self.is_stalled() && self.group.is_current(IDLE_INTERVAL).await;
+                }
                 () = self.shutdown.cancelled() => return false,
             }
             if self.progress.borrow().applied.is_some() {

@@ -111,6 +111,7 @@ pub(crate) struct Group {
     leadership: Arc<Leadership>,
     commands: queue::Sender<Command>,
     queries: queue::Sender<Query>,
+    reader: Arc<reads::Reader>,
     staleness: Arc<Staleness>,
     /// True if this replica was removed from the group, and so gets no new entries.
     has_left: AtomicBool,
@@ -168,7 +169,7 @@ impl Group {
         let (from, as_of) = (state.clone(), Arc::clone(&staleness));
         let answer = move |call| reads::answer(&from, shard, &as_of, call);
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), answer)));
-        let reader = reads::Reader {
+        let reader = Arc::new(reads::Reader {
             raft: raft.clone(),
             state: state.clone(),
             cold_queue: cold.clone(),
@@ -178,8 +179,8 @@ impl Group {
             others: transports,
             staleness: Arc::clone(&staleness),
             metrics: metrics.clone(),
-        };
-        tasks.spawn(on_this_machine(reader.run(asked, shutdown.clone())));
+        });
+        tasks.spawn(on_this_machine(Arc::clone(&reader).run(asked, shutdown.clone())));
         Arc::new(Self {
             shard,
             replica,
@@ -189,6 +190,7 @@ impl Group {
             leadership,
             commands,
             queries,
+            reader,
             staleness,
             has_left: AtomicBool::new(false),
             transferred_term: AtomicU64::new(0),
@@ -354,23 +356,13 @@ impl Group {
     /// Returns true if this replica has had everything that was committed, at some time since it was opened. Unless
     /// that is known, it asks the leader.
     pub(crate) async fn has_caught_up(&self, timeout: Duration) -> bool {
-        if self.staleness.age().is_none() {
-            let (sender, answer) = oneshot::channel();
-            let since = Instant::now();
-            let call = Call {
-                id: 0,
-                bytes: 0,
-                body: Query::Stats,
-                since,
-                deadline: since + timeout,
-                is_loaded: false,
-                answer_to: AnswerTo::One(sender),
-                trace: None,
-            };
-            self.query(call, Consistency::Within(Duration::ZERO));
-            tokio::time::timeout(timeout, answer).await.ok();
-        }
-        self.staleness.age().is_some()
+        tokio::time::timeout(timeout, self.is_current(Duration::MAX)).await.unwrap_or(false)
+    }
+
+    /// Returns true if this replica was up to date less than `age_max` ago, or a majority confirms that it is now.
+    async fn is_current(&self, age_max: Duration) -> bool {
+        Consistency::Within(age_max).allows(self.staleness.age())
+            || self.reader.refresh().await.is_ok()
     }
 
     /// Queues a query, or answers it at once if this replica is current enough. Never waits.

@@ -33,6 +33,7 @@ const ROUND_QUERIES_MAX: usize = 1024;
 const ROUND_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The reader of one group.
+#[derive(Debug)]
 pub(super) struct Reader {
     pub(super) raft: Raft,
     pub(super) state: StateHandle,
@@ -47,7 +48,11 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Runs until `shutdown` and the queue is empty.
-    pub(super) async fn run(self, mut queue: Receiver<Query>, shutdown: CancellationToken) {
+    pub(super) async fn run(
+        self: Arc<Self>,
+        mut queue: Receiver<Query>,
+        shutdown: CancellationToken,
+    ) {
         let panics = &self.metrics.panics;
         while panics.catch("reader", self.run_loop(&mut queue, &shutdown)).await {}
     }
@@ -80,10 +85,9 @@ impl Reader {
         if waiting.is_empty() {
             return;
         }
-        match self.confirm().await {
+        match self.refresh().await {
             Ok(()) => {
                 self.metrics.queries.inc_by(waiting.len() as u64);
-                self.staleness.renew(now);
                 answer_all(&self.state, self.shard, &self.cold_queue, &self.staleness, waiting);
             }
             Err(retry) => {
@@ -93,6 +97,14 @@ impl Reader {
                 }
             }
         }
+    }
+
+    /// Runs a read-index round, and records that this replica was up to date when it began.
+    pub(super) async fn refresh(&self) -> Result<(), Retry> {
+        let began = Instant::now();
+        self.confirm().await?;
+        self.staleness.renew(began);
+        Ok(())
     }
 
     /// Waits until this replica has applied everything that was committed when the call began.
