@@ -50,6 +50,8 @@ enum ApplyError {
     Decode(#[from] codec::Error),
     #[error(transparent)]
     TooNew(#[from] TooNew),
+    #[error("an operator began to skip this entry: run `rowctl log skip` again")]
+    SkipPrepared,
     /// This fault stops the node.
     #[error("cannot load a row from disk: {0}")]
     Fault(#[from] Fault),
@@ -134,6 +136,9 @@ impl Live {
             Payload::Blank => {}
             Payload::Membership(membership) => {
                 self.membership = StoredMembership::new(Some(log_id), membership.clone());
+            }
+            Payload::Normal(_) if self.skips.contains(&log_id.index) => {
+                return Err(ApplyError::SkipPrepared);
             }
             Payload::Normal(payload) => {
                 let decoded = committed.batch.take();

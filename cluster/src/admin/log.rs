@@ -8,6 +8,17 @@
 //! - A replica runs an earlier release, which can't report that doubt: the same.
 //! - Any other node is silent, and may have a replica: the same, or a dead node would keep the shard halted for good.
 //! - A different node answers at a node's address: the node counts as silent.
+//!
+//! Those answers are stale at once, so every replica promises to halt at the entry before any empties it
+//! (`raft-store/src/state/repair.rs`). Waiting for all to halt would not do: a restart ends a halt, and without a
+//! leader a replica may never reach the entry. The code handles these failures:
+//! - A replica applies the entry before its promise: it refuses, nothing is emptied, and the others can be rebuilt.
+//! - It also crashes, and forgets the entry: it refuses without `--accept-loss`.
+//! - This process or a node dies in either phase: both can be repeated.
+//! - Nodes restart when only some have promised: the rest may apply the original, and no blank entry exists.
+//! - Nodes restart when only some have emptied it: those apply the blank entry, and the rest halt and can be rebuilt.
+//!
+//! No promise binds an earlier release, a silent non-voter, or a replica that is created during an unfinished skip.
 
 pub(crate) mod rebuild;
 
@@ -17,6 +28,7 @@ use jiff::Timestamp;
 use rowlock_client::types::{RequestKey, UserId};
 use rowlock_proto::v1;
 use serde::Serialize;
+use tonic::Code;
 
 use crate::admin;
 use crate::admin::majority::{has_begun, named};
@@ -75,8 +87,14 @@ pub(crate) async fn skip(
         ));
     }
     let nodes = replicas.iter().map(|replica| replica.node).collect();
-    // A running replica refuses if it has applied the entry by now. The halted ones must then still have it.
+    // A running replica refuses if it has applied the entry by now. The halted ones are then left unchanged.
     replicas.sort_by_key(Replica::is_halted);
+    for replica in &replicas {
+        let request = v1::PrepareSkipRequest { shard, index, accept_loss };
+        prepare(context, replica, request).await.with_context(|| {
+            format!("prepare the skip on node {} (run this again)", replica.node)
+        })?;
+    }
     for replica in &replicas {
         let mut node = admin::repair(&replica.addr).await?;
         let emptied = node.empty_entry(v1::EmptyEntryRequest { shard, index }).await;
@@ -89,6 +107,26 @@ pub(crate) async fn skip(
         emptied.map_err(admin::status_error).with_context(what)?;
     }
     Ok(Skipped { shard, index, nodes })
+}
+
+async fn prepare(
+    context: &Context,
+    replica: &Replica,
+    request: v1::PrepareSkipRequest,
+) -> anyhow::Result<()> {
+    let accept_loss = request.accept_loss;
+    let mut node = admin::repair(&replica.addr).await?;
+    match node.prepare_skip(request).await {
+        Err(status) if status.code() == Code::Unimplemented && accept_loss => {
+            context.reporter.note(&format!(
+                "node {} runs an earlier release, and may still apply the entry: restart no node until this command \
+                 succeeds, and run `rowctl verify` afterwards",
+                replica.node
+            ));
+            Ok(())
+        }
+        reply => reply.map(drop).map_err(admin::status_error),
+    }
 }
 
 #[derive(Serialize)]
@@ -196,7 +234,8 @@ fn check(
             ahead.node
         );
     }
-    let halts = |it: &Replica| it.is_halted() && it.status.applied_index + 1 == index;
+    // Only a halt in apply proves that the entry is committed, and so that no other entry can take its index.
+    let halts = |it: &Replica| it.status.halted_entry() == Some(index);
     ensure!(
         replicas.iter().any(halts),
         "no replica of shard {shard} is halted at entry {index}; see `rowctl status`"
@@ -345,6 +384,14 @@ mod tests {
         let learner = Replica { votes: false, ..replica(2, "learner", 9) };
         let refused = check(&[replica(1, "halted", 8), learner], &[], 0, 9, true).unwrap_err();
         assert!(refused.to_string().contains("rowctl shard rebuild 0"), "{refused}");
+    }
+
+    #[test]
+    fn entry_after_a_halt_outside_apply_is_not_skipped() {
+        let mut stopped = replica(1, "halted", 8);
+        stopped.status.halted_index = None;
+        let refused = check(&[stopped], &[], 0, 9, true).unwrap_err().to_string();
+        assert!(refused.contains("no replica of shard 0 is halted at entry 9"), "{refused}");
     }
 
     #[test]

@@ -96,6 +96,12 @@ async fn p3_entry_that_only_the_leader_applied_is_not_skipped_and_the_followers_
     }
     let refused = copy_from_1(&cluster, 1, 1).await.unwrap_err();
     assert!(refused.contains("not halted"), "{refused}");
+    // A skip that checked before node 1 applied the entry gets this far, and must not hinder the rebuild.
+    for (node, promises) in [(2, true), (1, false)] {
+        let request = v1::PrepareSkipRequest { shard: 0, index: entry, accept_loss: true };
+        let reply = RepairClient::new(channel(&cluster, node).await).prepare_skip(request).await;
+        assert_eq!(reply.is_ok(), promises, "{reply:?}");
+    }
 
     let status = cluster.run("status --output json").json();
     let applied = &status["shards"][0]["replicas"][0]["applied_index"];
@@ -145,6 +151,7 @@ async fn entry_that_no_replica_applied_cannot_be_copied_and_is_skipped() {
     cluster.run("shard rebuild 0").exits(1).says(&skip);
     cluster.json(&skip);
     for node in 1..=3 {
+        cluster.logged(node, &["prepared to skip", &format!("index={entry}")]);
         restart(&cluster, node);
     }
     register(&cluster.client().await, "anna@example.com").await;

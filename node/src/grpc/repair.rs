@@ -54,6 +54,18 @@ impl Repair for Service {
         Ok(Response::new(v1::ReadLogReply { entries }))
     }
 
+    async fn prepare_skip(
+        &self,
+        request: Request<v1::PrepareSkipRequest>,
+    ) -> Result<Response<v1::PrepareSkipReply>, Status> {
+        let v1::PrepareSkipRequest { shard, index, accept_loss } = request.into_inner();
+        let state = self.state(shard)?;
+        let prepared = blocking(move || state.prepare_skip(index, accept_loss)).await?;
+        prepared.map_err(|error| Status::failed_precondition(error.to_string()))?;
+        tracing::warn!(shard, index, "an operator prepared to skip a log entry");
+        Ok(Response::new(v1::PrepareSkipReply {}))
+    }
+
     async fn empty_entry(
         &self,
         request: Request<v1::EmptyEntryRequest>,

@@ -13,6 +13,7 @@
 //!         group:4  4  generation:4  index key             row that is derived from the state (index.rs)
 //!         group:4  5                                      checksummed position of the state that those rows reflect
 //!         group:4  6                                      checksummed index: no entry from it on was applied (unapplied.rs)
+//!         group:4  7                                      checksummed indexes of prepared skips (repair.rs)
 //!         ffffffff 1                                      checksummed identity and incarnation of the store (store.rs)
 //! state   group:4  generation:4  record key               record (codec: State::encode_record)
 //! feed    group:4  generation:4  last revision:8          checksummed changes (codec::encode_row)
@@ -70,6 +71,7 @@ pub enum Meta {
     Index = 4,
     IndexStamp = 5,
     Unapplied = 6,
+    Skips = 7,
 }
 
 /// Generation of a group's state, counted from 1. Installing a snapshot starts a new one.

@@ -50,7 +50,7 @@ use crate::state::cut::Cuts;
 use crate::state::deferral::Deferral;
 use crate::state::residency::{self, Cache, load_state};
 use crate::state::write_behind::Waker;
-use crate::state::{index, row_cache, unapplied};
+use crate::state::{index, repair, row_cache, unapplied};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Corruption {
@@ -107,6 +107,8 @@ pub(crate) struct Live {
     /// Number of commands since every invariant was last checked.
     pub(crate) unchecked: usize,
     pub(crate) halted: Option<Halted>,
+    /// Indexes of entries whose commands must never be applied: one for each skip that an operator has prepared.
+    pub(crate) skips: BTreeSet<u64>,
 }
 
 impl Live {
@@ -262,6 +264,7 @@ impl Group {
             clock_ms: state.clock_ms(),
             halted: false,
         };
+        let skips = repair::prepared(&disk, id)?;
         let mark = unapplied::take(&disk, id)?.filter(|&from| from >= applied_next);
         Ok(Arc::new(Self {
             id,
@@ -294,6 +297,7 @@ impl Group {
                 installing: false,
                 unchecked: 0,
                 halted: None,
+                skips,
             }),
             progress: watch::Sender::new(progress),
             persisted_next: AtomicU64::new(applied_next),

@@ -194,6 +194,11 @@ impl StateHandle {
         self.group.log.indexes()
     }
 
+    /// Promises durably never to apply the commands of an entry. Every replica must do so before any empties it.
+    pub fn prepare_skip(&self, index: u64, accept_loss: bool) -> Result<(), repair::Error> {
+        repair::prepare(&self.group, index, accept_loss)
+    }
+
     /// Empties an entry that can't be applied. This must be done on every replica, and each must be restarted
     /// afterwards.
     pub fn empty_entry(&self, index: u64) -> Result<(), repair::Error> {

@@ -59,6 +59,7 @@ pub(super) const CALLS: &[Call] = &[
     audited::<v1::ForgetArchiveRequest>("LogArchive/Forget", &[Operator]),
     audited::<v1::SetSealRequest>("LogArchive/SetSeal", &[Operator]),
     audited::<v1::ReadLogRequest>("Repair/ReadLog", &[Operator]),
+    audited::<v1::PrepareSkipRequest>("Repair/PrepareSkip", &[Operator]),
     audited::<v1::EmptyEntryRequest>("Repair/EmptyEntry", &[Operator]),
     audited::<v1::RebuildPart>("Repair/RebuildReplica", &[Operator]),
     unaudited("Repair/Check", &[Operator, ReadOnly]),

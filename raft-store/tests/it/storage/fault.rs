@@ -146,6 +146,66 @@ fn an_entry_that_nobody_can_apply_is_emptied() {
 }
 
 #[test]
+fn p3_prepared_replica_halts_at_an_original_that_was_read_earlier_or_arrives_later() {
+    run(async {
+        for arrives_later in [false, true] {
+            let mut replica = lived(&MemEngine::new(), 10).await;
+            if !arrives_later {
+                replica.append(vec![entry(10)]).await.unwrap();
+            }
+            replica.state.prepare_skip(10, false).unwrap();
+            replica.state.empty_entry(10).unwrap();
+            if arrives_later {
+                replica.append(vec![entry(10)]).await.unwrap();
+            }
+            replica.apply(vec![entry(10)]).await.unwrap_err();
+            assert_eq!(replica.state.halted().unwrap().index, 10);
+        }
+    });
+}
+
+#[test]
+fn p3_prepared_skips_survive_power_cuts_and_each_halts_until_its_entry_is_emptied() {
+    run(async {
+        let mut engine = MemEngine::new();
+        let mut replica = lived(&engine, 10).await;
+        replica.append(vec![entry(10), entry(11), entry(12)]).await.unwrap();
+        for index in [10, 11, 11] {
+            replica.state.prepare_skip(index, false).unwrap();
+        }
+        for halts_at in [Some(10), Some(11), None] {
+            engine = engine.after_power_cut(Surviving::Nothing);
+            let mut again = Replica::open(Arc::new(engine.clone())).unwrap();
+            let from = again.state.applied_index().map_or(0, |applied| applied + 1);
+            let left = again.state.log_entries(from, 13).unwrap();
+            assert_eq!(again.apply(left).await.is_ok(), halts_at.is_none());
+            assert_eq!(again.state.halted().map(|halted| halted.index), halts_at);
+            if let Some(index) = halts_at {
+                again.state.empty_entry(index).unwrap();
+            }
+        }
+    });
+}
+
+#[test]
+fn p3_replica_that_applied_an_entry_refuses_to_prepare_its_skip_even_after_a_crash() {
+    run(async {
+        let engine = MemEngine::new();
+        let replica = lived(&engine, 11).await;
+        let refused = replica.state.prepare_skip(10, true).unwrap_err();
+        assert!(matches!(refused, repair::Error::Applied(10)), "{refused}");
+        for accept_loss in [false, true] {
+            let mut again =
+                Replica::open(Arc::new(engine.after_power_cut(Surviving::Nothing))).unwrap();
+            assert_eq!(again.state.prepare_skip(10, accept_loss).is_ok(), accept_loss);
+            // A refusal leaves no promise behind.
+            let replayed = again.apply((0..=10).map(entry).collect()).await;
+            assert_eq!(replayed.is_err(), accept_loss);
+        }
+    });
+}
+
+#[test]
 fn another_nodes_data_is_not_opened() {
     let engine = MemEngine::new();
     drop(Replica::open(Arc::new(engine.clone())).unwrap());
