@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Violation;
 use super::record::{self, Call, End};
 use super::refusals::BOOKING_EXPIRED;
+use super::{Findings, Violation};
 use crate::history::BookingState;
 
 const CHECK: &str = "conservation";
@@ -125,24 +125,27 @@ type Event<'a> = record::Event<'a, Ask, Response, ()>;
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let mut found = Vec::new();
     for (name, event) in record::by_event(lines) {
-        let mut tell = |what: String| {
-            found.push(Violation::new(CHECK, format!("event {name}: {what}")));
-        };
+        let mut findings = Findings::new(CHECK, format!("event {name}"));
         let terms = event.calls.iter().find_map(|call| {
             let Ask::Open(terms) = call.ask else { return None };
             Some(terms)
         });
         let Some(terms) = terms else { continue };
         let spans = spans(&event, terms.ttl_ms);
-        spans.iter().for_each(|span| order(span, &terms, &mut tell));
-        limits(&spans, &terms, &mut tell);
+        for span in &spans {
+            order(span, &terms, &mut findings.tell());
+            findings.explain(Some(span.from_ns), || vec![("booking", span)]);
+        }
+        limits(&spans, &terms, &mut findings);
         for call in &event.calls {
             if let Some(Response::Last { counts, bookings }) = call.end.done() {
-                sums(counts, bookings, &terms, &mut tell);
-                promises(&event, bookings, &mut tell);
+                sums(counts, bookings, &terms, &mut findings.tell());
+                promises(&event, bookings, &mut findings.tell());
+                findings.explain(Some(call.end_ns), || vec![("bookings at the end", bookings)]);
             }
         }
-        early(&event, &spans, &mut tell);
+        early(&event, &spans, &mut findings);
+        found.extend(findings.found.into_iter().map(|it| it.with("terms", &terms)));
     }
     found
 }
@@ -217,11 +220,17 @@ fn order(span: &Span<'_>, terms: &Terms, tell: &mut impl FnMut(String)) {
 /// Start, end and amount of what counts.
 type Measure = fn(&Span<'_>) -> (u64, u64, u32);
 
-fn limits(spans: &[Span<'_>], terms: &Terms, tell: &mut impl FnMut(String)) {
+fn limits(spans: &[Span<'_>], terms: &Terms, findings: &mut Findings) {
     let mut verify = |what: String, most: u32, spans: &[&Span<'_>], measure: Measure| {
-        let at_once = most_at_once(spans.iter().map(|span| measure(span)));
+        let (at_once, at_ns) = most_at_once(spans.iter().map(|span| measure(span)));
         if at_once > u64::from(most) {
-            tell(format!("{at_once} {what} at one time; the limit is {most}"));
+            let mut counted = spans.to_vec();
+            counted.retain(|span| {
+                let (from_ns, until_ns, count) = measure(span);
+                count > 0 && (from_ns..until_ns).contains(&at_ns)
+            });
+            findings.tell()(format!("{at_once} {what} at one time; the limit is {most}"));
+            findings.explain(Some(at_ns), || vec![("bookings at that time", &counted)]);
         }
     };
     let places: Measure = |span| (span.from_ns, span.until_ns, span.booking.places);
@@ -252,19 +261,21 @@ fn limits(spans: &[Span<'_>], terms: &Terms, tell: &mut impl FnMut(String)) {
     }
 }
 
-/// Returns the largest sum at any one time. At the same moment, ends count before beginnings.
-fn most_at_once(spans: impl Iterator<Item = (u64, u64, u32)>) -> u64 {
+/// Returns the largest sum at any one time, and that time. At the same moment, ends count before beginnings.
+fn most_at_once(spans: impl Iterator<Item = (u64, u64, u32)>) -> (u64, u64) {
     let spans = spans.filter(|(from_ns, until_ns, _)| from_ns < until_ns);
     let mut edges: Vec<(u64, bool, u32)> = spans
         .flat_map(|(from_ns, until_ns, count)| [(from_ns, true, count), (until_ns, false, count)])
         .collect();
     edges.sort_unstable();
-    let (mut now, mut most) = (0, 0);
-    for (_, comes, count) in edges {
+    let (mut now, mut most, mut most_ns) = (0, 0, 0);
+    for (at_ns, comes, count) in edges {
         now = if comes { now + u64::from(count) } else { now - u64::from(count) };
-        most = most.max(now);
+        if now > most {
+            (most, most_ns) = (now, at_ns);
+        }
     }
-    most
+    (most, most_ns)
 }
 
 fn sums(counts: &Counts, bookings: &[Booking], terms: &Terms, tell: &mut impl FnMut(String)) {
@@ -306,13 +317,14 @@ fn sums(counts: &Counts, bookings: &[Booking], terms: &Terms, tell: &mut impl Fn
 }
 
 /// Reports holds that were refused as expired before their time was over.
-fn early(event: &Event<'_>, spans: &[Span<'_>], tell: &mut impl FnMut(String)) {
+fn early(event: &Event<'_>, spans: &[Span<'_>], findings: &mut Findings) {
     let due: BTreeMap<&str, u64> =
         spans.iter().map(|span| (span.booking.id.as_str(), span.due_ns)).collect();
     for call in event.calls.iter().filter(|call| call.end.is_refused_as(BOOKING_EXPIRED)) {
         let due_ns = about(call).and_then(|booking| due.get(booking));
         if due_ns.is_some_and(|&due_ns| call.end_ns < due_ns) {
-            tell(format!("a hold expired early: {call:?}"));
+            findings.tell()(format!("a hold expired early: {call:?}"));
+            findings.explain(Some(call.end_ns), || vec![("earliest expiry, ns", &due_ns)]);
         }
     }
 }
@@ -454,6 +466,7 @@ mod tests {
         lines.push(line);
         let found = check(&lines);
         assert!(found.iter().any(|found| found.what.contains(what)), "{found:?}");
+        assert!(found.iter().all(|it| !it.state.is_empty()), "no state: {found:?}");
     }
 
     #[test]

@@ -91,6 +91,7 @@ pub fn path_of(history: &Path) -> PathBuf {
 }
 
 /// A booking that a caller has for sure, and from when to when.
+#[derive(Debug)]
 struct Grant<'a> {
     line: &'a Line,
     from_ns: u64,
@@ -108,6 +109,20 @@ struct Event<'a> {
     payments: BTreeMap<&'a str, Vec<&'a Line>>,
     redeems: BTreeMap<&'a str, Vec<&'a Line>>,
     last: BTreeMap<&'a str, &'a Line>,
+}
+
+impl Event<'_> {
+    /// Returns a finding at the end of the last of `calls`, with the state of their bookings.
+    fn violation(&self, calls: &[&Line], what: String) -> Violation {
+        let mut found = Violation::new(CHECK, what).with("capacity", &self.capacity);
+        found.at_ns = calls.iter().map(|call| call.end_ns).max();
+        for booking in calls.iter().filter_map(|call| call.booking.as_deref()) {
+            found = found
+                .with(booking, &self.grants.get(booking))
+                .with(&format!("{booking} at the end"), &self.last.get(booking));
+        }
+        found
+    }
 }
 
 /// For runs in which most clocks were wrong: held seats may then be somebody else's at any time, but sold ones may
@@ -166,14 +181,14 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
                 if line.refused.as_deref() == Some(BOOKING_EXPIRED) && line.end_ns < due_ns =>
             {
                 let what = format!("event {}: a hold expired early: {line:?}", line.event);
-                found.push(Violation::new(CHECK, what));
+                found.push(event.violation(&[line], what));
             }
             _ => {}
         }
     }
     for (name, event) in &events {
-        let mut tell = |what: String| {
-            found.push(Violation::new(CHECK, format!("event {name}: {what}")));
+        let mut tell = |calls: &[&Line], what: String| {
+            found.push(event.violation(calls, format!("event {name}: {what}")));
         };
         seats(event, &mut tell);
         places(event, &mut tell);
@@ -183,7 +198,7 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
     found
 }
 
-fn seats(event: &Event<'_>, tell: &mut impl FnMut(String)) {
+fn seats(event: &Event<'_>, tell: &mut impl FnMut(&[&Line], String)) {
     let mut of_seat: BTreeMap<u32, Vec<&Grant<'_>>> = BTreeMap::new();
     for grant in event.grants.values() {
         for &seat in &grant.line.seats {
@@ -198,10 +213,13 @@ fn seats(event: &Event<'_>, tell: &mut impl FnMut(String)) {
                 continue;
             }
             if let Some(before) = longest.filter(|before| before.until_ns > grant.from_ns) {
-                tell(format!(
-                    "seat {seat} is held by two callers: {:?}, {:?}",
-                    before.line, grant.line
-                ));
+                tell(
+                    &[before.line, grant.line],
+                    format!(
+                        "seat {seat} is held by two callers: {:?}, {:?}",
+                        before.line, grant.line
+                    ),
+                );
             }
             if longest.is_none_or(|before| before.until_ns < grant.until_ns) {
                 longest = Some(grant);
@@ -210,7 +228,7 @@ fn seats(event: &Event<'_>, tell: &mut impl FnMut(String)) {
     }
 }
 
-fn places(event: &Event<'_>, tell: &mut impl FnMut(String)) {
+fn places(event: &Event<'_>, tell: &mut impl FnMut(&[&Line], String)) {
     let mut edges = Vec::new();
     for grant in event.grants.values().filter(|grant| grant.from_ns < grant.until_ns) {
         edges.push((grant.from_ns, i64::from(grant.line.places)));
@@ -222,22 +240,31 @@ fn places(event: &Event<'_>, tell: &mut impl FnMut(String)) {
     for (at_ns, change) in edges {
         taken += change;
         if taken > i64::from(event.capacity) {
-            return tell(format!("at {at_ns} ns {taken} places of {} are taken", event.capacity));
+            let live =
+                event.grants.values().filter(|it| (it.from_ns..it.until_ns).contains(&at_ns));
+            let holds: Vec<&Line> = live.map(|it| it.line).filter(|it| it.places > 0).collect();
+            return tell(
+                &holds,
+                format!("at {at_ns} ns {taken} places of {} are taken", event.capacity),
+            );
         }
     }
 }
 
-fn doors(event: &Event<'_>, tell: &mut impl FnMut(String)) {
+fn doors(event: &Event<'_>, tell: &mut impl FnMut(&[&Line], String)) {
     for (booking, scans) in &event.redeems {
         let done: Vec<&&Line> = scans.iter().filter(|scan| scan.outcome == Outcome::Done).collect();
         if done.len() > 1 {
-            tell(format!("the ticket of {booking} was admitted {} times: {done:?}", done.len()));
+            tell(
+                &[*done[1]],
+                format!("the ticket of {booking} was admitted {} times: {done:?}", done.len()),
+            );
         }
         let sold_ns = event.grants.get(booking).and_then(|grant| grant.sold_ns);
         for scan in scans.iter().filter(|scan| scan.outcome == Outcome::Refused) {
             let is_good = sold_ns.is_some_and(|sold_ns| sold_ns <= scan.start_ns);
             if is_good && scan.refused.as_deref() != Some(TICKET_REDEEMED) {
-                tell(format!("a valid ticket was refused: {scan:?}"));
+                tell(&[*scan], format!("a valid ticket was refused: {scan:?}"));
             }
         }
         for scan in scans.iter().filter(|scan| scan.refused.as_deref() == Some(TICKET_REDEEMED)) {
@@ -247,13 +274,13 @@ fn doors(event: &Event<'_>, tell: &mut impl FnMut(String)) {
                     && other.start_ns < scan.end_ns
             });
             if !other {
-                tell(format!("an unused ticket was refused as used: {scan:?}"));
+                tell(&[*scan], format!("an unused ticket was refused as used: {scan:?}"));
             }
         }
     }
 }
 
-fn last(event: &Event<'_>, tell: &mut impl FnMut(String)) {
+fn last(event: &Event<'_>, tell: &mut impl FnMut(&[&Line], String)) {
     // The last reads are missing, which the run itself reports.
     if event.last.is_empty() {
         return;
@@ -263,32 +290,37 @@ fn last(event: &Event<'_>, tell: &mut impl FnMut(String)) {
     for (booking, line) in event.last.iter().filter(|(_, line)| line.sold) {
         let payments = event.payments.get(booking).map_or(&[][..], Vec::as_slice);
         if !payments.iter().any(|payment| may_be_paid(payment)) {
-            tell(format!("a booking is sold without a payment: {line:?}"));
+            tell(&[*line], format!("a booking is sold without a payment: {line:?}"));
         }
         if event.grants.get(booking).is_some_and(|grant| grant.released) {
-            tell(format!("a released booking is sold at the end: {line:?}"));
+            tell(&[*line], format!("a released booking is sold at the end: {line:?}"));
         }
         taken += line.places;
         for &seat in &line.seats {
             if let Some(other) = owners.insert(seat, booking) {
-                tell(format!("seat {seat} was sold to {other} and to {booking}"));
+                tell(
+                    &[event.last[other], *line],
+                    format!("seat {seat} was sold to {other} and to {booking}"),
+                );
             }
         }
     }
     if taken > event.capacity {
-        tell(format!("{taken} places of {} were sold", event.capacity));
+        let sold: Vec<&Line> =
+            event.last.values().copied().filter(|it| it.sold && it.places > 0).collect();
+        tell(&sold, format!("{taken} places of {} were sold", event.capacity));
     }
     // Bookings stay on record, whatever became of them.
     for (_, grant) in event.grants.iter().filter(|(booking, _)| !event.last.contains_key(*booking))
     {
-        tell(format!("an acknowledged hold is missing: {:?}", grant.line));
+        tell(&[grant.line], format!("an acknowledged hold is missing: {:?}", grant.line));
     }
     for (booking, grant) in event.grants.iter().filter(|(_, grant)| grant.sold_ns.is_some()) {
         let same = |line: &&Line| {
             line.sold && (&line.seats, line.places) == (&grant.line.seats, grant.line.places)
         };
         if !event.last.get(booking).is_some_and(same) {
-            tell(format!("an acknowledged sale is missing: {:?}", grant.line));
+            tell(&[grant.line], format!("an acknowledged sale is missing: {:?}", grant.line));
         }
     }
     for (booking, scans) in &event.redeems {
@@ -296,10 +328,10 @@ fn last(event: &Event<'_>, tell: &mut impl FnMut(String)) {
         let at = last.and_then(|line| line.door.as_ref());
         for scan in scans.iter().filter(|scan| scan.outcome == Outcome::Done) {
             if !last.is_some_and(|line| line.sold) {
-                tell(format!("an unsold ticket was admitted: {scan:?}"));
+                tell(&[*scan], format!("an unsold ticket was admitted: {scan:?}"));
             }
             if at != scan.door.as_ref() {
-                tell(format!("a scan succeeded, but the ticket shows {at:?}: {scan:?}"));
+                tell(&[*scan], format!("a scan succeeded, but the ticket shows {at:?}: {scan:?}"));
             }
         }
     }
@@ -366,6 +398,7 @@ mod tests {
         change(&mut lines);
         let found = check(&lines);
         assert!(found.iter().any(|found| found.what.contains(what)), "{found:?}");
+        assert!(found.iter().all(|it| !it.state.is_empty()), "no state: {found:?}");
     }
 
     #[test]

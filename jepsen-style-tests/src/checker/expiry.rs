@@ -98,7 +98,12 @@ fn verify(
         || operation.value.refused.as_deref() == Some(BOOKING_EXPIRED);
     let reported = |check: &'static str, what: &str| {
         let what = format!("{what}: {}; held by {}", describe(operation), describe(hold.operation));
-        Some(Violation::new(check, what).at(return_ns))
+        let found = Violation::new(check, what)
+            .at(return_ns)
+            .with("earliest expiry, ns", &hold.asked_ns.saturating_add(hold.ttl_ns))
+            .with("latest expiry, ns", &hold.due_ns().saturating_add(LATE_NS))
+            .with("may be in payment", &hold.paid);
+        Some(found)
     };
     if ended && return_ns < hold.asked_ns.saturating_add(hold.ttl_ns) {
         return reported(CHECK, "a hold expired early");
@@ -147,28 +152,33 @@ fn seats<'a>(
             claims.iter().filter(|(since_ns, _)| Some(*since_ns) < operation.return_ns).peekable();
         before.peek().is_some() && before.all(|&(_, due_ns)| is_late(due_ns, at_ns, faults))
     };
-    let stale = |operation: &'a Operation| {
-        let value = &operation.value;
-        // A repeated refusal describes the time when it was first given.
-        let first_ns = value.request_id.as_deref().and_then(|request| asked.get(request));
-        let at_ns = first_ns.map_or(operation.invoke_ns, |&ns| ns.min(operation.invoke_ns));
-        let held = match &value.state {
-            Some(Observed::Seats(states)) if !value.stale => {
-                let seats = value.seats.iter().zip(states);
-                seats
-                    .filter(|(_, state)| **state == SeatState::Held)
-                    .map(|(&seat, _)| seat)
-                    .collect()
-            }
-            Some(_) | None => Vec::new(),
+    let stale =
+        |operation: &'a Operation| {
+            let value = &operation.value;
+            // A repeated refusal describes the time when it was first given.
+            let first_ns = value.request_id.as_deref().and_then(|request| asked.get(request));
+            let at_ns = first_ns.map_or(operation.invoke_ns, |&ns| ns.min(operation.invoke_ns));
+            let held = match &value.state {
+                Some(Observed::Seats(states)) if !value.stale => {
+                    let seats = value.seats.iter().zip(states);
+                    seats
+                        .filter(|(_, state)| **state == SeatState::Held)
+                        .map(|(&seat, _)| seat)
+                        .collect()
+                }
+                Some(_) | None => Vec::new(),
+            };
+            let taken = value.taken.iter().filter(|_| value.refused.as_deref() == Some(SEAT_TAKEN));
+            let seat = held
+                .into_iter()
+                .chain(taken.copied())
+                .find(|&seat| is_stale(operation, seat, at_ns))?;
+            let what = format!("seat {seat} is still taken long after its holds expired");
+            let found = Violation::new(LATE, format!("{what}: {}", describe(operation))).at(at_ns);
+            Some(found.with(
+                "holds of the seat (from, until), ns",
+                &claims[&(operation.key.as_str(), seat)],
+            ))
         };
-        let taken = value.taken.iter().filter(|_| value.refused.as_deref() == Some(SEAT_TAKEN));
-        let seat = held
-            .into_iter()
-            .chain(taken.copied())
-            .find(|&seat| is_stale(operation, seat, at_ns))?;
-        let what = format!("seat {seat} is still taken long after its holds expired");
-        Some(Violation::new(LATE, format!("{what}: {}", describe(operation))))
-    };
     operations.iter().filter_map(stale).collect()
 }

@@ -168,9 +168,17 @@ pub fn check(
     ends: &BTreeMap<u32, u64>,
 ) -> Vec<Violation> {
     let (mut found, mut gone) = (Vec::new(), Vec::new());
-    let mut tell = |what: String| {
+    let whole = whole(lines);
+    // `places` are the shards and revisions that the finding is about.
+    let mut tell = |places: &[(u32, u64)], what: String| {
         if found.len() < FINDINGS_MAX {
-            found.push(Violation::new(CHECK, what));
+            let shown: Vec<&Line> =
+                lines.iter().filter(|it| places.contains(&(it.shard, it.revision))).collect();
+            found.push(
+                Violation::new(CHECK, what)
+                    .with("last revision without a gap, by shard", &whole)
+                    .with("changes as followers received them", &shown),
+            );
         }
     };
     let mut seen: BTreeMap<(u32, u64), &Line> = BTreeMap::new();
@@ -179,18 +187,23 @@ pub fn check(
         let session = (line.watcher, line.session);
         let before = last.insert(session, line.revision).unwrap_or(line.after);
         if line.revision != before + 1 {
-            tell(format!("after revision {before} came {line:?}"));
+            tell(
+                &[(line.shard, before), (line.shard, before + 1)],
+                format!("after revision {before} came {line:?}"),
+            );
         }
         let first = seen.entry((line.shard, line.revision)).or_insert(line);
         if (&first.digest, &first.key) != (&line.digest, &line.key) {
-            tell(format!("two changes of one revision: {first:?} and {line:?}"));
+            tell(
+                &[(line.shard, line.revision)],
+                format!("two changes of one revision: {first:?} and {line:?}"),
+            );
         }
     }
     let mut followed: BTreeMap<u32, u64> = BTreeMap::new();
     for &(shard, revision) in seen.keys() {
         followed.insert(shard, revision);
     }
-    let whole = whole(lines);
     for (shard, to) in &whole {
         let last = followed.get(shard).copied().unwrap_or(0);
         if last > *to {
@@ -213,13 +226,19 @@ pub fn check(
             *part = line.part.as_str().max(*part);
         }
         if entries.len() > 1 && !is_one_request(&Vec::from_iter(entries.values().copied())) {
-            tell(format!("request {key} took effect in {} entries: {entries:?}", entries.len()));
+            tell(
+                places,
+                format!("request {key} took effect in {} entries: {entries:?}", entries.len()),
+            );
         }
     }
     for (shard, end) in ends {
         let to = followed.get(shard).copied().unwrap_or(0);
         if to < *end {
-            tell(format!("shard {shard} is at revision {end}, but was followed to {to} only"));
+            tell(
+                &[(*shard, to)],
+                format!("shard {shard} is at revision {end}, but was followed to {to} only"),
+            );
         }
     }
     // The key of a change behind a gap may be in the gap.
@@ -244,7 +263,7 @@ fn is_one_request(parts: &[&str]) -> bool {
 fn compare(
     operations: &[&Operation],
     by_key: &BTreeMap<&str, Vec<(u32, u64)>>,
-    tell: &mut impl FnMut(String),
+    tell: &mut impl FnMut(&[(u32, u64)], String),
 ) {
     // Keys of which some call may have had an effect.
     let mut possible: BTreeSet<String> = BTreeSet::new();
@@ -271,18 +290,24 @@ fn compare(
                         && if exact { revision == at.revision } else { revision <= at.revision }
                 };
                 if !places.iter().any(there) {
-                    tell(format!(
-                        "an acknowledged request is not in the feed, which has {places:?}: {}",
-                        describe(operation)
-                    ));
+                    tell(
+                        &[(at.shard, at.revision)],
+                        format!(
+                            "an acknowledged request is not in the feed, which has {places:?}: {}",
+                            describe(operation)
+                        ),
+                    );
                 }
             }
             Outcome::Refused | Outcome::Undecided => {
                 if !possible.contains(&key) && !places.is_empty() {
-                    tell(format!(
-                        "a refused request is in the feed at {places:?}: {}",
-                        describe(operation)
-                    ));
+                    tell(
+                        places,
+                        format!(
+                            "a refused request is in the feed at {places:?}: {}",
+                            describe(operation)
+                        ),
+                    );
                 }
             }
             Outcome::Unknown => {}
@@ -336,7 +361,9 @@ mod tests {
 
     fn wrong(lines: &[Line], operations: &[Operation]) -> Vec<String> {
         let ends = BTreeMap::from([(0, 3)]);
-        check(lines, operations, &ends).into_iter().map(|found| found.what).collect()
+        let found = check(lines, operations, &ends);
+        assert!(found.iter().all(|it| it.undecided || !it.state.is_empty()), "no state: {found:?}");
+        found.into_iter().map(|found| found.what).collect()
     }
 
     fn good() -> (Vec<Line>, Vec<Operation>) {

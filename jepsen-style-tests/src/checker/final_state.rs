@@ -16,6 +16,21 @@ struct Last<'a> {
     bookings: BTreeMap<&'a str, (&'a Operation, BookingState)>,
 }
 
+impl Last<'_> {
+    /// Returns a finding with the final state of these seats, and of all bookings that had one of them.
+    fn violation(&self, seats: &[u32], what: String) -> Violation {
+        let states: BTreeMap<_, _> =
+            self.seats.iter().filter(|(seat, _)| seats.contains(seat)).collect();
+        let mut found = Violation::new(CHECK, what).with("seats at the end", &states);
+        for (booking, (read, state)) in &self.bookings {
+            if read.value.seats.iter().any(|seat| seats.contains(seat)) {
+                found = found.with(booking, &(state, &read.value.seats));
+            }
+        }
+        found
+    }
+}
+
 /// Compares the last reads of each event with what was acknowledged, and with one another.
 pub fn check(operations: &[Operation]) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -73,7 +88,8 @@ fn acknowledged(key: &str, operations: &[&Operation], last: &Last<'_>, found: &m
                 "event {key}: a request succeeded, but the state is {state:?} at the end: {}",
                 describe(operation)
             );
-            found.push(Violation::new(CHECK, what));
+            let read = last.bookings.get(booking).map_or(*operation, |(read, _)| *read);
+            found.push(last.violation(&read.value.seats, what).at(operation.invoke_ns));
         }
     }
 }
@@ -96,7 +112,7 @@ fn owners(key: &str, last: &Last<'_>, found: &mut Vec<Violation>) {
                     describe(other),
                     describe(operation)
                 );
-                found.push(Violation::new(CHECK, what));
+                found.push(last.violation(&[seat], what));
             }
         }
     }
@@ -106,7 +122,7 @@ fn owners(key: &str, last: &Last<'_>, found: &mut Vec<Violation>) {
             let what = format!(
                 "event {key}: seat {seat} is {state:?}, but its bookings imply {expected:?}"
             );
-            found.push(Violation::new(CHECK, what));
+            found.push(last.violation(&[seat], what));
         }
     }
 }

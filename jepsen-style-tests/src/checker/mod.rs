@@ -120,6 +120,12 @@ impl Violation {
         let state = state.into_iter().map(|(name, value)| (name.to_string(), value.to_string()));
         Self { state: state.collect(), ..self }
     }
+
+    /// Adds one part of the model's state.
+    pub(crate) fn with(mut self, name: &str, value: &impl std::fmt::Debug) -> Self {
+        self.state.push((name.to_owned(), format!("{value:?}")));
+        self
+    }
 }
 
 impl std::fmt::Display for Violation {

@@ -75,21 +75,25 @@ pub type Line = record::Line<Ask, Response, ()>;
 pub fn check(lines: &[Line]) -> Vec<Violation> {
     let calls = || {
         lines.iter().filter_map(|line| match line {
-            record::Line::Call(call) => Some((&call.ask, call.end.done()?)),
+            record::Line::Call(call) => Some((&call.ask, call.end.done()?, call.end_ns)),
             record::Line::Seen(_) => None,
         })
     };
-    let books = calls().find_map(|(_, response)| match response {
-        Response::Books { bookings, accounts } => Some((bookings, accounts)),
+    let books = calls().find_map(|(_, response, at_ns)| match response {
+        Response::Books { bookings, accounts } => Some((bookings, accounts, at_ns)),
         Response::Nothing | Response::Booking(_) => None,
     });
     // The ledger was not read, which the run itself reports.
-    let Some((bookings, accounts)) = books else { return Vec::new() };
-    let mut found = unbalanced(bookings, accounts);
+    let Some((bookings, accounts, read_ns)) = books else { return Vec::new() };
+    let mut found: Vec<Violation> =
+        unbalanced(bookings, accounts).into_iter().map(|it| it.at(read_ns)).collect();
     let last: BTreeMap<&str, BookingState> =
         bookings.iter().map(|booking| (booking.id.as_str(), booking.state)).collect();
     let asked = Asked::of(lines);
-    for (ask, response) in calls() {
+    for (ask, response, at_ns) in calls() {
+        let mut tell = |id: &str, what: String| {
+            found.push(violation(id, bookings, accounts, what).at(at_ns));
+        };
         let (booking, kept): (_, &[BookingState]) = match (ask, response) {
             (Ask::Pay { booking }, _) if asked.refunds.contains(booking.as_str()) => {
                 (booking, &[BookingState::Confirmed, BookingState::Refunded])
@@ -99,9 +103,9 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
             (Ask::Release { booking }, _) => (booking, &[BookingState::Released]),
             (Ask::Hold, Response::Booking(booking)) => {
                 match last.get(booking.as_str()) {
-                    None => found.push(format!("acknowledged booking {booking} is missing")),
+                    None => tell(booking, format!("acknowledged booking {booking} is missing")),
                     Some(BookingState::Confirmed) if !asked.payments.contains(booking.as_str()) => {
-                        found.push(format!("booking {booking} is sold without a payment"));
+                        tell(booking, format!("booking {booking} is sold without a payment"));
                     }
                     Some(_) => {}
                 }
@@ -111,12 +115,24 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
         };
         let state = last.get(booking.as_str());
         if !state.is_some_and(|state| kept.contains(state)) {
-            found.push(format!(
-                "a request succeeded, but the state is {state:?} at the end: {ask:?}"
-            ));
+            tell(
+                booking,
+                format!("a request succeeded, but the state is {state:?} at the end: {ask:?}"),
+            );
         }
     }
-    found.into_iter().map(|what| Violation::new(CHECK, what)).collect()
+    found
+}
+
+fn violation(
+    id: &str,
+    bookings: &[Booking],
+    accounts: &BTreeMap<String, Account>,
+    what: String,
+) -> Violation {
+    Violation::new(CHECK, what)
+        .with("booking at the end", &bookings.iter().find(|it| it.id == id))
+        .with("account at the provider", &accounts.get(id).copied().unwrap_or_default())
 }
 
 /// Bookings that somebody may have paid for, and bookings that somebody may have had refunded.
@@ -146,11 +162,12 @@ impl<'a> Asked<'a> {
 }
 
 /// Returns the bookings whose money is not, or not yet, where it belongs.
-pub fn unbalanced(bookings: &[Booking], accounts: &BTreeMap<String, Account>) -> Vec<String> {
-    let mut accounts = accounts.clone();
+pub fn unbalanced(bookings: &[Booking], accounts: &BTreeMap<String, Account>) -> Vec<Violation> {
+    let mut unmatched = accounts.clone();
     let mut wrong = Vec::new();
+    let mut tell = |id: &str, what: String| wrong.push(violation(id, bookings, accounts, what));
     for Booking { id, state, total } in bookings {
-        let account = accounts.remove(id).unwrap_or_default();
+        let account = unmatched.remove(id).unwrap_or_default();
         let (expected, settled) = match state {
             BookingState::Confirmed => (*total, true),
             BookingState::Paying | BookingState::Capturing | BookingState::RefundDue => (0, false),
@@ -161,12 +178,15 @@ pub fn unbalanced(bookings: &[Booking], accounts: &BTreeMap<String, Account>) ->
         };
         let kept = account.charged.checked_sub(account.refunded);
         if !settled || kept != Some(expected) || account.set_aside > 0 {
-            wrong.push(format!("P6: booking {id} is {state:?}, but the provider has {account:?}"));
+            tell(id, format!("P6: booking {id} is {state:?}, but the provider has {account:?}"));
         }
     }
-    for (booking, account) in accounts {
+    for (booking, account) in unmatched {
         if account.charged != account.refunded || account.set_aside > 0 {
-            wrong.push(format!("P6: the provider has {account:?} for unknown booking {booking}"));
+            tell(
+                &booking,
+                format!("P6: the provider has {account:?} for unknown booking {booking}"),
+            );
         }
     }
     wrong
@@ -294,6 +314,17 @@ mod tests {
     fn p6_charge_without_a_booking_is_found() {
         let paid = Account { charges: 1, charged: 100, ..Account::default() };
         let accounts = BTreeMap::from([("b".to_owned(), paid)]);
-        assert!(unbalanced(&[], &accounts)[0].contains("for unknown booking"));
+        assert!(unbalanced(&[], &accounts)[0].what.contains("for unknown booking"));
+    }
+
+    #[test]
+    fn uncharged_sale_is_reported_with_its_booking_and_account() {
+        let bookings =
+            vec![Booking { id: "a".to_owned(), state: BookingState::Confirmed, total: 100 }];
+        let found =
+            check(&[call(Ask::Books, Response::Books { bookings, accounts: BTreeMap::new() })]);
+        let state = format!("{:?}", found[0].state);
+        assert!(state.contains("total: 100") && state.contains("charged: 0"), "{state}");
+        assert_eq!(found[0].at_ns, Some(1));
     }
 }

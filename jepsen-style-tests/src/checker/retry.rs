@@ -103,4 +103,5 @@ fn agree(first: &Operation, again: &Operation) -> bool {
 fn response(what: &str, first: &Operation, again: &Operation) -> Violation {
     Violation::new(CHECK, format!("{what}: {} and {}", describe(first), describe(again)))
         .at(again.return_ns.unwrap_or(again.invoke_ns))
+        .with_state([("first answer", describe(first))])
 }

@@ -62,22 +62,31 @@ pub type Line = record::Line<Ask, Response, ()>;
 
 /// Returns rows that are missing, or contradict the bookings, and transfers that took effect twice.
 pub fn check(lines: &[Line]) -> Vec<Violation> {
-    let last = lines.iter().filter_map(|line| match line {
-        record::Line::Call(call) => match call.end.done()? {
-            Response::Last { bookings, lists } => Some(differences(bookings, lists)),
-            Response::Repeated(Booking { id, user, tickets, .. }) => {
-                let is_gone = tickets.values().any(|holder| holder != user);
-                is_gone.then(|| vec![format!("a repeated transfer of {id} took effect again")])
+    let mut found = Vec::new();
+    for line in lines {
+        let record::Line::Call(call) = line else { continue };
+        match call.end.done() {
+            Some(Response::Last { bookings, lists }) => {
+                found.extend(differences(bookings, lists).into_iter().map(|it| it.at(call.end_ns)));
             }
-            Response::Nothing => None,
-        },
-        record::Line::Seen(_) => None,
-    });
-    last.flatten().map(|what| Violation::new(CHECK, what)).collect()
+            Some(Response::Repeated(booking))
+                if booking.tickets.values().any(|holder| *holder != booking.user) =>
+            {
+                let what = format!("a repeated transfer of {} took effect again", booking.id);
+                found.push(Violation::new(CHECK, what).at(call.end_ns).with("booking", booking));
+            }
+            Some(Response::Repeated(_) | Response::Nothing) | None => {}
+        }
+    }
+    found
 }
 
 /// Returns the differences between lists and bookings.
-pub fn differences(bookings: &[Booking], lists: &BTreeMap<String, Vec<Row>>) -> Vec<String> {
+pub fn differences(bookings: &[Booking], lists: &BTreeMap<String, Vec<Row>>) -> Vec<Violation> {
+    let violation = |id: &str, expected: Option<&Row>, what: String| {
+        let booking = bookings.iter().find(|it| it.id == id);
+        Violation::new(CHECK, what).with("booking", &booking).with("expected row", &expected)
+    };
     let mut wrong = Vec::new();
     let mut expected: BTreeMap<(&str, &str), Row> = BTreeMap::new();
     for booking in bookings {
@@ -98,16 +107,19 @@ pub fn differences(bookings: &[Booking], lists: &BTreeMap<String, Vec<Row>>) -> 
     for (user, rows) in lists {
         for row in rows {
             let Some(&state) = known.get(row.booking.as_str()) else {
-                wrong.push(format!("{user} lists a booking that nobody made: {row:?}"));
+                let what = format!("{user} lists a booking that nobody made: {row:?}");
+                wrong.push(violation(&row.booking, None, what));
                 continue;
             };
-            let fits = match expected.remove(&(user.as_str(), row.booking.as_str())) {
-                Some(expected) => expected == *row,
+            let right = expected.remove(&(user.as_str(), row.booking.as_str()));
+            let fits = match &right {
+                Some(right) => right == row,
                 // A user who gave a ticket away still sees the booking that it came from.
                 None => !row.buyer && row.tickets.is_empty() && row.state == state,
             };
             if !fits {
-                wrong.push(format!("{user} lists {row:?}, but the booking is {state:?}"));
+                let what = format!("{user} lists {row:?}, but the booking is {state:?}");
+                wrong.push(violation(&row.booking, right.as_ref(), what));
             }
         }
     }
@@ -115,7 +127,9 @@ pub fn differences(bookings: &[Booking], lists: &BTreeMap<String, Vec<Row>>) -> 
     let missing = expected
         .into_iter()
         .filter(|((user, _), row)| lists.contains_key(*user) && was_paid(row.state));
-    wrong.extend(missing.map(|((user, _), row)| format!("{user} does not list {row:?}")));
+    for ((user, id), row) in missing {
+        wrong.push(violation(id, Some(&row), format!("{user} does not list {row:?}")));
+    }
     wrong
 }
 
@@ -150,7 +164,7 @@ mod tests {
 
     fn wrong(bookings: &[Booking], anna: Vec<Row>, bert: Vec<Row>) -> Vec<String> {
         let lists = BTreeMap::from([("anna".to_owned(), anna), ("bert".to_owned(), bert)]);
-        differences(bookings, &lists)
+        differences(bookings, &lists).into_iter().map(|it| it.what).collect()
     }
 
     #[test]
@@ -172,5 +186,14 @@ mod tests {
         assert_eq!(wrong(&refunded, vec![row(true, &[0, 1])], vec![]).len(), 1);
         assert_eq!(wrong(&refunded, vec![], vec![]).len(), 1);
         assert!(wrong(&[], vec![row(true, &[])], vec![])[0].contains("nobody made"));
+    }
+
+    #[test]
+    fn wrong_row_is_reported_with_the_expected_row() {
+        let bookings = vec![booking(BookingState::Confirmed, "bert")];
+        let lists = BTreeMap::from([("anna".to_owned(), vec![row(true, &[0, 1])])]);
+        let end = record::End::Done(Response::Last { bookings, lists });
+        let found = check(&[record::Line::Call(record::Call::new("evt", Ask::Last, end))]);
+        assert!(found[0].state.iter().any(|(_, it)| it.contains("tickets: [0]")), "{found:?}");
     }
 }

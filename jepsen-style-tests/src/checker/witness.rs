@@ -218,7 +218,9 @@ fn real_time(shard: u32, placed: &mut [Placed], name: &dyn Fn(usize) -> String) 
                         name(answer.number)
                     ),
                 )
-                .at(answer.to_ns),
+                .at(answer.to_ns)
+                .with("position already returned", &before.at)
+                .with("position of the answer", &answer.at),
             );
         }
     }

@@ -286,7 +286,8 @@ impl Shared {
             let bookings = insist(deadline, || money::bookings(client, &events)).await?;
             let mut accounts = money::accounts(psp);
             accounts.retain(|id, _| bookings.iter().any(|booking| booking.id == *id));
-            let wrong = unbalanced(&bookings, &accounts);
+            let wrong: Vec<String> =
+                unbalanced(&bookings, &accounts).into_iter().map(|it| it.what).collect();
             if wrong.is_empty() {
                 return Ok(());
             }

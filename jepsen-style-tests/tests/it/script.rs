@@ -159,6 +159,11 @@ impl Script {
     /// Each of `checks` must refuse the history.
     pub(crate) fn refused_by(&self, checks: &[&str]) {
         let found = self.violations();
+        for it in
+            found.iter().filter(|it| ["final", "retry", "expiry", "lateness"].contains(&it.check))
+        {
+            assert!(!it.state.is_empty(), "no state: {it}");
+        }
         for check in checks {
             assert!(
                 found.iter().any(|violation| violation.check == *check),

@@ -111,7 +111,9 @@ pub fn check(calls: &[Call], _: &FaultLog, cases: &mut Cases) -> Vec<Violation> 
             found.push(violation("it was not read at the end"));
             continue;
         };
-        found.extend(check_end(bookings, sold_seats).err().map(|what| violation(&what)));
+        found.extend(check_end(bookings, sold_seats).err().map(|what| {
+            violation(&what).with("bookings at the end", bookings).with("sold seats", sold_seats)
+        }));
         for (name, order) in &orders {
             let first = order.answers().next();
             let last = bookings

@@ -60,7 +60,7 @@ pub fn check(lines: &[Line], operations: &[Operation], cases: &mut Cases) -> Vec
                 let mut tell = |what: String| {
                     let what =
                         format!("shard {shard} was sealed at revision {revision}, but {what}");
-                    found.push(Violation::new(CHECK, what).at(at_ns));
+                    found.push(Violation::new(CHECK, what).at(at_ns).with("seal", line));
                 };
                 if last_revision > revision {
                     tell(format!("went on to {last_revision}"));
@@ -83,7 +83,11 @@ pub fn check(lines: &[Line], operations: &[Operation], cases: &mut Cases) -> Vec
                 let lost = Vec::from_iter(acknowledged.difference(restored).take(REPORTED_MAX));
                 if !lost.is_empty() {
                     let what = format!("event {event} lacks sales that the survivor had: {lost:?}");
-                    found.push(Violation::new(CHECK, what));
+                    found.push(
+                        Violation::new(CHECK, what)
+                            .with("acknowledged", acknowledged)
+                            .with("restored", restored),
+                    );
                 }
             }
         }

@@ -58,7 +58,12 @@ pub fn check(lines: &[Line]) -> Vec<Violation> {
                 }
             };
             let what = format!("{item} {what}: {:?}, {:?}", call.ask, call.end);
-            Some(Violation::new(CHECK, what).at(call.end_ns))
+            Some(
+                Violation::new(CHECK, what)
+                    .at(call.end_ns)
+                    .with("lifetime", &call.ask)
+                    .with("had ended", &had_ended),
+            )
         })
     };
     by_event(lines).into_iter().filter_map(first_of).collect()
