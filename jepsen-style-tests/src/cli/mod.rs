@@ -29,6 +29,7 @@ use crate::real::run::{self, Options};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{availability, namespaces, power, supervisor};
 use crate::report::{Outcome, Output, Source, Verdict, calls, findings, folder, page};
+use crate::sim::age;
 use crate::workload::{http, standalone};
 use crate::{fuzz, history, model};
 
@@ -623,7 +624,7 @@ fn check(files: &[PathBuf], reports: &Path) -> Verdict {
     for (number, file) in (1..).zip(files) {
         let name = file.display().to_string();
         let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
-        match standalone::analyze(file, &BTreeMap::new()) {
+        match analyze(file) {
             Ok(mut checked) => {
                 checked.cases.note_failures(&checked.violations);
                 checked.violations.extend(checked.cases.over_limit());
@@ -646,6 +647,13 @@ fn check(files: &[PathBuf], reports: &Path) -> Verdict {
     verdict.close();
     verdict.report_rest(reports);
     verdict
+}
+
+/// Checks a history and all records beside it, including the one that only simulations write.
+fn analyze(file: &Path) -> Result<Analysis, history::Error> {
+    let mut found = standalone::analyze(file, &BTreeMap::new())?;
+    age::check_saved(file, &mut found)?;
+    Ok(found)
 }
 
 fn write_report(path: &Path, file: &Path, replay: &str, checked: Analysis) -> std::io::Result<()> {
@@ -731,5 +739,25 @@ mod tests {
         let verdict = check(&["/nowhere.jsonl".into()], reports.path());
         assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
         assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
+    }
+
+    #[test]
+    fn check_judges_a_saved_age_record() {
+        use crate::checker::record::{Call, End, path_of};
+        use crate::sim::age::check::{Lifetime, Line, Sight};
+
+        let dir = tempfile::tempdir().unwrap();
+        let files = [dir.path().join("seed-7.jsonl")];
+        std::fs::write(&files[0], "").unwrap();
+        let failure = |at_ms| {
+            let lifetime = Lifetime { kept_until_ms: 10, ended_by_ms: 20 };
+            let sight = Sight { has_ended: true, asked_ms: at_ms, answered_ms: at_ms };
+            let line = Line::Call(Call::new("a key", lifetime, End::Done(sight)));
+            history::write(&path_of(&files[0], "age"), &[line]).unwrap();
+            check(&files, dir.path()).failures.into_iter().find(|it| it.what.contains("a key"))
+        };
+        assert!(failure(15).is_none());
+        let page = std::fs::read_to_string(failure(5).unwrap().report.unwrap()).unwrap();
+        assert!(page.contains("a key ended early") && page.contains("had ended"));
     }
 }

@@ -9,6 +9,7 @@ pub mod check;
 mod items;
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +29,9 @@ use super::plan::Plan;
 use super::variant::SKIPPING;
 use super::world::World;
 use crate::checker::analysis::Analysis;
-use crate::checker::record::{Call, End, by_event};
+use crate::checker::record::{Call, End, by_event, path_of};
+use crate::history::workloads::Workload;
+use crate::history::{self, Asked};
 use crate::workload::driver::WorkloadEnv;
 use crate::workload::record::Record;
 
@@ -154,10 +157,27 @@ impl Watchers {
     pub(super) async fn verify(mut self, found: &mut Analysis, records: &mut Records) {
         self.leave().await;
         let lines: Vec<check::Line> = self.record.lines().expect("the record has only looks");
-        found.cases.count(CHECK, "items", by_event(&lines).len());
-        found.violations.extend(check::check(&lines));
+        check_lines(&lines, found);
         records.insert(Part::Standalone(CHECK), self.record.entries());
     }
+}
+
+fn check_lines(lines: &[check::Line], found: &mut Analysis) {
+    found.cases.count(CHECK, "items", by_event(lines).len());
+    found.violations.extend(check::check(lines));
+}
+
+/// Checks the record beside the history at `path`, if there is one.
+pub(crate) fn check_saved(path: &Path, found: &mut Analysis) -> std::io::Result<()> {
+    let Some(lines) = history::lines::<check::Line>(&path_of(path, CHECK))? else { return Ok(()) };
+    check_lines(&lines, found);
+    let mut done = 0;
+    for call in by_event(&lines).into_values().flat_map(|item| item.calls) {
+        let (start_ns, end_ns, outcome) = (call.start_ns, call.end_ns, call.end.outcome());
+        done += usize::from(found.hear(Asked { start_ns, end_ns, outcome }));
+    }
+    found.answered.insert(Workload::Standalone(CHECK), done);
+    Ok(())
 }
 
 async fn make(world: &World, env: &WorkloadEnv, scale: &Scale) -> Result<Vec<Item>, Error> {
