@@ -35,6 +35,8 @@ use crate::{fuzz, history, model};
 
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
 const RUN_MAX: Duration = Duration::from_secs(360);
+/// Default log filter of sweeps. Logs of simulated nodes about their faults are useful for one seed at most.
+const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen::sim::sweep=info";
 const MINUTES_DEFAULT: u64 = 20;
 const CLIENTS_DEFAULT: u16 = 32;
 const RATE_DEFAULT: u32 = 1_000;
@@ -242,9 +244,8 @@ pub fn main() -> ExitCode {
     let wanted = log::filter(|name| std::env::var(name).ok());
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| {
-        // Logs of simulated nodes about their faults are useful for one seed at most.
         let quiet = matches!(args.command, Command::Sim(_) | Command::Soak(_));
-        let level = if quiet { "off,rowlock_jepsen::cli=info" } else { "info" };
+        let level = if quiet { SWEEP_LOG } else { "info" };
         EnvFilter::new(level)
     });
     tracing_subscriber::fmt()
@@ -759,5 +760,13 @@ mod tests {
         assert!(failure(15).is_none());
         let page = std::fs::read_to_string(failure(5).unwrap().report.unwrap()).unwrap();
         assert!(page.contains("a key ended early") && page.contains("had ended"));
+    }
+
+    #[test]
+    fn default_log_of_a_sweep_shows_the_sweep_and_hides_the_nodes() {
+        let filter: tracing_subscriber::filter::Targets = SWEEP_LOG.parse().unwrap();
+        let sweep = std::any::type_name::<crate::sim::Sweep>();
+        assert!(filter.would_enable(sweep, &tracing::Level::INFO));
+        assert!(!filter.would_enable("rowlock_node::group", &tracing::Level::ERROR));
     }
 }

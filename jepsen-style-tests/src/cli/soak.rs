@@ -69,9 +69,8 @@ pub(super) fn run(args: &Args) -> Verdict {
             outcome.cases.note_failures(found.as_slice());
             outcome.violations.extend(found);
         }
-        if let Some(violation) = outcome.violations.first() {
+        if !outcome.violations.is_empty() {
             failed.fetch_add(1, Ordering::Relaxed);
-            tracing::error!(seed, check = violation.check, "seed failed");
         }
     };
     let swept = watch_signals().and_then(|is_interrupted| {

@@ -25,6 +25,8 @@ const SHRINK_RUNS_MAX: u32 = 60;
 const LONG_SHRINK_RUNS_MAX: u32 = 8;
 /// Most findings of one seed that are reported.
 const REPORTED_MAX: usize = 8;
+/// Seeds between two progress lines, which replace the bar if there is no terminal.
+const PROGRESS_SEEDS: usize = 100;
 
 /// Options of a sweep.
 #[derive(Clone, Debug)]
@@ -191,8 +193,10 @@ fn one(
     if sweep.keeps(&outcome.violations) {
         keep(&sweep.dir, seed, &outcome);
     }
+    if let Some(first) = outcome.violations.first() {
+        bar.suspend(|| tracing::warn!(seed, %first, "a seed failed"));
+    }
     if can_shrink {
-        bar.suspend(|| tracing::warn!(seed, first = %outcome.violations[0], "a seed failed"));
         bar.set_message(format!("(seed {seed} failed; minimising its faults)"));
         shrunk = Some(shrink(seed, &plan));
         bar.set_message("");
@@ -229,6 +233,11 @@ fn one(
     sum.traces.insert(seed, outcome.trace);
     if !outcome.violations.is_empty() {
         sum.failed.push((seed, outcome.violations, shrunk));
+    }
+    let (finished, failed) = (sum.traces.len(), sum.failed.len());
+    if bar.is_hidden() && finished.is_multiple_of(PROGRESS_SEEDS) {
+        let total = (sweep.seeds != u64::MAX).then_some(sweep.seeds);
+        tracing::info!(finished, total, failed, "sweep in progress");
     }
 }
 
