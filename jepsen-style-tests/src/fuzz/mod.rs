@@ -154,6 +154,8 @@ fn feed(args: &Args, target: &Target, seed: u64, data: &Path) -> anyhow::Result<
         .args(["--millis", &millis.to_string(), "--inputs", &args.inputs.to_string(), "--at"])
         .arg(&at)
         .env("ROWLOCK_LOG", "off")
+        // The default reserves 1 GiB, half of the address space that the process may use.
+        .env("MIMALLOC_ARENA_RESERVE", "64MiB")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
