@@ -43,6 +43,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v2-imports.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-sale-ends.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-access.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v3-consumers.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-email-queue.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-moves.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-numbering.txt"),

@@ -176,6 +176,8 @@ impl Division {
     ///
     /// A consumer's position is the new shard's revision if it has acknowledged every change of the shard's sources, and
     /// is lower otherwise. It has no lease.
+    ///
+    /// `ConsumerRequests` is left behind. It stops copies that are still in transit, and those go to the old cluster.
     pub fn merge_shard_records<S: Shards>(
         &self,
         shards: &mut S,

@@ -13,11 +13,15 @@ fn find(all: &mut [Consumer], name: u8) -> Option<&mut Consumer> {
 impl Model {
     pub(super) fn apply_consumer(&mut self, request: &ConsumerRequest) -> Response {
         let (now, grace_ms) = (self.clock_ms, 2 * self.bound_ms);
-        let Consumers { all, leases } = &mut self.consumers;
+        let Consumers { all, leases, registered, removed } = &mut self.consumers;
         match *request {
-            ConsumerRequest::Register { name, after, newest } => {
+            ConsumerRequest::Register { key, name, after, newest } => {
                 if let Some(consumer) = find(all, name) {
+                    registered.push((key, name));
                     return Response::Consumer(consumer.clone());
+                }
+                if key != 0 && registered.contains(&(key, name)) {
+                    return refuse(ErrorCode::ConsumerNotFound);
                 }
                 if after.is_some_and(|after| after > newest) {
                     return Response::Refused(ErrorCode::ConsumerPositionAhead, Vec::new(), newest);
@@ -29,6 +33,7 @@ impl Model {
                 let consumer =
                     Consumer { name, position: after.unwrap_or(newest + 1), lease: None };
                 all.push(consumer.clone());
+                registered.push((key, name));
                 Response::Consumer(consumer)
             }
             ConsumerRequest::Lease { name, worker, ttl_ms } => {
@@ -76,8 +81,11 @@ impl Model {
                 }
                 Response::Done
             }
-            ConsumerRequest::Unregister { name } => {
-                all.retain(|consumer| consumer.name != name);
+            ConsumerRequest::Unregister { key, name } => {
+                if key == 0 || !removed.contains(&(key, name)) {
+                    all.retain(|consumer| consumer.name != name);
+                    removed.push((key, name));
+                }
                 Response::Done
             }
         }

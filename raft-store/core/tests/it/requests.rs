@@ -173,3 +173,24 @@ fn p4_late_copy_neither_registers_nor_removes_a_consumer_from_version_3() {
         assert_eq!(counts, expected, "version {version}");
     }
 }
+
+#[test]
+fn consumer_requests_match_their_golden_bytes() {
+    fn commands() -> Vec<Command> {
+        let register = ConsumerCommand::Register { name: "mail".to_owned(), after: None };
+        let remove = ConsumerCommand::Unregister { name: "mail".to_owned() };
+        numbered_commands([remove, register].map(CommandKind::Consumer))
+    }
+    let world = || {
+        let mut world = World::on_sale(EVENT, 4, |_| {});
+        world.done(CommandKind::RaiseVersion { version: 3 });
+        for command in commands() {
+            world.answer(SYSTEM, command.key.0, command.kind).unwrap();
+        }
+        world
+    };
+    let (changes, kinds) = (|| numbered_changes([]), &[0, 1, 4, 22, 35, 73]);
+    let golden = Golden { file: "v3-consumers.txt", commands, changes, world, kinds };
+    check_written(&golden);
+    check_read(&golden);
+}

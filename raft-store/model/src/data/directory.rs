@@ -130,11 +130,11 @@ pub struct Consumer {
 /// A request about a consumer. `newest` is the shard's revision at the time of the request.
 #[derive(Clone, Debug)]
 pub enum ConsumerRequest {
-    Register { name: u8, after: Option<u64>, newest: u64 },
+    Register { key: u64, name: u8, after: Option<u64>, newest: u64 },
     Lease { name: u8, worker: u8, ttl_ms: u64 },
     Acknowledge { name: u8, worker: u8, lease: u64, revision: u64, newest: u64 },
     Yield { name: u8, worker: u8, lease: u64 },
-    Unregister { name: u8 },
+    Unregister { key: u64, name: u8 },
 }
 
 /// All consumers, and the number of leases that were granted.
@@ -142,6 +142,9 @@ pub enum ConsumerRequest {
 pub struct Consumers {
     pub all: Vec<Consumer>,
     pub leases: u64,
+    /// Key and name of each registration and removal. No history has so many that a shard forgets one.
+    pub registered: Vec<(u64, u8)>,
+    pub removed: Vec<(u64, u8)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -63,6 +63,8 @@ pub(super) fn consumer_history() -> BoxedStrategy<Vec<(i64, Op)>> {
 impl Harness {
     pub(super) fn resolve_consumer(&self, op: ConsumerOp) -> Request {
         let newest = self.revision;
+        // With so few keys, some requests are late copies. Zero stands for no key.
+        let key = newest % 3;
         let lease_of = |name: u8, worker: Option<u8>, off_by: u64| {
             let consumer = self.model.consumers.all.iter().find(|consumer| consumer.name == name);
             let (holder, number, _) = consumer.and_then(|it| it.lease).unwrap_or((0, 1, 0));
@@ -71,7 +73,7 @@ impl Harness {
         Request::Consumer(match op {
             ConsumerOp::Register { name, back } => {
                 let after = back.map(|back| newest.saturating_add_signed(-back));
-                ConsumerRequest::Register { name, after, newest }
+                ConsumerRequest::Register { key, name, after, newest }
             }
             ConsumerOp::Lease { name, worker, ttl_ms } => {
                 ConsumerRequest::Lease { name, worker, ttl_ms }
@@ -85,7 +87,7 @@ impl Harness {
                 let (worker, lease) = lease_of(name, worker, off_by);
                 ConsumerRequest::Yield { name, worker, lease }
             }
-            ConsumerOp::Unregister { name } => ConsumerRequest::Unregister { name },
+            ConsumerOp::Unregister { name } => ConsumerRequest::Unregister { key, name },
         })
     }
 
@@ -115,6 +117,15 @@ pub(super) fn consumer(view: &ConsumerView) -> Consumer {
     Consumer { name: number_in_name(&view.name), position, lease }
 }
 
+pub(super) fn key(request: &ConsumerRequest) -> u64 {
+    match *request {
+        ConsumerRequest::Register { key, .. } | ConsumerRequest::Unregister { key, .. } => key,
+        ConsumerRequest::Lease { .. }
+        | ConsumerRequest::Acknowledge { .. }
+        | ConsumerRequest::Yield { .. } => 0,
+    }
+}
+
 pub(super) fn command(request: ConsumerRequest) -> CommandKind {
     CommandKind::Consumer(match request {
         ConsumerRequest::Register { name, after, .. } => {
@@ -134,7 +145,7 @@ pub(super) fn command(request: ConsumerRequest) -> CommandKind {
         ConsumerRequest::Yield { name, worker, lease } => {
             ConsumerCommand::Yield { name: consumer_name(name), holder: holder(worker), lease }
         }
-        ConsumerRequest::Unregister { name } => {
+        ConsumerRequest::Unregister { name, .. } => {
             ConsumerCommand::Unregister { name: consumer_name(name) }
         }
     })

@@ -368,7 +368,9 @@ impl Harness {
                 let (key, kind) = moves::command(self, booking, action);
                 (user(by), key, kind)
             }
-            Request::Consumer(request) => (SYSTEM, 0, consumers::command(request)),
+            Request::Consumer(request) => {
+                (SYSTEM, consumers::key(&request), consumers::command(request))
+            }
             Request::Email(request) => (SYSTEM, 0, email_queue::command(request)),
             Request::UserList(request) => user_lists::command(request),
             Request::Account(request) => accounts::command(request),
