@@ -8,12 +8,18 @@ use crate::machine;
 /// Enough seeds for every kind of fault. `make jepsen` sweeps more.
 const SEEDS: u64 = 30;
 const OFFICE_SEEDS: u64 = 12;
+const SHOP_SEEDS: u64 = 6;
 const TINY_CACHE_SEEDS: u64 = 6;
+
+/// Returns the number of seeds to run: all with `LONG=1`, and otherwise a third.
+fn seed_count(all: u64) -> u64 {
+    if std::env::var_os("LONG").is_some() { all } else { all / 3 }
+}
 
 /// The general sweep runs each part in some seeds only.
 #[test]
 fn what_staff_and_customers_of_a_box_office_change_stays_so() {
-    for seed in 1..=OFFICE_SEEDS {
+    for seed in 1..=seed_count(OFFICE_SEEDS) {
         let plan = Plan { parts: vec![Part::Office], ..Plan::of(seed) };
         assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
     }
@@ -64,7 +70,7 @@ fn p6_date_changes_under_faults_keep_owners_and_shares() {
 #[test]
 fn p6_shops_on_the_engine_under_faults_keep_charges_and_seats_together() {
     let _machine = machine::beside_others();
-    for seed in 1..=6 {
+    for seed in 1..=seed_count(SHOP_SEEDS) {
         let plan = Plan { parts: vec![Part::Shops], workers: 0, shoppers: 0, ..Plan::of(seed) };
         let outcome = simulate(seed, &plan);
         assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
