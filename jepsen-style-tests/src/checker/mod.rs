@@ -61,6 +61,7 @@ pub const CHECKS: &[(&str, &str)] = &[
     ("witness", "each event is linearizable, in the order of the log positions"),
     (cases::WITNESS_REFUSALS, "refusals fit the order of the log too"),
     ("ledger", "in simulations, seats, limits and turns add up over the change feed"),
+    ("staleness", "in simulations, no read is older than its bound or its reported age"),
     ("retry", "a request and its repetitions have one effect and one answer"),
     ("expiry", "no hold ends early"),
     ("lateness", "holds expire on time while there are no faults"),

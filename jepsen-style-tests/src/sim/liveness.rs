@@ -1,7 +1,7 @@
 //! Liveness soon after the last fault: each shard takes a hold, has one leader whom all its replicas follow, and no
 //! replica is behind what any had applied when the faults ended.
 //!
-//! Owns: an event in each shard that nobody else uses, and the waiting. Must not: repair anything.
+//! Owns: an event in each shard that nobody else changes, and the waiting. Must not: repair anything.
 //!
 //! Invariant: the time counts from the end of the faults, whatever has to be started or replaced after it. Only the
 //! agreement of replicas is not checked while the spare machine takes a place: that has a time limit of its own, and
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// An event in each shard, each with one seat.
 #[derive(Debug)]
-pub(super) struct Probe(Vec<(ShardId, EventId)>);
+pub(super) struct Probe(pub(super) Vec<(ShardId, EventId)>);
 
 impl Probe {
     /// Opens the events, before anything is broken.

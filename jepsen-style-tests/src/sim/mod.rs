@@ -34,6 +34,7 @@ pub mod plan;
 pub mod provider;
 mod quorum;
 mod report;
+mod staleness;
 pub mod sweep;
 pub mod time;
 mod upgrade;
@@ -298,6 +299,8 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         let client = env.client(number as usize).clone();
         workers.spawn(money::shop(desk, client, number.into(), seed, env.end()));
     }
+    let stale_readers = (plan.has_stale_readers && !is_hour_long)
+        .then(|| tokio::spawn(staleness::run(Arc::clone(world), probe.0.clone(), env.end())));
     let start = clock.at(Duration::ZERO);
     let upgrade = match plan.versions {
         Versions::Fixed(_) => None,
@@ -338,6 +341,12 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     found.cases.count("money", "records", usize::from(desk.is_some()));
     found.cases.merge(&sales.cases);
     found.violations.extend(sales.violations);
+    if let Some(readers) = stale_readers {
+        // A panic is a finding of its own.
+        let reads = readers.await.unwrap_or_default();
+        found.cases.merge(&reads.cases);
+        found.violations.extend(reads.violations);
+    }
     if plan.variants.contains(&Variant::SkipDays) {
         // Waitlists are judged now, since an event that is over makes no more offers.
         caught_up(world).await;

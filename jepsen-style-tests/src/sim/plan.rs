@@ -160,6 +160,8 @@ pub struct Plan {
     pub shoppers: u32,
     /// Other callers.
     pub parts: Vec<Part>,
+    /// True if every replica gets reads with bounded staleness.
+    pub has_stale_readers: bool,
     /// Defect injected by a test, which has to find it.
     pub sabotage: Option<Sabotage>,
 }
@@ -198,6 +200,8 @@ const DATES_EVERY: u64 = 5;
 const SHOPS_EVERY: u64 = 11;
 /// One seed in this many has the scripts of the desk, and another those of the settings.
 const SCRIPTS_EVERY: u64 = 7;
+/// One seed in this many has stale readers. They make followers apply at once, so most seeds go without.
+const STALE_READERS_EVERY: u64 = 4;
 /// One seed in this many has accounts, and evicts every user and event that it can.
 const NO_CACHES_EVERY: u64 = 20;
 /// Of a thousand calls in these seeds, the number that come twice, so that a sweep repeats even rare commands.
@@ -229,6 +233,7 @@ impl Plan {
         plan.parts.extend((seed % SHOPS_EVERY == SHOPS_EVERY - 1).then_some(Part::Shops));
         plan.parts.extend((seed % SCRIPTS_EVERY == 1).then_some(Part::Desk));
         plan.parts.extend((seed % SCRIPTS_EVERY == 2).then_some(Part::Settings));
+        plan.has_stale_readers = seed % STALE_READERS_EVERY == 2;
         if seed % NO_CACHES_EVERY == NO_CACHES_EVERY - 1 {
             (plan.shape.tiny_user_cache, plan.shape.event_cache_bytes) = (Some(0), Some(0));
             plan.parts.push(Part::Accounts);
@@ -334,6 +339,7 @@ impl Plan {
             rate,
             shoppers,
             parts,
+            has_stale_readers: false,
             sabotage,
         }
     }

@@ -39,3 +39,12 @@ fn every_answer_says_where_it_was_made() {
     let unplaced = done.iter().chain(&refused).find(|entry| entry.at.is_none());
     assert_eq!(unplaced, None);
 }
+
+#[test]
+fn p9_stale_reads_keep_their_bound_while_leaders_are_isolated() {
+    let plan = Plan::about(2, &[Fault::IsolateLeader]);
+    let plan = Plan { has_stale_readers: true, parts: Vec::new(), shoppers: 0, ..plan };
+    let outcome = simulate(2, &plan);
+    assert_eq!(outcome.violations, []);
+    assert!(outcome.cases.counts()["staleness"].checked > 50);
+}
