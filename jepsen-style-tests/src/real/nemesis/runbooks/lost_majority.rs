@@ -4,7 +4,7 @@
 //! shard sells once more: all other replicas then have every acknowledged write. The next node is lost in mid-sale.
 //!
 //! The survivor's last changes are in no feed, so this comes after the workloads' end, and has buyers of its own. The
-//! lost disks are never read, but stay for the study of a failed run.
+//! restored backup reads no lost disk. Further backups add those of the minority, as survivors that lag.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -17,6 +17,8 @@ use rand::seq::SliceRandom as _;
 use rowlock_client::Client;
 use rowlock_client::types::BookingState;
 use rowlock_proto::EventId;
+use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::{Operator, STEP_MAX, Site, buy, found, open, succeeded};
@@ -36,6 +38,14 @@ const SALE_MS: std::ops::Range<u64> = 200..1_000;
 /// Paid bookings by event.
 type Sales = BTreeMap<EventId, BTreeSet<String>>;
 
+/// The last entry of a shard in a backup. Later entries compare as greater.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize)]
+struct End {
+    shard: u32,
+    term: u64,
+    index: u64,
+}
+
 /// Loses a majority, restores the rest into a new cluster, and records the sales of `events` and of its own in both.
 pub async fn lose(cluster: &mut Cluster, site: &Site, events: &[EventId], seed: u64) -> Targets {
     let mut operator = Operator::new(site, seed ^ SALT);
@@ -51,16 +61,17 @@ pub async fn lose(cluster: &mut Cluster, site: &Site, events: &[EventId], seed: 
     for node in cluster.ids() {
         if !lost.contains(&node) && operator.random.random() {
             cluster.kill(node).await?;
-            stopped.push(format!("--node-data={}", cluster.disk(node)?.data().display()));
+            stopped.push(node_data(cluster, node)?);
         }
     }
     let mut create = vec!["backup", "create", "--from-survivor", "--add", &location];
     create.extend(stopped.iter().map(String::as_str));
-    succeeded(at_old.run_interrupted(&create, &mut operator.random).await)?;
+    let created = succeeded(at_old.run_interrupted(&create, &mut operator.random).await)?;
     succeeded(at_old.run(&["backup", "verify", &location]).await)?;
     for node in cluster.ids() {
         cluster.kill(node).await?;
     }
+    check_ranking(cluster, &at_old, &lost, &ends(&created)?).await?;
 
     let new = operator.start_successor(cluster).await?;
     let (at_new, restore) = (at_old.at(&new), ["backup", "restore", &location]);
@@ -80,8 +91,45 @@ pub async fn lose(cluster: &mut Cluster, site: &Site, events: &[EventId], seed: 
     Ok(lost)
 }
 
+fn node_data(cluster: &mut Cluster, node: u64) -> Result<String, Error> {
+    Ok(format!("--node-data={}", cluster.disk(node)?.data().display()))
+}
+
+fn ends(created: &Value) -> Result<Vec<End>, Error> {
+    serde_json::from_value(created["shards"].clone()).map_err(found)
+}
+
+/// Fails if more survivors, listed first or last, make a backup end before `expected`. The nodes that were lost first
+/// lag: by a term in the shards that they led, and within the term in the others.
+async fn check_ranking(
+    cluster: &mut Cluster,
+    rowctl: &Rowctl,
+    lost: &[u64],
+    expected: &[End],
+) -> Result<(), Error> {
+    let location = cluster.layout().data.join("lagging").display().to_string();
+    let mut nodes = cluster.ids();
+    nodes.retain(|node| !lost.contains(node));
+    nodes.extend_from_slice(&lost[1..]);
+    for _ in 0..2 {
+        nodes.reverse();
+        let dirs =
+            nodes.iter().map(|&node| node_data(cluster, node)).collect::<Result<Vec<_>, _>>()?;
+        let mut create = vec!["backup", "create", "--from-survivor", &location];
+        create.extend(dirs.iter().map(String::as_str));
+        let saved = ends(&succeeded(rowctl.run(&create).await)?)?;
+        if let Some((end, best)) = saved.iter().zip(expected).find(|(end, best)| end < best) {
+            let what = format!("the backup of nodes {nodes:?} has {end:?}, but one has {best:?}");
+            return Err(found(what));
+        }
+        fs::remove_dir_all(&location)?;
+    }
+    Ok(())
+}
+
 impl Operator<'_> {
-    /// Loses a majority of the first shard's nodes. Adds the sales that were acknowledged meanwhile.
+    /// Loses a majority of the first shard's nodes, and returns them with the last one lost in front. Adds the sales
+    /// that were acknowledged meanwhile.
     async fn lose_in_mid_sale(&mut self, cluster: &mut Cluster, sales: &mut Sales) -> Targets {
         let places = admin::moved(&cluster.direct_addresses(), 0, STEP_MAX).await.map_err(found)?;
         let mut lost = Vec::from_iter(places.led[&0].nodes.iter().copied());
