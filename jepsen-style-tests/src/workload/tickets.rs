@@ -5,7 +5,7 @@
 //! Invariants:
 //! - A request is repeated under its key until it succeeds or is refused, or the run ends. Some are sent again later.
 //! - A slow copy stays open while the next goes to another server, so a paused server gets to it after later requests.
-//! - A caller or a payment has at most one open request a server, and events are short-lived. Both bound the search.
+//! - A caller, payment or rival has at most one open request a server, and events are brief. Both bound the search.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -175,7 +175,7 @@ pub(super) async fn register(
 
 impl Caller {
     async fn work(mut self, group: usize) {
-        let mut payments = JoinSet::new();
+        let mut background = JoinSet::new();
         while !self.is_over() {
             if self.shared.events.is_used_up(STEPS_MAX)
                 && self.shared.open(&self.client, self.random.random()).await.is_err()
@@ -189,17 +189,18 @@ impl Caller {
                 .next_back()
                 .expect("each group has an event");
             self.shared.events.use_up(1);
-            for request in self.shared.state.choose(event, &mut self.random) {
+            let requests = self.shared.state.choose(event, &mut self.random);
+            // A rival would break up a sequence of requests.
+            if let [request] = &requests[..]
+                && let Some(rival) = self.shared.state.rival(event, request, &mut self.random)
+            {
+                self.spawn(&mut background, event, rival);
+            }
+            for request in requests {
                 let is_new = !lock(&self.shared.state.known)[&event].changes.contains(&request);
                 if is_new && matches!(request.action, Action::Pay { .. }) {
                     // A payment whose server was killed waits for the reconciler, and would stall its caller.
-                    let shared = Arc::clone(&self.shared);
-                    let mut random = StdRng::seed_from_u64(self.random.random());
-                    payments.spawn(async move {
-                        let mut open = Open::default();
-                        open.repeat(&shared, event, request, &mut random).await;
-                        open.requests.join_all().await;
-                    });
+                    self.spawn(&mut background, event, request);
                 } else {
                     self.local.repeat(&self.shared, event, request, &mut self.random).await;
                 }
@@ -207,7 +208,18 @@ impl Caller {
             self.rest(PAUSE_MS).await;
         }
         self.local.requests.join_all().await;
-        payments.join_all().await;
+        background.join_all().await;
+    }
+
+    /// Repeats a request in a task of its own.
+    fn spawn(&mut self, tasks: &mut JoinSet<()>, event: EventId, request: Request) {
+        let shared = Arc::clone(&self.shared);
+        let mut random = StdRng::seed_from_u64(self.random.random());
+        tasks.spawn(async move {
+            let mut open = Open::default();
+            open.repeat(&shared, event, request, &mut random).await;
+            open.requests.join_all().await;
+        });
     }
 }
 
@@ -383,6 +395,29 @@ impl Tickets {
             (50..75, Some(code)) => one(Action::Scan { ticket, code: code.clone() }),
             _ => one(read),
         }
+    }
+
+    /// P7: returns a request under another key that conflicts with a new scan or transfer, to be sent at the same time.
+    /// By chance alone, two callers seldom meet between a server's read of a ticket and its write.
+    fn rival(&self, event: EventId, request: &Request, random: &mut StdRng) -> Option<Request> {
+        let known = lock(&self.known);
+        let known = known.get(&event).filter(|it| !it.changes.contains(request))?;
+        let action = match (&request.action, random.random_range(0..100)) {
+            (Action::Scan { .. }, 0..70) => request.action.clone(),
+            (&Action::Scan { ticket: (booking, _), .. }, 70..80) => {
+                Action::Refund { booking, include_used: false }
+            }
+            (&Action::Transfer { ticket, from, to }, 0..30) => {
+                let to = (0..USERS).find(|&user| user != from && user != to)?;
+                Action::Transfer { ticket, from, to }
+            }
+            (&Action::Transfer { ticket, .. }, 30..60) => {
+                let code = known.bookings[&ticket.0].tickets[ticket.1].codes.last()?.clone();
+                Action::Scan { ticket, code }
+            }
+            _ => return None,
+        };
+        Some(self.request(action))
     }
 
     fn to_http(&self, event: EventId, request: &Request) -> Ask<'_> {
