@@ -288,13 +288,14 @@ impl MemEngine {
                 Surviving::Everything => unsynced,
             };
         let mut new = Disk::default();
-        let mut rest = &old.log[..keep];
+        let (mut rest, mut intact) = (&old.log[..keep], 0);
         while let Some(mut body) = take_record(&mut rest) {
             while let Some(op) = take_op(&mut body) {
                 new.apply(op);
             }
-            new.log = old.log[..keep - rest.len()].to_vec();
+            intact = keep - rest.len();
         }
+        new.log = old.log[..intact].to_vec();
         new.synced = new.log.len();
         (new.silent_fault, new.free_bytes) = (old.silent_fault, old.free_bytes);
         Self { disk: Arc::new(Mutex::new(new)) }
