@@ -5,6 +5,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use rowlock_client::types::ShardId;
 use rowlock_testing::{eventually, until};
 
 use crate::support::playground::Playground;
@@ -26,7 +27,9 @@ fn flip_a_byte(data: &Path, node: u64) {
 async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_node() {
     let cluster = Playground::start("--apis 0 --shards 2");
     let data = &cluster.data;
-    let sale = Sale::start(cluster.client().await, 4, Duration::from_millis(25)).await;
+    let (client, shard) = (cluster.client().await, ShardId(0));
+    let lagging = client.register_consumer(shard, "lagging", None).await.unwrap().value.position;
+    let sale = Sale::start(client.clone(), 4, Duration::from_millis(25)).await;
 
     flip_a_byte(data, 2);
     // The alarm names the command.
@@ -64,6 +67,10 @@ async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_nod
     assert_eq!(cluster.json("node repair 1")["outcome"], "repaired");
 
     sale.finish().await;
+    // The new replicas have the changes that the consumer has yet to read.
+    let unread = cluster.client().await.watch(shard, lagging).next().await;
+    assert!(unread.is_ok(), "{unread:?}");
+    client.unregister_consumer(shard, "lagging").await.unwrap();
     assert_eq!(cluster.json("verify")["ok"], true);
     cluster.await_diagnosis(None);
 }

@@ -10,8 +10,8 @@
 //! Invariants:
 //! - Revisions are dense, so a gap is seen at once.
 //! - Every change that is not on disk yet is in the tail: `base <= flushed`.
-//! - The feed is this replica's own: an installed snapshot brings none, and the floor moves up to
-//!   its revision.
+//! - The feed is this replica's own. An installed snapshot brings only the changes that named consumers need, and the
+//!   floor moves to the first of them, or else to its revision.
 //! - A named consumer pins the changes that it has not acknowledged beyond retention, up to a separate limit. Past that
 //!   limit its pin is broken, and it gets `Compacted`: an abandoned consumer must not fill the disk.
 
@@ -222,8 +222,7 @@ impl Rows {
         let range = KeyRange::prefix(&keys::generation(group, generation));
         disk.scan(Space::Feed, &range, &mut |key, value| match keys::feed_revision(key) {
             Some(last) => {
-                found.rows.push_back((last, value.len() as u64));
-                found.bytes += value.len() as u64;
+                found.push(last, value.len() as u64);
                 ControlFlow::Continue(())
             }
             None => {
@@ -232,6 +231,17 @@ impl Rows {
             }
         })?;
         if corrupt { Err(disk.raise_damage("open a feed", Corruption::Key)) } else { Ok(found) }
+    }
+
+    /// Counts a row after all others, by its last revision and its size.
+    pub(crate) fn push(&mut self, last: u64, bytes: u64) {
+        self.rows.push_back((last, bytes));
+        self.bytes += bytes;
+    }
+
+    /// Returns the last revision of the last row, or the floor.
+    pub(crate) fn newest(&self) -> u64 {
+        self.rows.back().map_or(self.floor, |&(last, _)| last)
     }
 
     /// Adds the rows of `runs` to the batch, and deletes those that retention no longer covers and no consumer needs,
@@ -258,9 +268,7 @@ impl Rows {
                     codec::encode_row(row.iter().copied(), out);
                 });
             });
-            let bytes = (batch.size() - before) as u64;
-            self.rows.push_back((last.revision, bytes));
-            self.bytes += bytes;
+            self.push(last.revision, (batch.size() - before) as u64);
         }
         self.apply_retention();
         // A consumer below the floor must read the state again anyway, so it pins nothing.
@@ -284,7 +292,7 @@ impl Rows {
 
     /// Counts the rows that retention no longer covers. The newest row is never among them.
     fn apply_retention(&mut self) {
-        let newest = self.rows.back().map_or(self.floor, |(last, _)| *last);
+        let newest = self.newest();
         let before = self.pinned_rows.checked_sub(1).and_then(|row| self.rows.get(row));
         let mut covered_after = before.map_or(self.floor, |(last, _)| *last);
         while let Some(&(last, bytes)) = self.rows.get(self.pinned_rows) {

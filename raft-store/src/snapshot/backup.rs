@@ -83,14 +83,13 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
         return Err(Error::NotBuilt);
     };
     let last = built.applied.log_id.ok_or(Error::Uninitialized)?;
-    let row = row_key(group, built.applied.generation, RecordKey::Shard);
-    let clock_ms = match built.view.get(Space::State, &row)? {
+    let clock_ms = match built.record(RecordKey::Shard)? {
         Some(record) => ShardRecord::decode(&record)?.clock_ms,
         None => 0,
     };
     let (term, revision) = (last.leader_id.term, built.applied.revision);
     let point = BackupPoint { term, index: last.index, revision, clock_ms };
-    Ok((point, SnapshotData::Built(built).into_reader()?))
+    Ok((point, SnapshotReader::new(built, None)?))
 }
 
 impl SnapshotReceiver {
@@ -104,6 +103,9 @@ impl SnapshotReceiver {
         let (saved, SnapshotData::Received(mut received)) = self.finish()? else {
             return Err(Error::NotBuilt);
         };
+        if received.feed.is_some() {
+            return Err(Error::Chunk("has feed rows, which a backup never has"));
+        }
         let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
         let mut batch = Batch::default();
         // A division's rounds have these rows already, so that its replicas begin without a scan.

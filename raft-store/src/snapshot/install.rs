@@ -29,7 +29,7 @@ pub(crate) async fn install(
     let mut received = match data {
         SnapshotData::Received(received) => received,
         // A view of another replica in the same process: copied in the same way, without a network.
-        SnapshotData::Built(built) => copy(group, SnapshotReader::new(built))?,
+        built @ SnapshotData::Built(_) => copy(group, built.into_reader()?)?,
     };
     if received.meta != *meta {
         let found = Box::new(received.meta.clone());
@@ -80,6 +80,7 @@ async fn switch_generation(
     received: &mut Received,
     state: State,
 ) -> Result<(), Error> {
+    let feed = received.feed.take().unwrap_or_else(|| Rows::at(group.retention, received.revision));
     let applied = Applied {
         generation: received.generation,
         log_id: received.meta.last_log_id,
@@ -89,8 +90,7 @@ async fn switch_generation(
             received.meta.last_membership.clone()
         },
         revision: received.revision,
-        // A snapshot carries no feed, so the feed restarts at its revision.
-        feed_floor: received.revision,
+        feed_floor: feed.usage().floor,
     };
     let mut batch = Batch::default();
     applied.put(group.id, &mut batch);
@@ -109,13 +109,12 @@ async fn switch_generation(
     failpoint::pass(Point::SnapshotFlipped);
     group.syncer.barrier().await?;
     failpoint::pass(Point::SnapshotSynced);
-    replace_live_state(group, applied, state);
+    replace_live_state(group, applied, state, feed);
     Ok(())
 }
 
-fn replace_live_state(group: &Group, applied: Applied, state: State) {
+fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows) {
     let mut disk_state = group.disk_state();
-    let feed = Rows::at(group.retention, applied.revision);
     if let Some(upto) = applied.log_id {
         group.log.purged_in_batch(upto);
     }

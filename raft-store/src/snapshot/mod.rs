@@ -7,11 +7,14 @@
 //! chunk    checksummed: crc:4 version:1 kind:1 body
 //!   0 head   revision:8, snapshot meta (raft_bytes)          exactly one, first
 //!   1 rows   (key length:4, value length:4, key, value)*     at most 1 MiB and one row
-//!   2 end    rows:8, crc:4 over the bodies of all rows       exactly one, last
+//!   3 feed   floor:8, then as rows                           likewise; only between replicas
+//!   2 end    rows:8, crc:4 over the bodies of kinds 1 and 3  exactly one, last
 //! ```
 //!
 //! Invariants:
 //! - A snapshot's rows and its meta come from one view, so they reflect the same log index.
+//! - From cluster version 3, a replica also gets the changes that named consumers have yet to acknowledge. Otherwise
+//!   replacing all replicas in turn would lose them. Earlier programs refuse such chunks.
 //! - Memory is bounded by a chunk on either side.
 //! - The receiver indexes the rows as they arrive (`index.rs`), so installing reads no user.
 //! - Install is atomic: one synced batch switches generation, applied record and the log's start. A crash before it
@@ -34,8 +37,10 @@ pub(crate) use install::install;
 use openraft::RaftSnapshotBuilder;
 pub(crate) use rebuild::rebuild;
 pub use receive::{Received, SnapshotReceiver};
-use rowlock_core::codec;
+use rowlock_core::RecordKey;
+use rowlock_core::codec::{self, ConsumersRecord, VersionRecord};
 use rowlock_proto::shard::ShardId;
+use rowlock_proto::version::ClusterVersion;
 use tokio::sync::oneshot;
 
 use crate::engine::fault::Fault;
@@ -55,6 +60,7 @@ const VERSION: u8 = 1;
 const HEAD: u8 = 0;
 const ROWS: u8 = 1;
 const END: u8 = 2;
+const FEED: u8 = 3;
 
 /// Reason why a snapshot can't be sent, received or installed. The current state stays.
 #[derive(Debug, thiserror::Error)]
@@ -122,13 +128,11 @@ pub enum SnapshotData {
 }
 
 impl SnapshotData {
-    /// Returns a reader for the chunks to send.
+    /// Returns a reader for the chunks to send to another replica.
     pub fn into_reader(self) -> Result<SnapshotReader, Error> {
-        match self {
-            Self::Built(built) if built.diverged => Err(Error::Diverged),
-            Self::Built(built) => Ok(SnapshotReader::new(built)),
-            Self::Received(_) => Err(Error::NotBuilt),
-        }
+        let Self::Built(mut built) = self else { return Err(Error::NotBuilt) };
+        let feed_floor = built.feed_floor_to_send()?;
+        SnapshotReader::new(built, feed_floor)
     }
 }
 
@@ -139,6 +143,26 @@ pub struct BuiltSnapshot {
     applied: Applied,
     diverged: bool,
     transfers: Weak<()>,
+}
+
+impl BuiltSnapshot {
+    fn record(&mut self, key: RecordKey) -> Result<Option<Vec<u8>>, Error> {
+        let prefix = state_prefix(self.group, self.applied.generation);
+        Ok(self.view.get(Space::State, &[&prefix[..], &key.to_bytes()[..]].concat())?)
+    }
+
+    /// Returns the position of the slowest consumer for which the feed is still kept.
+    fn feed_floor_to_send(&mut self) -> Result<Option<u64>, Error> {
+        let version = self.record(RecordKey::Version)?;
+        let version = version.map(|it| VersionRecord::decode(&it)).transpose()?;
+        if version.unwrap_or_default() < ClusterVersion::V3 {
+            return Ok(None);
+        }
+        let Some(record) = self.record(RecordKey::Consumers)? else { return Ok(None) };
+        let positions =
+            ConsumersRecord::decode(&record)?.by_name.into_values().map(|it| it.position);
+        Ok(positions.filter(|&position| position >= self.applied.feed_floor).min())
+    }
 }
 
 impl fmt::Debug for BuiltSnapshot {
@@ -229,6 +253,8 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 enum Phase {
     Head,
     Rows,
+    /// The feed rows with the changes after this revision.
+    Feed(u64),
     Done,
 }
 
@@ -239,6 +265,8 @@ pub struct SnapshotReader {
     rest: KeyRange,
     prefix_len: usize,
     phase: Phase,
+    /// The revision after which the feed is sent, if any of it is.
+    feed_floor: Option<u64>,
     rows: u64,
     crc: crc32fast::Hasher,
 }
@@ -258,16 +286,20 @@ fn put_len(part: &[u8], out: &mut Vec<u8>) {
 }
 
 impl SnapshotReader {
-    fn new(built: BuiltSnapshot) -> Self {
+    fn new(built: BuiltSnapshot, feed_floor: Option<u64>) -> Result<Self, Error> {
+        if built.diverged {
+            return Err(Error::Diverged);
+        }
         let prefix = state_prefix(built.group, built.applied.generation);
-        Self {
+        Ok(Self {
             rest: KeyRange::prefix(&prefix),
             prefix_len: prefix.len(),
             built,
             phase: Phase::Head,
+            feed_floor,
             rows: 0,
             crc: crc32fast::Hasher::new(),
-        }
+        })
     }
 
     pub fn meta(&self) -> SnapshotMeta {
@@ -289,25 +321,44 @@ impl SnapshotReader {
                     raft_bytes::put_snapshot_meta(&self.meta(), out);
                 })))
             }
-            Phase::Rows => self.rows_or_end().map(Some),
+            Phase::Rows => match (self.next_rows(Space::State, ROWS, &[])?, self.feed_floor) {
+                (None, Some(floor)) => {
+                    let (group, generation) = (self.built.group, self.built.applied.generation);
+                    self.rest.from =
+                        keys::feed(group, generation, floor.saturating_add(1)).to_vec();
+                    self.phase = Phase::Feed(floor);
+                    self.next_chunk()
+                }
+                (rows, _) => Ok(Some(rows.unwrap_or_else(|| self.end()))),
+            },
+            Phase::Feed(floor) => {
+                let rows = self.next_rows(Space::Feed, FEED, &floor.to_be_bytes())?;
+                Ok(Some(rows.unwrap_or_else(|| self.end())))
+            }
             Phase::Done => Ok(None),
         }
     }
 
-    fn rows_or_end(&mut self) -> Result<Bytes, Error> {
-        let found = self.built.view.rows(Space::State, &self.rest, CHUNK_BYTES_MAX)?;
+    fn end(&mut self) -> Bytes {
+        self.phase = Phase::Done;
+        let crc = self.crc.clone().finalize();
+        chunk(END, |out| {
+            out.extend_from_slice(&self.rows.to_be_bytes());
+            out.extend_from_slice(&crc.to_be_bytes());
+        })
+    }
+
+    /// Returns a chunk with `head` and the next rows of `space`; `None` if there are no more.
+    fn next_rows(&mut self, space: Space, kind: u8, head: &[u8]) -> Result<Option<Bytes>, Error> {
+        let found = self.built.view.rows(space, &self.rest, CHUNK_BYTES_MAX)?;
         if found.rows.is_empty() {
-            self.phase = Phase::Done;
-            let crc = self.crc.clone().finalize();
-            return Ok(chunk(END, |out| {
-                out.extend_from_slice(&self.rows.to_be_bytes());
-                out.extend_from_slice(&crc.to_be_bytes());
-            }));
+            return Ok(None);
         }
         self.rows += found.rows.len() as u64;
         self.rest.from = found.next.unwrap_or_else(|| self.rest.to.clone());
-        Ok(chunk(ROWS, |out| {
+        Ok(Some(chunk(kind, |out| {
             let start = out.len();
+            out.extend_from_slice(head);
             for (key, value) in &found.rows {
                 let key = &key[self.prefix_len..];
                 put_len(key, out);
@@ -316,7 +367,7 @@ impl SnapshotReader {
                 out.extend_from_slice(value);
             }
             self.crc.update(&out[start..]);
-        }))
+        })))
     }
 }
 

@@ -8,10 +8,11 @@ use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::rows::INDEXED_TAGS;
 use rowlock_proto::version::ClusterVersion;
 
-use super::{END, Error, HEAD, ROWS, SnapshotData, VERSION, state_prefix};
+use super::{END, Error, FEED, HEAD, ROWS, SnapshotData, VERSION, state_prefix};
 use crate::engine::failpoint::{self, Point};
-use crate::engine::keys::{Generation, KeyRange, Space};
+use crate::engine::keys::{self, Generation, KeyRange, Space};
 use crate::engine::{Batch, checksum};
+use crate::feed;
 use crate::raft::raft_bytes;
 use crate::raft::types::SnapshotMeta;
 use crate::state::group::Group;
@@ -40,6 +41,8 @@ pub struct Received {
     pub(super) revision: u64,
     pub(super) meta: SnapshotMeta,
     pub(super) index: index::Builder,
+    /// Present if feed rows came with the state.
+    pub(super) feed: Option<feed::Rows>,
     pub(super) installed: bool,
 }
 
@@ -49,6 +52,9 @@ impl Drop for Received {
             let mut batch = Batch::default();
             let prefix = state_prefix(self.group.id, self.generation);
             batch.delete_range(Space::State, &KeyRange::prefix(&prefix));
+            if self.feed.is_some() {
+                batch.delete_range(Space::Feed, &KeyRange::prefix(&prefix));
+            }
             batch.delete_range(Space::Meta, &self.index.range());
             // If this fails, the node stops, and the next opening deletes the rows.
             self.group.disk.write("delete a snapshot's rows", &batch).ok();
@@ -61,6 +67,18 @@ fn split<const N: usize>(bytes: &[u8]) -> Result<([u8; N], &[u8]), Error> {
     Ok((*head, rest))
 }
 
+/// Removes the first row from `body`, and returns its key and value.
+fn take_row<'a>(body: &mut &'a [u8]) -> Result<(&'a [u8], &'a [u8]), Error> {
+    let (key_len, rest) = split::<4>(body)?;
+    let (value_len, rest) = split::<4>(rest)?;
+    let too_long = || Error::Chunk("ends within a row");
+    let len = |len| usize::try_from(u32::from_be_bytes(len)).map_err(|_| too_long());
+    let (key, rest) = rest.split_at_checked(len(key_len)?).ok_or_else(too_long)?;
+    let (value, rest) = rest.split_at_checked(len(value_len)?).ok_or_else(too_long)?;
+    *body = rest;
+    Ok((key, value))
+}
+
 impl SnapshotReceiver {
     pub(crate) fn new(group: Arc<Group>) -> Self {
         let generation = group.fresh_generation();
@@ -71,6 +89,7 @@ impl SnapshotReceiver {
                 generation,
                 revision: 0,
                 meta: SnapshotMeta::default(),
+                feed: None,
                 installed: false,
             },
             head: None,
@@ -107,6 +126,7 @@ impl SnapshotReceiver {
                 self.head = Some((u64::from_be_bytes(revision), meta));
             }
             (ROWS, true) => self.rows(body)?,
+            (FEED, true) => self.feed_rows(body)?,
             (END, true) => self.end(body)?,
             _ => return Err(Error::Chunk("is out of order")),
         }
@@ -120,13 +140,7 @@ impl SnapshotReceiver {
         let mut batch = Batch::default();
         let version_key = RecordKey::Version.to_bytes();
         while !body.is_empty() {
-            let (key_len, rest) = split::<4>(body)?;
-            let (value_len, rest) = split::<4>(rest)?;
-            let too_long = || Error::Chunk("ends within a row");
-            let len = |len| usize::try_from(u32::from_be_bytes(len)).map_err(|_| too_long());
-            let (key, rest) = rest.split_at_checked(len(key_len)?).ok_or_else(too_long)?;
-            let (value, rest) = rest.split_at_checked(len(value_len)?).ok_or_else(too_long)?;
-            body = rest;
+            let (key, value) = take_row(&mut body)?;
             let is_deleted = self.is_divided && value.is_empty();
             if *key == *version_key && !is_deleted {
                 self.version = VersionRecord::decode(value)?.check(self.rows.group.version_max)?;
@@ -147,6 +161,26 @@ impl SnapshotReceiver {
             self.count += 1;
         }
         self.rows.group.disk.write("write a snapshot's rows", &batch)?;
+        failpoint::pass(Point::SnapshotPart);
+        Ok(())
+    }
+
+    fn feed_rows(&mut self, body: &[u8]) -> Result<(), Error> {
+        self.crc.update(body);
+        let (floor, mut body) = split(body)?;
+        let Received { group, generation, feed, .. } = &mut self.rows;
+        let feed =
+            feed.get_or_insert_with(|| feed::Rows::at(group.retention, u64::from_be_bytes(floor)));
+        let mut batch = Batch::default();
+        while !body.is_empty() {
+            let (key, value) = take_row(&mut body)?;
+            let last = key.try_into().ok().map(u64::from_be_bytes).filter(|&it| it > feed.newest());
+            let last = last.ok_or(Error::Chunk("has a feed row that is out of order"))?;
+            batch.put(Space::Feed, &keys::feed(group.id, *generation, last), value);
+            feed.push(last, value.len() as u64);
+            self.count += 1;
+        }
+        group.disk.write("write a snapshot's rows", &batch)?;
         failpoint::pass(Point::SnapshotPart);
         Ok(())
     }
@@ -174,6 +208,10 @@ impl SnapshotReceiver {
             && rest.is_empty();
         if !is_complete {
             return Err(Error::Chunk("has a row count or checksum that does not match the rows"));
+        }
+        let revision = self.head.as_ref().map(|&(revision, _)| revision);
+        if self.rows.feed.as_ref().is_some_and(|feed| Some(feed.newest()) != revision) {
+            return Err(Error::Chunk("ends a feed that does not reach the state's revision"));
         }
         self.ended = true;
         Ok(())

@@ -3,6 +3,7 @@
 //! - `suite`: openraft's own tests of storage, on both engines
 //! - `crash`: a replica's life, cut at every step
 //! - `install`: a snapshot's arrival, cut at every step
+//! - `pinned_feed`: the changes that a snapshot carries for named consumers
 //! - `reopen`: the same under RocksDB, and an opening that is cut too
 //! - `fault`: failed writes and syncs, damaged rows, a halted group, the directory of another node
 //! - `halt`: an entry that halts only some replicas, and their rebuild, cut at every step
@@ -28,6 +29,7 @@ mod halt;
 mod history;
 mod install;
 mod net;
+mod pinned_feed;
 mod pins;
 mod reopen;
 mod replica;
