@@ -135,7 +135,23 @@ pub fn calls<A: Debug, T: Debug, C>(lines: &[Line<A, T, C>]) -> Vec<Violation> {
         .collect();
     let done = calls.iter().filter(|call| call.end.done().is_some());
     let mut found = unplaced(done.map(|call| call.at.is_some()));
-    let placed = (0..).zip(&calls).filter_map(|(number, call)| Placed::of_call(number, call));
+    // An API server answers a repeat with its stored response, and so with the position of the first copy.
+    let subject = |call: &Call<A, T>| format!("{} {:?}", call.of, call.ask);
+    let mut first_copies = BTreeMap::new();
+    for call in
+        calls.iter().filter(|it| !it.way.is_cluster() && it.end.outcome() == Outcome::Unknown)
+    {
+        first_copies.entry(subject(call)).or_insert(call.start_ns);
+    }
+    let placed = (0..).zip(&calls).filter_map(|(number, call)| {
+        let placed = Placed::of_call(number, call)?;
+        let may_repeat = !placed.looks && !call.way.is_cluster();
+        let first_ns = may_repeat.then(|| first_copies.get(&subject(call))).flatten();
+        Some(Placed {
+            from_ns: first_ns.map_or(placed.from_ns, |&it| it.min(placed.from_ns)),
+            ..placed
+        })
+    });
     found.extend(agree(placed, &|number| format!("{:?}", calls[number])));
     found
 }
@@ -324,6 +340,32 @@ fn resolved<'a>(operations: &[&'a Operation], feed: &Evidence) -> Vec<Cow<'a, Op
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checker::deadline::Way;
+    use crate::checker::record::End;
+
+    #[test]
+    fn http_repeat_may_have_the_position_of_its_unanswered_first_copy() {
+        let line = |ask, start_ns: u64, at: Option<(u64, u64)>, way| {
+            let at = at.map(|(term, index)| Position {
+                shard: 0,
+                term,
+                index,
+                revision: index,
+                log_time_ms: 0,
+            });
+            let call = Call::new("evt", ask, at.map_or(End::Unknown, |_| End::Done(())));
+            Line::<_, _, ()>::Call(Call { start_ns, end_ns: start_ns + 1, at, way, ..call })
+        };
+        let fails = |first, term, way| {
+            let other = line("bob", 10, Some((1, 8)), way);
+            !calls(&[line(first, 0, None, way), other, line("ann", 20, Some((term, 7)), way)])
+                .is_empty()
+        };
+        assert!(!fails("ann", 1, Way::Http));
+        assert!(fails("eve", 1, Way::Http), "no copy came before");
+        assert!(fails("ann", 0, Way::Http), "a read is never stored");
+        assert!(fails("ann", 1, Way::Cluster), "a node gives a repeat a new position");
+    }
 
     #[test]
     fn answers_of_which_none_has_a_position_are_found() {
