@@ -20,6 +20,7 @@ use super::plan::Kind;
 use super::world::{Shape, World};
 use crate::checker::Violation;
 use crate::checker::analysis::Analysis;
+use crate::history::recorder::Clock;
 use crate::workload::stage::{self, PRICE};
 
 const CHECK: &str = "majority";
@@ -89,7 +90,7 @@ pub fn isolate(world: &World, id: NodeId) {
 }
 
 /// Opens an event in each shard, and sells its seats one by one.
-pub async fn check_sales(clients: &[Client], seed: u64, found: &mut Analysis) {
+pub async fn check_sales(world: &World, clients: &[Client], seed: u64, clock: Clock) -> Analysis {
     let mut random = StdRng::seed_from_u64(seed ^ 0x6c61_7374_696e);
     let shards = (0..clients[0].shard_count()).map(ShardId).map(|shard| {
         let event = stage::id_in(&clients[0], shard, || random.random());
@@ -102,12 +103,19 @@ pub async fn check_sales(clients: &[Client], seed: u64, found: &mut Analysis) {
             };
             let what =
                 format!("shard {shard} did not sell {SALES} seats under a lasting fault: {why}");
-            Some(Violation::new(CHECK, what))
+            let replicas = world.nodes().into_iter().filter_map(|id| {
+                let mut statuses = world.running(id)?.1.replica_statuses().into_iter();
+                let status = statuses.find(|it| it.shard == shard)?;
+                Some((format!("node {id}"), format!("{status:?}")))
+            });
+            Some(Violation::new(CHECK, what).at(clock.now_ns()).with_state(replicas))
         }
     });
     let results = join_all(shards).await;
+    let mut found = Analysis::default();
     found.cases.count(CHECK, "shards", results.len());
     found.violations.extend(results.into_iter().flatten());
+    found
 }
 
 /// Returns the number of seats that are sold in the end.

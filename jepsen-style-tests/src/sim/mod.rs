@@ -299,9 +299,10 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         let client = env.client(number as usize).clone();
         workers.spawn(money::shop(desk, client, number.into(), seed, env.end()));
     }
-    let stale_readers = (plan.has_stale_readers && !is_hour_long)
-        .then(|| tokio::spawn(staleness::run(Arc::clone(world), probe.0.clone(), env.end())));
     let start = clock.at(Duration::ZERO);
+    let stale_readers = (plan.has_stale_readers && !is_hour_long).then(|| {
+        tokio::spawn(staleness::run(Arc::clone(world), probe.0.clone(), start, env.end()))
+    });
     let upgrade = match plan.versions {
         Versions::Fixed(_) => None,
         Versions::Upgraded { finalize_from, .. } => {
@@ -322,7 +323,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     };
     let mut sales = Analysis::default();
     if world.lasting().has_begun() {
-        lasting::check_sales(clients, seed, &mut sales).await;
+        sales = lasting::check_sales(world, clients, seed, clock).await;
     }
     while workers.join_next().await.is_some() {}
     parts.leave().await;

@@ -14,6 +14,7 @@ use rowlock_proto::{EventId, NodeId, ShardId, v1};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::nanos;
 use super::network::ClientNet;
 use super::world::World;
 use crate::checker::Violation;
@@ -46,7 +47,7 @@ struct Read {
 
 impl Read {
     /// Returns a violation if the answer is older than its bound or its age. `commits` are in order of time.
-    fn check(&self, commits: &[Commit]) -> Option<Violation> {
+    fn check(&self, commits: &[Commit], start: Instant) -> Option<Violation> {
         let Self { node, shard, revision, sent, bound_ms, age_ms } = *self;
         let claimed_ms = bound_ms.into_iter().chain(age_ms).min()?;
         let missed = commits.iter().find(|it| it.shard == shard && it.revision > revision)?;
@@ -59,14 +60,18 @@ impl Read {
                 missed.revision
             );
             Violation::new(CHECK, what)
+                .at(nanos(sent.saturating_duration_since(start)))
+                .with("first revision missed", &missed.revision)
+                .with("committed by", &missed.at.saturating_duration_since(start))
         })
     }
 }
 
-/// Reads the shards of `events` at all nodes until `end`, and reports the first answer that was too old.
+/// Reads the shards of `events` at all nodes from `start` to `end`, and reports the first answer that was too old.
 pub(super) async fn run(
     world: Arc<World>,
     events: Vec<(ShardId, EventId)>,
+    start: Instant,
     end: Instant,
 ) -> Analysis {
     let (mut commits, mut pending) = (Vec::new(), JoinSet::new());
@@ -86,7 +91,7 @@ pub(super) async fn run(
     let reads: Vec<Read> = pending.join_all().await.into_iter().flatten().collect();
     let mut found = Analysis::default();
     found.cases.count(CHECK, "reads", reads.len());
-    found.violations.extend(reads.iter().find_map(|it| it.check(&commits)));
+    found.violations.extend(reads.iter().find_map(|it| it.check(&commits, start)));
     found
 }
 
@@ -115,7 +120,7 @@ mod tests {
         let sent = at + Duration::from_millis(500);
         let fails = |revision, bound_ms, age_ms| {
             let read = Read { node: NodeId(1), shard: 0, revision, sent, bound_ms, age_ms };
-            read.check(&commits).is_some()
+            read.check(&commits, at).inspect(|it| assert_eq!(it.at_ns, Some(500_000_000))).is_some()
         };
         assert!(!fails(5, Some(0), Some(0)));
         assert!(!fails(4, Some(900), Some(500)) && !fails(4, None, None));

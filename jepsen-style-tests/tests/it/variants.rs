@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{self, Bug, RuleBug};
-use rowlock_jepsen::checker::analysis::Analysis;
 use rowlock_jepsen::checker::record::{Call, End};
+use rowlock_jepsen::history::recorder::Clock;
 use rowlock_jepsen::sim::age::check::{Lifetime, Line, Sight, check};
 use rowlock_jepsen::sim::choice::{Choice, Load};
 use rowlock_jepsen::sim::coverage::FULL_SWEEP_SEEDS;
@@ -104,14 +104,15 @@ fn majority_sells_under_each_lasting_fault_of_a_zone() {
 
 #[test]
 fn shard_without_a_majority_fails_the_check_of_sales() {
-    let mut found = Analysis::default();
-    in_virtual_time(1, async {
+    let (found, _) = in_virtual_time(1, async {
         let (world, client) = calm(1).await.unwrap();
         world.cut_power(NodeId(2));
         world.cut_power(NodeId(3));
-        lasting::check_sales(&[client], 1, &mut found).await;
+        lasting::check_sales(&world, &[client], 1, Clock::start()).await
     });
     assert!(found.violations[0].what.contains("did not sell"));
+    assert!(found.violations[0].at_ns.is_some());
+    assert_eq!(found.violations[0].state[0].0, "node 1");
 }
 
 #[test]

@@ -77,7 +77,8 @@ async fn visit(visitor: &mut Visitor, dates: [EventId; DATES]) -> Result<(), Err
         }
         (Some(old), 1) => {
             let (all, key) = (Named { places: &[], seats: &[] }, visitor.key());
-            visitor.client.refund_places(old.id, all, "", false, CLUSTER, key).await?;
+            let refund = visitor.client.refund_places(old.id, all, "", false, CLUSTER, key);
+            visitor.shared.record.call(old.id, "refund", refund, |_| ()).await?;
         }
         (Some(old), _) => move_to(visitor, old, dates[(at + 1) % DATES]).await?,
     }
@@ -98,7 +99,9 @@ async fn move_to(visitor: &mut Visitor, old: &Booking, date: EventId) -> Result<
         reference,
         reason: String::new(),
     });
-    let hold = client.begin_move(hold.id, plan, CLUSTER, visitor.key()).await?.value;
+    let asked = format!("move {} to {}", plan.carried, hold.id);
+    let begin = client.begin_move(hold.id, plan, CLUSTER, visitor.key());
+    let hold = visitor.shared.record.call(old.id, asked, begin, |_| ()).await?;
     visitor.rest(0..400).await;
     // The caller dies at any step.
     let lifetime = Duration::from_millis(1 << visitor.random.random_range(0..10));

@@ -13,6 +13,7 @@ use rowlock_client::types::{Buyer, Cart, Tender};
 use rowlock_client::{CLUSTER, Client, Principal};
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, UserId};
 
+use super::Part;
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, cash, expect, refusal, refused};
 use crate::workload::driver::RunningWorkload;
@@ -25,6 +26,7 @@ const SELLER: OrganisationId = OrganisationId(0);
 pub(super) fn open(people: People) -> RunningWorkload {
     script::start(
         people,
+        Part::Desk,
         0x7469_6c6c_0000_0000,
         &[
             |it, client| Box::pin(capacity(it, client)),

@@ -196,21 +196,30 @@ impl Parts {
                         }
                         [accounts::check(&lines), witness::calls(&lines)].concat()
                     }
+                    Part::Desk | Part::Settings => {
+                        script::check(part, record.lines()?, &mut found.cases)
+                    }
                     Part::Waitlist
                     | Part::Room
                     | Part::Terms
                     | Part::Lists
                     | Part::Dates
                     | Part::Shops
-                    | Part::Desk
-                    | Part::Settings
                     | Part::Upkeep => Vec::new(),
                 })
             });
             let check = part.as_str();
-            // The feed is counted by shards, and so is the ledger, which checks the other three.
-            let is_counted =
-                !matches!(part, Part::Feed | Part::Waitlist | Part::Room | Part::Terms);
+            // Scripts are counted by their runs. The feed is counted by shards, and so is the ledger, which checks the
+            // last three.
+            let is_counted = !matches!(
+                part,
+                Part::Desk
+                    | Part::Settings
+                    | Part::Feed
+                    | Part::Waitlist
+                    | Part::Room
+                    | Part::Terms
+            );
             if is_counted {
                 found.cases.count(check, "records", 1);
             }

@@ -3,10 +3,11 @@
 //! Invariants:
 //! - A request is sent until its outcome is known. An unexpected answer is a finding that names the script's line.
 //! - A script expects only results that a late copy of its requests must not change.
+//! - Every run of a script is recorded, so one that got no answer counts as undecided.
 
 use std::fmt::Debug;
 use std::panic::Location;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::BoxFuture;
 use rand::RngExt as _;
@@ -14,12 +15,18 @@ use rand::rngs::StdRng;
 use rowlock_client::types::{DirectSale, EventPatch, Tender};
 use rowlock_client::{Answered, Client, Error};
 use rowlock_proto::{ErrorCode, EventId, RequestKey, UserId};
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::Part;
 use super::people::People;
+use crate::checker::Violation;
+use crate::checker::cases::Cases;
+use crate::checker::record::{self, Call, End};
 use crate::sync::lock;
 use crate::workload::crowd::hall;
 use crate::workload::driver::RunningWorkload;
+use crate::workload::record::Record;
 use crate::workload::retry::insist;
 use crate::workload::stage::{self, MAKE_MAX};
 
@@ -32,18 +39,42 @@ const PAUSE_MS: std::ops::Range<u64> = 1_500..12_000;
 /// Why a script ended early.
 #[derive(Debug)]
 pub(super) enum Stop {
-    /// The cluster did not answer, or its version lacks the command.
-    Unserved,
-    Wrong(String),
+    /// The cluster's version lacks a command or a rule that the script needs.
+    OldVersion,
+    Unanswered,
+    Wrong(Mismatch),
 }
+
+/// An answer that a script did not expect.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Mismatch {
+    what: String,
+    found: String,
+    expected: String,
+}
+
+/// The subject of a recorded call.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Ask {
+    /// A whole run of a script.
+    Script,
+    /// A command, by its place in the script's source.
+    Command(String),
+}
+
+pub(super) type Line = record::Line<Ask, Option<Mismatch>, ()>;
 
 impl From<Error> for Stop {
     #[track_caller]
     fn from(error: Error) -> Self {
         if is_decided(&error) {
-            Self::Wrong(format!("{}: {error}", Location::caller()))
+            let (what, found) = (Location::caller().to_string(), error.to_string());
+            Self::Wrong(Mismatch { what, found, expected: "success".to_owned() })
+        } else if matches!(error, Error::Refused(_)) {
+            Self::OldVersion
         } else {
-            Self::Unserved
+            Self::Unanswered
         }
     }
 }
@@ -55,17 +86,26 @@ fn is_decided(error: &Error) -> bool {
 pub(super) type Script = for<'a> fn(&'a Runner, &'a Client) -> BoxFuture<'a, Result<(), Stop>>;
 
 /// Starts one caller for each script, who repeats it until the time is over.
-pub(super) fn start(mut people: People, salt: u64, scripts: &[Script]) -> RunningWorkload {
+pub(super) fn start(
+    mut people: People,
+    part: Part,
+    salt: u64,
+    scripts: &[Script],
+) -> RunningWorkload {
     for (number, &script) in scripts.iter().enumerate() {
         let mut caller = people.caller(number, ());
-        let runner = Runner(Mutex::new(caller.shared.env.random(salt + number as u64)));
+        let runner = Runner {
+            name: format!("{part}-{number:02}"),
+            random: Mutex::new(caller.shared.env.random(salt + number as u64)),
+            record: Arc::clone(&caller.shared.record),
+        };
         people.callers.spawn(async move {
             caller.rest(PAUSE_MS).await;
             while !caller.is_over() {
                 let client = caller.shared.env.any_client(&mut caller.random);
-                if let Err(Stop::Wrong(what)) = script(&runner, &client).await {
-                    caller.shared.state.find(what);
-                }
+                let start_ns = runner.record.clock().now_ns();
+                let end = end_of(script(&runner, &client).await);
+                runner.record.ended(Call { start_ns, ..Call::new(&runner.name, Ask::Script, end) });
                 caller.rest(PAUSE_MS).await;
             }
         });
@@ -73,15 +113,50 @@ pub(super) fn start(mut people: People, salt: u64, scripts: &[Script]) -> Runnin
     people.ending_with(|_, _, _| async { Ok(()) })
 }
 
+fn end_of(ran: Result<(), Stop>) -> End<Option<Mismatch>> {
+    match ran {
+        Ok(()) => End::Done(None),
+        Err(Stop::Wrong(mismatch)) => End::Done(Some(mismatch)),
+        Err(Stop::OldVersion) => End::Refused(ErrorCode::UpgradeNotFinalized.as_str().to_owned()),
+        Err(Stop::Unanswered) => End::Unknown,
+    }
+}
+
+/// Counts the runs of a part's scripts, except those that the cluster's version ruled out, and returns their findings.
+pub(super) fn check(part: Part, lines: Vec<Line>, cases: &mut Cases) -> Vec<Violation> {
+    let mut violations = Vec::new();
+    for line in lines {
+        let Line::Call(Call { of, ask: Ask::Script, end, end_ns, .. }) = line else { continue };
+        let violation =
+            |what: &str| Violation::new(part.as_str(), format!("{of}: {what}")).at(end_ns);
+        match end {
+            End::Refused(_) => continue,
+            End::Done(None) => {}
+            End::Done(Some(Mismatch { what, found, expected })) => violations.push(
+                violation(&format!("{what}: found {found}, expected {expected}"))
+                    .with_state([("expected", expected), ("found", found)]),
+            ),
+            End::Undecided | End::Unknown => {
+                violations
+                    .push(Violation { undecided: true, ..violation("a request got no answer") });
+            }
+        }
+        cases.count(part.as_str(), "scripts", 1);
+    }
+    violations
+}
+
 #[track_caller]
 pub(super) fn expect<T: PartialEq + Debug>(what: &str, found: T, expected: T) -> Result<(), Stop> {
     if found == expected {
         return Ok(());
     }
-    Err(Stop::Wrong(format!(
-        "{}: {what}: found {found:?}, expected {expected:?}",
-        Location::caller()
-    )))
+    let what = format!("{}: {what}", Location::caller());
+    Err(Stop::Wrong(Mismatch {
+        what,
+        found: format!("{found:?}"),
+        expected: format!("{expected:?}"),
+    }))
 }
 
 /// Returns the code of a refusal, or `None` for a success.
@@ -89,7 +164,7 @@ pub(super) fn refusal<V>(answer: Result<V, Error>) -> Result<Option<ErrorCode>, 
     match answer {
         Ok(_) => Ok(None),
         Err(error) if is_decided(&error) => Ok(error.code()),
-        Err(_) => Err(Stop::Unserved),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -114,36 +189,57 @@ pub(crate) fn cash(amount: u64) -> DirectSale {
     DirectSale { tender: Tender::Cash, amount, reference: "till".to_owned(), reason: String::new() }
 }
 
-/// Sends the commands of one caller, and draws their keys.
-pub(super) struct Runner(Mutex<StdRng>);
+/// Sends and records the commands of one caller, and draws their keys.
+pub(super) struct Runner {
+    name: String,
+    random: Mutex<StdRng>,
+    record: Arc<Record>,
+}
 
 impl Runner {
     pub(super) fn id(&self) -> u128 {
-        lock(&self.0).random()
+        lock(&self.random).random()
+    }
+
+    /// Repeats a command until it is answered, and records it as one call.
+    async fn command<V, F: Future<Output = Result<Answered<V>, Error>>>(
+        &self,
+        source: &Location<'_>,
+        call: impl Fn() -> F,
+    ) -> Result<V, Error> {
+        self.record.call(&self.name, Ask::Command(source.to_string()), ask(call), |_| ()).await
     }
 
     /// Sends a command under a new key, and again if it is done. Returns the last answer.
-    pub(super) async fn send<V, F: Future<Output = Result<Answered<V>, Error>>>(
+    #[track_caller]
+    pub(super) fn send<V, F: Future<Output = Result<Answered<V>, Error>>>(
         &self,
         command: impl Fn(RequestKey) -> F,
-    ) -> Result<V, Error> {
-        let key = RequestKey(self.id());
-        ask(|| command(key)).await?;
-        Ok(ask(|| command(key)).await?.value)
+    ) -> impl Future<Output = Result<V, Error>> {
+        let source = Location::caller();
+        async move {
+            let key = RequestKey(self.id());
+            self.command(source, || command(key)).await?;
+            self.command(source, || command(key)).await
+        }
     }
 
     /// Sets `old` and then `new`, repeats the first request, and reuses its key. `new` must stay in force (P4), which the
     /// script checks.
-    pub(super) async fn replace<T: Copy, F: Future<Output = Result<Answered<()>, Error>>>(
+    #[track_caller]
+    pub(super) fn replace<T: Copy, F: Future<Output = Result<Answered<()>, Error>>>(
         &self,
         [old, new]: [T; 2],
         set: impl Fn(T, RequestKey) -> F,
-    ) -> Result<(), Stop> {
-        let (first, second) = (RequestKey(self.id()), RequestKey(self.id()));
-        for (value, key) in [(old, first), (new, second), (old, first)] {
-            ask(|| set(value, key)).await?;
+    ) -> impl Future<Output = Result<(), Stop>> {
+        let source = Location::caller();
+        async move {
+            let (first, second) = (RequestKey(self.id()), RequestKey(self.id()));
+            for (value, key) in [(old, first), (new, second), (old, first)] {
+                self.command(source, || set(value, key)).await?;
+            }
+            refused(self.command(source, || set(new, first)).await, ErrorCode::IdempotencyKeyReused)
         }
-        refused(ask(|| set(new, first)).await, ErrorCode::IdempotencyKeyReused)
     }
 
     /// Publishes an event with ten seats.
@@ -152,5 +248,36 @@ impl Runner {
         let patch = EventPatch { hold_ttl_ms: Some(HOLD_TTL_MS), ..EventPatch::default() };
         self.send(|key| client.update_event(event, patch.clone(), STAFF, key)).await?;
         Ok(event)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn checked(runs: Vec<Result<(), Stop>>) -> (Vec<Violation>, (usize, usize)) {
+        let line =
+            |ran| Line::Call(Call { end_ns: 5, ..Call::new("desk-03", Ask::Script, end_of(ran)) });
+        let mut cases = Cases::default();
+        let found = check(Part::Desk, runs.into_iter().map(line).collect(), &mut cases);
+        let found = cases.decided("desk", found);
+        let count = cases.counts()["desk"];
+        (found, (count.checked, count.undecided))
+    }
+
+    #[test]
+    fn script_without_an_answer_is_undecided_and_one_of_a_later_version_is_no_case() {
+        let runs = vec![Ok(()), Err(Error::Unknown.into()), Err(Stop::OldVersion)];
+        assert_eq!(checked(runs), (Vec::new(), (1, 1)));
+    }
+
+    #[test]
+    fn unexpected_answer_is_a_finding_with_its_script_time_and_both_values() {
+        let (found, counts) = checked(vec![expect("seats", 7, 6)]);
+        assert_eq!((found[0].check, found[0].at_ns, counts), ("desk", Some(5), (1, 0)));
+        assert!(found[0].what.starts_with("desk-03: "), "{}", found[0].what);
+        let state = [("expected", "6"), ("found", "7")]
+            .map(|(it, value)| (it.to_owned(), value.to_owned()));
+        assert_eq!(found[0].state, state);
     }
 }

@@ -22,6 +22,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, RequestKey, ShardId, UserId, VenueId};
 use rowlock_types::email_queue::slot_of;
 
+use super::Part;
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, expect, refusal, refused};
 use crate::workload::driver::RunningWorkload;
@@ -32,6 +33,7 @@ const HOUR_MS: u64 = 60 * 60 * 1_000;
 pub(super) fn open(people: People) -> RunningWorkload {
     script::start(
         people,
+        Part::Settings,
         0x7365_7474_0000_0000,
         &[
             |it, client| Box::pin(times(it, client)),
@@ -263,7 +265,7 @@ async fn emails(it: &Runner, client: &Client) -> Result<(), Stop> {
 async fn consumer(it: &Runner, client: &Client) -> Result<(), Stop> {
     let (shard, name) = (ShardId(0), format!("c{:x}", it.id() >> 64));
     if ask(|| client.cluster_version(shard)).await? < ClusterVersion::V3 {
-        return Err(Stop::Unserved);
+        return Err(Stop::OldVersion);
     }
     it.send(|_| client.register_consumer(shard, &name, None)).await?;
     let lease = it
@@ -281,7 +283,7 @@ async fn request(it: &Runner, client: &Client) -> Result<(), Stop> {
     let (holder, request) = (Holder::Event(it.event(client).await?), RequestKey(it.id()));
     let shard = client.shard_of(holder.slot());
     if ask(|| client.cluster_version(shard)).await? < ClusterVersion::V3 {
-        return Err(Stop::Unserved);
+        return Err(Stop::OldVersion);
     }
     let set = |value: u32, key| {
         client.set_attributes(holder, AttributePatch::default().set("logo", value), STAFF, key)
