@@ -2,7 +2,7 @@
 //!
 //! Invariant: a checker that had cases and decided none is always over its limit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -93,6 +93,17 @@ impl Cases {
             Count { unit, checked: total.saturating_sub(undecided), undecided, undecided_max }
         };
         self.0.iter().map(|(&check, &tally)| (check, count(check, tally))).collect()
+    }
+
+    /// Returns a violation for each checker that decided no case, and for each of `expected` that is not even counted.
+    pub fn idle(&self, expected: &[&'static str]) -> Vec<Violation> {
+        let counts = self.counts();
+        let checks: BTreeSet<&str> = counts.keys().chain(expected).copied().collect();
+        checks
+            .into_iter()
+            .filter(|check| counts.get(check).is_none_or(|it| it.checked == 0))
+            .map(|check| Violation::new("coverage", format!("{check} decided no case")))
+            .collect()
     }
 
     /// Returns a violation for each checker with more tolerated cases than its limit.

@@ -20,6 +20,7 @@ use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
 use crate::checker::analysis::Analysis;
+use crate::checker::{Violation, final_state};
 use crate::history::faults::{FaultLog, Kind};
 use crate::history::setup::Setup;
 use crate::history::workloads::{self, Workload};
@@ -374,7 +375,7 @@ fn run(args: &RunArgs) -> Verdict {
         verdict.give_up(&of, &replay(args, seed, total), &error);
     }
     if total >= WHOLE_MIN || !args.only.is_empty() {
-        verdict.insist(&Source::Run("all".to_owned()), &replay(args, seed, total));
+        verdict.insist(&Source::Run("all".to_owned()), &replay(args, seed, total), &args.only);
     }
     verdict.close();
     verdict
@@ -627,6 +628,19 @@ fn check(files: &[PathBuf], reports: &Path) -> Verdict {
         let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
         match analyze(file) {
             Ok(mut checked) => {
+                if checked.counts.total == 0 {
+                    let what = "the history has no operations".to_owned();
+                    checked.violations.push(Violation::new("coverage", what));
+                }
+                // Not a failure: histories of other tools need no final reads.
+                let events = final_state::unread(&checked.operations).len();
+                if events > 0 {
+                    tracing::warn!(
+                        file = name,
+                        events,
+                        "events without final reads are not checked for lost writes"
+                    );
+                }
                 checked.cases.note_failures(&checked.violations);
                 checked.violations.extend(checked.cases.over_limit());
                 verdict.checkers.merge(&checked.cases);
@@ -740,6 +754,15 @@ mod tests {
         let verdict = check(&["/nowhere.jsonl".into()], reports.path());
         assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
         assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
+    }
+
+    #[test]
+    fn empty_history_fails_its_check() {
+        let dir = tempfile::tempdir().unwrap();
+        let files = [dir.path().join("history.jsonl")];
+        std::fs::write(&files[0], "").unwrap();
+        let verdict = check(&files, dir.path());
+        assert!(!verdict.ok && verdict.failures[0].what.contains("no operations"), "{verdict:?}");
     }
 
     #[test]

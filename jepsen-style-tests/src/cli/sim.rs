@@ -66,15 +66,15 @@ pub(super) struct PlanArgs {
     /// Only these kinds of fault. By default the seed picks.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
-    /// Variants that every seed gets: hour-long, zones, small-limits, lasting-fault, skip-days. By default some seeds
-    /// get them, unless another flag changes the plans.
+    /// Variants that every seed gets: hour-long, zones, small-limits, lasting-fault, skip-days, standalone. By default some
+    /// seeds get them, unless another flag changes the plans. --workload replaces their workloads too.
     #[arg(long, value_delimiter = ',')]
     variant: Vec<Variant>,
     /// Virtual seconds of load and faults in each seed. By default the seed picks 14 to 29.
     #[arg(long, value_parser = clap::value_parser!(u64).range(5..=3_600))]
     seconds: Option<u64>,
     /// Nodes have room for a few users at most, so that they evict all the time. Users register, sign in and change
-    /// their accounts, and most seeds are short. The verdict counts loads and evictions.
+    /// their accounts; most seeds are short, and have no other workload. The verdict counts loads and evictions.
     #[arg(long)]
     tiny_user_cache: bool,
 }

@@ -301,8 +301,15 @@ impl Verdict {
         );
     }
 
-    /// Fails the verdict if a fault that can be caused here happened in none of the runs.
-    pub fn insist(&mut self, of: &Source, replay: &str) {
+    /// Fails the verdict for each fault that happened in none of the runs, if it can be caused here or was `chosen`.
+    pub fn insist(&mut self, of: &Source, replay: &str, chosen: &[Kind]) {
+        for kind in chosen {
+            if !self.faults.contains_key(kind.as_str()) && !self.late.contains(kind) {
+                let what =
+                    format!("{kind} was chosen, but never happened: see `run --list` and the log");
+                self.fail(of, replay, &Violation::new("coverage", what));
+            }
+        }
         for kind in self.overdue() {
             let what = format!("there was no time for {kind}: run it for longer");
             self.fail(of, replay, &Violation::new("coverage", what));
@@ -406,10 +413,23 @@ mod tests {
         let mut verdict = Verdict::new("h".into());
         verdict.late = [Kind::Pause, Kind::KillAll].into();
         verdict.faults.insert("pause".to_owned(), 1);
-        verdict.insist(&Source::Run("all".to_owned()), "again");
+        verdict.insist(&Source::Run("all".to_owned()), "again", &[Kind::KillAll]);
         let reported: Vec<&str> = verdict.failures.iter().map(|it| it.what.as_str()).collect();
         assert_eq!(reported, ["coverage: there was no time for kill-all: run it for longer"]);
         assert!(!verdict.ok);
+    }
+
+    #[test]
+    fn chosen_fault_that_is_impossible_here_fails_the_verdict() {
+        let mut verdict = Verdict::new("h".into());
+        verdict.faults.insert("pause".to_owned(), 1);
+        verdict.insist(
+            &Source::Run("all".to_owned()),
+            "again",
+            &[Kind::Pause, Kind::RollingUpgrade],
+        );
+        let [failure] = verdict.failures.as_slice() else { panic!("{verdict:?}") };
+        assert!(!verdict.ok && failure.what.contains("rolling-upgrade was chosen"));
     }
 
     #[test]

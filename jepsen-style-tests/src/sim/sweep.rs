@@ -27,6 +27,8 @@ const LONG_SHRINK_RUNS_MAX: u32 = 8;
 const REPORTED_MAX: usize = 8;
 /// Seeds between two progress lines, which replace the bar if there is no terminal.
 const PROGRESS_SEEDS: usize = 100;
+/// Checkers that only some plans run, and whose absence no count of a command would show.
+const RARE_CHECKERS: &[&str] = &["age", "majority", "staleness"];
 
 /// Options of a sweep.
 #[derive(Clone, Debug)]
@@ -72,6 +74,21 @@ impl Sweep {
             && self.steps.is_none()
             && !self.tiny_user_cache
             && self.choice.is_empty()
+    }
+
+    /// Refuses a step that a single seed's plan lacks: the replay would pass without its fault.
+    fn check_steps(&self) -> anyhow::Result<()> {
+        let Some(steps) = self.steps.as_ref().filter(|_| self.seeds == 1) else { return Ok(()) };
+        let plan = self.choice.plan(self.first, self.tiny_user_cache);
+        for number in steps {
+            let exists = plan.all_steps().any(|step| step.number == *number);
+            anyhow::ensure!(
+                exists,
+                "seed {} has no fault {number}: --plan lists its faults",
+                self.first
+            );
+        }
+        Ok(())
     }
 
     fn keeps(&self, found: &[Violation]) -> bool {
@@ -140,6 +157,7 @@ pub fn sweep_while(
     goes_on: impl Fn() -> bool + Sync,
     examine: impl Fn(u64, &mut Outcome) + Sync,
 ) -> anyhow::Result<Swept> {
+    sweep.check_steps()?;
     std::fs::create_dir_all(&sweep.dir)
         .with_context(|| format!("create {}", sweep.dir.display()))?;
     let next = AtomicU64::new(0);
@@ -323,8 +341,10 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
         verdict.fail(&sweep.source(), &sweep.replay(), &what);
     }
     verdict.coverage = sum.coverage.0.clone();
-    for what in sum.coverage.check().iter().filter(|_| sweep.is_full()) {
-        verdict.fail(&sweep.source(), &sweep.replay(), what);
+    if sweep.is_full() {
+        for what in sum.coverage.check().iter().chain(&sum.cases.idle(RARE_CHECKERS)) {
+            verdict.fail(&sweep.source(), &sweep.replay(), what);
+        }
     }
     verdict.user_cache = sweep.tiny_user_cache.then_some(sum.user_cache);
     if let Some(what) = verdict.user_cache.and_then(user_cache::Counts::idle) {
@@ -399,6 +419,32 @@ mod tests {
         );
         assert!(!fails(&sweep_of(FULL_SWEEP_SEEDS - 1), zero));
         assert!(!fails(&Sweep { steps: Some(Vec::new()), ..full }, zero));
+    }
+
+    #[test]
+    fn checker_without_a_case_fails_only_a_full_sweep() {
+        let mut sum = Sum::default();
+        sum.cases.count("age", "items", 1);
+        sum.cases.count("desk", "scripts", 0);
+        let idle = |seeds| {
+            let failures = verdict(&sweep_of(seeds), &sum).failures.into_iter();
+            failures
+                .map(|it| it.what)
+                .filter(|it| it.ends_with("decided no case"))
+                .collect::<Vec<_>>()
+        };
+        let expected =
+            ["desk", "majority", "staleness"].map(|it| format!("coverage: {it} decided no case"));
+        assert_eq!(idle(FULL_SWEEP_SEEDS), expected);
+        assert_eq!(idle(FULL_SWEEP_SEEDS - 1), Vec::<String>::new());
+    }
+
+    #[test]
+    fn step_that_the_plan_lacks_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let replay = Sweep { steps: Some(vec![0, 999]), ..Sweep::new(7, 1, dir.path().to_owned()) };
+        let error = sweep(&replay).unwrap_err().to_string();
+        assert_eq!(error, "seed 7 has no fault 999: --plan lists its faults");
     }
 
     #[test]

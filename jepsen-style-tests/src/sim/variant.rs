@@ -1,4 +1,4 @@
-//! Variants of a seed's plan: an old cluster, a fault that never ends, zones and small limits.
+//! Variants of a seed's plan: an old cluster, a fault that never ends, zones, small limits and further workloads.
 //!
 //! Invariant: each variant draws from a random stream of its own, so a plan without it keeps its trace.
 
@@ -13,6 +13,7 @@ use rowlock_node::host::Limits;
 use super::parts::Part;
 use super::plan::{Clocks, GAP_MS, Kind, LASTS_MS, LEAD, Plan, Step, TINY_CACHE_BYTES};
 use crate::named::named_enum;
+use crate::workload::standalone;
 
 named_enum! {
     /// A change to a seed's plan. Several are applied in this order.
@@ -27,6 +28,8 @@ named_enum! {
         LastingFault = "lasting-fault",
         /// After the workloads, more than a month passes under further faults.
         SkipDays = "skip-days",
+        /// All standalone workloads run too.
+        Standalone = "standalone",
     }
 }
 
@@ -52,6 +55,7 @@ impl Variant {
             (Self::LastingFault, 17),
             (Self::SkipDays, 19),
             (Self::Zones, 23),
+            (Self::Standalone, 31),
         ];
         every.into_iter().filter(|&(_, every)| seed.is_multiple_of(every)).map(|it| it.0).collect()
     }
@@ -75,6 +79,7 @@ impl Variant {
             Self::SmallLimits => lower_limits(plan, random),
             Self::LastingFault => add_lasting_fault(plan, only, random),
             Self::SkipDays => add_skips(plan, random),
+            Self::Standalone => add_standalone(plan, only),
         }
         plan.steps.sort_by_key(|step| step.at);
     }
@@ -162,4 +167,13 @@ fn add_skips(plan: &mut Plan, random: &mut StdRng) {
         plan.later_steps.push(Step { lasts: Duration::ZERO, pick, ..skip });
     }
     plan.later_steps.sort_by_key(|step| step.at);
+}
+
+fn add_standalone(plan: &mut Plan, only: &[Kind]) {
+    // Such a workload may have only new commands, and its check may rely on the clocks.
+    if !only.contains(&Kind::RollingUpgrade) {
+        plan.remove_upgrade();
+    }
+    plan.clocks = Clocks::One;
+    plan.parts.extend(standalone::ALL.iter().map(|it| Part::Standalone(it.name)));
 }

@@ -3,7 +3,7 @@
 //! Owns: their registry, which `sim`, `soak`, `run` and `check` read. Must not: know what any of them does.
 //!
 //! A file is named after its workload, and has two functions: `step`, which each caller repeats, and `check`, which gets
-//! the recorded calls. No seed draws these workloads, so a new one changes no seed's run.
+//! the recorded calls. Only the variant `standalone` adds them to a seed, so a new one changes no other seed's run.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
