@@ -6,6 +6,7 @@ pub(crate) mod playground;
 pub(crate) mod sale;
 pub(crate) mod shop;
 
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -88,7 +89,8 @@ pub(crate) fn tls_flags(folder: &str, name: &str) -> String {
     format!("--tls-ca {folder}/ca.crt --tls-cert {folder}/{name}.crt --tls-key {folder}/{name}.key")
 }
 
-/// Starts a node in the parent folder of `data`. Its log is beside `data`, with the ending `.log`.
+/// Starts a node in the parent folder of `data`, and waits until it listens if `flags` say where. Its log is beside
+/// `data`, with the ending `.log`.
 pub(crate) fn start_node(flags: &str, data: &Path) -> Process {
     let mut command = Command::new(beside("rowlock-node"));
     command
@@ -96,7 +98,11 @@ pub(crate) fn start_node(flags: &str, data: &Path) -> Process {
         .arg("--data")
         .arg(data)
         .current_dir(data.parent().unwrap());
-    Process::with_log(&mut command, &data.with_extension("log"))
+    let mut node = Process::with_log(&mut command, &data.with_extension("log"));
+    if let Some(listen) = flags.split_whitespace().skip_while(|flag| *flag != "--listen").nth(1) {
+        node.ready(|_| TcpStream::connect(listen).is_ok());
+    }
+    node
 }
 
 /// Returns the path of a binary that was built beside `rowctl`.
