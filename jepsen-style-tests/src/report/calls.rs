@@ -19,8 +19,9 @@ const LISTED_MAX: usize = 400;
 pub struct Call {
     /// The event, or whatever else its workload is about.
     of: String,
+    /// The booking or user that it names.
     #[serde(skip)]
-    booking: Option<String>,
+    subject: Option<String>,
     start_ns: u64,
     end_ns: Option<u64>,
     outcome: Outcome,
@@ -32,7 +33,7 @@ impl Call {
         let value = serde_json::to_string(&operation.value).unwrap_or_default();
         Self {
             of: operation.key.clone(),
-            booking: operation.value.booking.clone(),
+            subject: operation.value.booking.clone(),
             start_ns: operation.invoke_ns,
             end_ns: operation.return_ns,
             outcome: operation.outcome,
@@ -46,13 +47,14 @@ impl Call {
             let text = format!("{} → {}", call.ask, serde_json::to_string(&call.end).ok()?);
             let (start_ns, end_ns, outcome) =
                 (call.start_ns, Some(call.end_ns), call.end.outcome());
-            return Some(Self { of: call.of, booking: None, start_ns, end_ns, outcome, text });
+            let subject = call.ask.get("subject").and_then(Value::as_str).map(str::to_owned);
+            return Some(Self { of: call.of, subject, start_ns, end_ns, outcome, text });
         }
         let crowd::Line { event, booking, start_ns, end_ns, outcome, .. } =
             crowd::Line::deserialize(line).ok()?;
         Some(Self {
             of: event,
-            booking,
+            subject: booking,
             start_ns,
             end_ns: Some(end_ns),
             outcome,
@@ -82,7 +84,7 @@ pub fn read<'a>(
 /// Returns the calls on the subjects that a finding mentions, by their start. Of too many, the nearest in time stay.
 pub(super) fn related<'a>(calls: &'a [Call], violation: &Violation) -> Vec<&'a Call> {
     let is_mentioned = |call: &&Call| {
-        call.booking
+        call.subject
             .iter()
             .chain([&call.of])
             .any(|name| !name.is_empty() && violation.what.contains(name))
@@ -92,4 +94,23 @@ pub(super) fn related<'a>(calls: &'a [Call], violation: &Violation) -> Vec<&'a C
     related.truncate(LISTED_MAX);
     related.sort_by_key(|call| call.start_ns);
     related
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn finding_that_names_a_booking_lists_only_its_calls() {
+        let calls = ["b-1", "b-2"].map(|subject| {
+            let ask = json!({"request": "release", "subject": subject});
+            let call =
+                json!({"of": "e-1", "ask": ask, "end": "unknown", "start_ns": 1, "end_ns": 2});
+            Call::of_line(&json!({ "call": call })).unwrap()
+        });
+        let listed = |what: &str| related(&calls, &Violation::new("ledger", what.to_owned())).len();
+        assert_eq!(["b-2 is lost", "e-1 is oversold", "b-3 is lost"].map(listed), [1, 2, 0]);
+    }
 }

@@ -194,9 +194,9 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         world.find(format!("the cluster did not start: {error}"));
         Outcome::default()
     });
-    let finding = |(what, at): (String, Instant)| {
+    let finding = |(violation, at): (Violation, Instant)| {
         let since = ran.clock.map(|clock| at - clock.at(Duration::ZERO));
-        Violation { at_ns: since.map(nanos), ..Violation::new("cluster", what) }
+        Violation { at_ns: since.map(nanos), ..violation }
     };
     let mut violations: Vec<Violation> = world.timed_findings().into_iter().map(finding).collect();
     violations.append(&mut ran.violations);

@@ -27,6 +27,7 @@ use super::lasting::Lasting;
 use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
+use crate::checker::Violation;
 use crate::checker::user_cache;
 use crate::sync::lock;
 
@@ -139,9 +140,14 @@ pub struct World {
     turns: Mutex<BTreeSet<u64>>,
     random: Mutex<StdRng>,
     trace: Mutex<Sha256>,
-    findings: Mutex<Vec<(String, Instant)>>,
+    findings: Mutex<Vec<(Violation, Instant)>>,
     meter: Mutex<Meter>,
     start: Instant,
+}
+
+/// Returns a violation that the simulation or its callers saw themselves, without a checker of histories.
+pub fn finding(what: String) -> Violation {
+    Violation::new("cluster", what)
 }
 
 impl World {
@@ -305,18 +311,23 @@ impl World {
 
     /// Reports something that must not happen.
     pub fn find(&self, what: String) {
+        self.report(finding(what));
+    }
+
+    /// Like [`Self::find`], for a [`finding`] with a state.
+    pub fn report(&self, violation: Violation) {
         let mut findings = lock(&self.findings);
-        if findings.iter().all(|(known, _)| *known != what) {
-            findings.push((what, Instant::now()));
+        if findings.iter().all(|(known, _)| known.what != violation.what) {
+            findings.push((violation, Instant::now()));
         }
     }
 
     pub fn findings(&self) -> Vec<String> {
-        self.timed_findings().into_iter().map(|(what, _)| what).collect()
+        self.timed_findings().into_iter().map(|(found, _)| found.what).collect()
     }
 
     /// Returns each finding with the time at which it was first made.
-    pub fn timed_findings(&self) -> Vec<(String, Instant)> {
+    pub fn timed_findings(&self) -> Vec<(Violation, Instant)> {
         lock(&self.findings).clone()
     }
 

@@ -5,9 +5,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{self, Bug, RuleBug};
+use rowlock_jepsen::report::calls::Call;
 use rowlock_jepsen::sim::choice::Choice;
+use rowlock_jepsen::sim::parts::Part;
 use rowlock_jepsen::sim::sweep::{sweep, sweep_while};
-use rowlock_jepsen::sim::{Kind, Sweep};
+use rowlock_jepsen::sim::{Kind, Plan, Sweep, simulate};
 use rowlock_jepsen::workload::standalone;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -84,6 +86,19 @@ fn failed_seed_has_a_report_with_faults_operations_and_the_state_of_the_model() 
     assert!(first["state"].to_string().contains("held until"), "{first}");
     assert!(first["atNs"].is_u64() && first["calls"][0].is_object());
     assert_eq!(first["steps"].as_array().unwrap().last().unwrap()["fits"], false);
+}
+
+#[test]
+fn parts_whose_checks_need_no_record_still_have_calls_for_reports() {
+    for part in [Part::Lists, Part::Shops, Part::Upkeep, Part::Waitlist, Part::Room, Part::Terms] {
+        let (parts, length) = (vec![part], Duration::from_secs(3));
+        let quiet =
+            Plan { workers: 0, shoppers: 0, steps: Vec::new(), ..Plan::about(1, &[Kind::Kill]) };
+        let outcome = simulate(1, &Plan { parts, length, ..quiet });
+        assert_eq!(outcome.violations, [], "{part}");
+        let calls = outcome.records[&part].iter().filter_map(Call::of_line).count();
+        assert!(calls > 2, "{part} has {calls} calls");
+    }
 }
 
 #[test]

@@ -14,6 +14,8 @@ use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_proto::{EventId, UserId};
 
 use super::people::{People, Visitor};
+use crate::checker::Violation;
+use crate::sim::world::finding;
 use crate::workload::crowd::hall;
 use crate::workload::driver::RunningWorkload;
 use crate::workload::retry::insist;
@@ -42,7 +44,7 @@ pub(super) async fn open(mut people: People) -> Result<RunningWorkload, Error> {
         };
         differences(&insist(deadline, read).await?)
             .into_iter()
-            .for_each(|what| scene.state.find(what));
+            .for_each(|found| scene.state.report(found));
         Ok(())
     }))
 }
@@ -72,13 +74,13 @@ async fn visit(visitor: &mut Visitor, dates: [EventId; DATES]) -> Result<(), Err
     match (sold.choose(&mut visitor.random), visitor.random.random_range(0..8)) {
         (None, _) | (_, 0) => {
             let user = UserId(visitor.random.random());
-            let held = visitor.hold(user, 2).await?.value;
+            let held = visitor.hold(user, 2).await?;
             visitor.pay(&held).await;
         }
         (Some(old), 1) => {
             let (all, key) = (Named { places: &[], seats: &[] }, visitor.key());
             let refund = visitor.client.refund_places(old.id, all, "", false, CLUSTER, key);
-            visitor.shared.record.call(old.id, "refund", refund, |_| ()).await?;
+            visitor.ask("refund", old.id, refund).await?;
         }
         (Some(old), _) => move_to(visitor, old, dates[(at + 1) % DATES]).await?,
     }
@@ -99,9 +101,8 @@ async fn move_to(visitor: &mut Visitor, old: &Booking, date: EventId) -> Result<
         reference,
         reason: String::new(),
     });
-    let asked = format!("move {} to {}", plan.carried, hold.id);
     let begin = client.begin_move(hold.id, plan, CLUSTER, visitor.key());
-    let hold = visitor.shared.record.call(old.id, asked, begin, |_| ()).await?;
+    let hold = visitor.ask("begin move", old.id, begin).await?;
     visitor.rest(0..400).await;
     // The caller dies at any step.
     let lifetime = Duration::from_millis(1 << visitor.random.random_range(0..10));
@@ -109,7 +110,19 @@ async fn move_to(visitor: &mut Visitor, old: &Booking, date: EventId) -> Result<
     Ok(())
 }
 
-fn differences(orders: &[Order]) -> Vec<String> {
+/// Returns a finding whose state is the money and the moves of `orders`.
+fn violation<'a>(what: String, orders: impl IntoIterator<Item = &'a Order>) -> Violation {
+    orders.into_iter().fold(finding(what), |found, order| {
+        let name = |part: &str| format!("{part} of {}", order.id);
+        found
+            .with(&name("state"), &order.state)
+            .with(&name("share"), &order.extras.charged)
+            .with(&name("refunds"), &order.extras.refunds)
+            .with(&name("moves"), &order.ledger.moves)
+    })
+}
+
+fn differences(orders: &[Order]) -> Vec<Violation> {
     let mut wrong = Vec::new();
     // For each intent: its charge, less what its bookings have now.
     let mut unshared: BTreeMap<&str, i128> = BTreeMap::new();
@@ -123,10 +136,9 @@ fn differences(orders: &[Order]) -> Vec<String> {
             if !other.is_some_and(|it| {
                 it.ledger.moves.contains(known) && it.user == order.user && it.state.was_sold()
             }) {
-                wrong.push(format!(
-                    "{} has {known:?}, but the other booking is {other:?}",
-                    order.id
-                ));
+                let what =
+                    format!("{} and {} disagree about their move", known.plan.old, known.plan.new);
+                wrong.push(violation(what, [order].into_iter().chain(other)));
             }
             share -= if is_old { i128::from(known.funds.provider) } else { 0 };
         }
@@ -135,16 +147,16 @@ fn differences(orders: &[Order]) -> Vec<String> {
             (0..).zip(&order.extras.refunds).filter(|(number, _)| !at_desk.contains(number));
         let refunded: i128 = refunds.map(|(_, it)| i128::from(it.amount)).sum();
         if refunded > share || (order.state == BookingState::Refunded && refunded != share) {
-            wrong.push(format!("P6: {} refunds {refunded} of a share of {share}", order.id));
+            let what = format!("P6: {} refunds {refunded} of a share of {share}", order.id);
+            wrong.push(violation(what, [order]));
         }
         let charge = order.ledger.charged_for.map_or(order.extras.charged, |_| 0);
         *unshared.entry(&order.intent).or_default() += i128::from(charge) - share;
     }
     unshared.retain(|_, rest| *rest != 0);
-    wrong.extend(
-        unshared
-            .iter()
-            .map(|(intent, rest)| format!("P6: the shares of {intent} are off by {rest}")),
-    );
+    wrong.extend(unshared.into_iter().map(|(intent, rest)| {
+        let what = format!("P6: the shares of {intent} are off by {rest}");
+        violation(what, orders.iter().filter(|it| it.intent == intent))
+    }));
     wrong
 }

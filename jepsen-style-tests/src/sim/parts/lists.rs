@@ -19,7 +19,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::people::{People, Scene, Visitor};
-use crate::sim::world::World;
+use crate::checker::Violation;
+use crate::sim::world::{World, finding};
 use crate::workload::crowd::hall;
 use crate::workload::driver::RunningWorkload;
 
@@ -80,16 +81,16 @@ impl Lists {
             let wrong = match self.differences(client).await {
                 Ok(wrong) if wrong.is_empty() => return,
                 Ok(wrong) => wrong,
-                Err(error) => vec![format!("lists can't be read: {error}")],
+                Err(error) => vec![finding(format!("lists can't be read: {error}"))],
             };
             if Instant::now() >= deadline {
-                return wrong.into_iter().for_each(|what| world.find(what));
+                return wrong.into_iter().for_each(|found| world.report(found));
             }
             tokio::time::sleep(LOOK_AGAIN).await;
         }
     }
 
-    async fn differences(&self, client: &Client) -> Result<Vec<String>, Error> {
+    async fn differences(&self, client: &Client) -> Result<Vec<Violation>, Error> {
         let mut bookings = Vec::new();
         for &event in &self.events {
             bookings.extend(client.all_bookings(event).await?);
@@ -102,13 +103,14 @@ impl Lists {
             for booking in &bookings {
                 let listing = listed.remove(&booking.id);
                 if !agree(user, booking, listing.as_ref()) {
-                    wrong.push(format!("the list of {user} shows {listing:?} for {booking:?}"));
+                    let what = format!("the list of {user} does not match booking {}", booking.id);
+                    wrong.push(finding(what).with("listing", &listing).with("booking", booking));
                 }
             }
             let unknown = listed.into_values();
-            wrong.extend(
-                unknown.map(|listing| format!("{user} lists an unknown booking: {listing:?}")),
-            );
+            wrong.extend(unknown.map(|it| {
+                finding(format!("{user} lists an unknown booking")).with("listing", &it)
+            }));
         }
         Ok(wrong)
     }
@@ -149,14 +151,14 @@ async fn visit(visitor: &mut Visitor, users: [UserId; USERS]) {
     let user = users[visitor.random.random_range(0..users.len())];
     let quantity = visitor.random.random_range(1..=2);
     let Ok(held) = visitor.hold(user, quantity).await else { return };
-    let held = held.value;
     if visitor.random.random_bool(0.7) || !visitor.pay(&held).await {
         return visitor.keep(&held).await;
     }
     let to = users[visitor.random.random_range(0..users.len())];
     if visitor.random.random_bool(0.5) && to != user {
         let key = visitor.key();
-        drop(visitor.client.transfer_ticket(held.id, 0, 0, to, user, key).await);
+        let transfer = visitor.client.transfer_ticket(held.id, 0, 0, to, user, key);
+        drop(visitor.ask("transfer", held.id, transfer).await);
     }
 }
 

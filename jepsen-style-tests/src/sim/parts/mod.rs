@@ -3,6 +3,7 @@
 //! Owns: their callers, and the checks that callers can make themselves. Must not: check anything that only the feed
 //! shows; the ledger does that.
 
+mod calls;
 mod dates;
 mod desk;
 mod lists;

@@ -1,5 +1,6 @@
 //! Users who come to one event, one after another.
 
+use std::fmt::{Debug, Display};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -9,8 +10,10 @@ use rowlock_client::{Answered, Error};
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{EventId, UserId};
 
+use super::calls::{OpenCall, shown};
 use crate::sim::world::World;
 use crate::workload::driver::{self, Driver, Pace};
+use crate::workload::record::end_of;
 use crate::workload::stage;
 
 pub(super) type People = Driver<Arc<World>>;
@@ -53,29 +56,45 @@ impl Visitor {
         self.local
     }
 
+    /// Waits for the answer to a request about a booking or user, and records the call.
+    pub(super) async fn ask<V: Debug>(
+        &self,
+        request: &'static str,
+        subject: impl Display,
+        answer: impl Future<Output = Result<Answered<V>, Error>>,
+    ) -> Result<V, Error> {
+        let call = OpenCall::begin(&self.shared.record, self.event(), request, subject);
+        let answer = answer.await;
+        call.end(end_of(&answer, shown));
+        answer.map(|answered| answered.value)
+    }
+
     /// Holds the best seats there are.
-    pub(super) async fn hold(
-        &mut self,
-        user: UserId,
-        quantity: u32,
-    ) -> Result<Answered<Booking>, Error> {
+    pub(super) async fn hold(&mut self, user: UserId, quantity: u32) -> Result<Booking, Error> {
         let key = self.key();
-        self.client.hold_cart(self.event(), stage::best(quantity), user, key).await
+        self.ask(
+            "hold",
+            user,
+            self.client.hold_cart(self.event(), stage::best(quantity), user, key),
+        )
+        .await
     }
 
     /// Pays for a hold, without retries. Returns true if it is sold.
     pub(super) async fn pay(&mut self, held: &Booking) -> bool {
         let (id, user, intent) = (held.id, held.user, format!("intent-{}", held.id));
         let (begin, attach, confirm) = (self.key(), self.key(), self.key());
-        let Ok(begun) = self.client.begin_payment(id, held.total, user, begin).await else {
+        let begin = self.client.begin_payment(id, held.total, user, begin);
+        let Ok(begun) = self.ask("begin payment", id, begin).await else {
             return false;
         };
-        let attempt = begun.value.attempt;
-        if self.client.attach_intent(id, attempt, &intent, user, attach).await.is_err() {
+        let attempt = begun.attempt;
+        let attach = self.client.attach_intent(id, attempt, &intent, user, attach);
+        if self.ask("attach intent", id, attach).await.is_err() {
             return false;
         }
-        let sold = self.client.confirm_payment(id, attempt, &intent, user, confirm).await;
-        sold.is_ok_and(|sold| match sold.value {
+        let confirm = self.client.confirm_payment(id, attempt, &intent, user, confirm);
+        self.ask("confirm payment", id, confirm).await.is_ok_and(|sold| match sold {
             Confirmed::Sold(booking) => booking.state == BookingState::Confirmed,
             Confirmed::RefundDue(_) => false,
         })
@@ -87,7 +106,7 @@ impl Visitor {
         if self.random.random_bool(0.8) {
             let key = self.key();
             // If the release gets no answer, the hold ends by itself.
-            drop(self.client.release(held.id, held.user, key).await);
+            drop(self.ask("release", held.id, self.client.release(held.id, held.user, key)).await);
         }
     }
 

@@ -85,23 +85,29 @@ async fn visit(visitor: &mut Visitor) {
         // Tries to hold without a place in the line: the ledger knows who was admitted.
         return drop(visitor.hold(user, 1).await);
     }
-    let Ok(entered) = visitor.client.join_queue(event, user, key).await else { return };
-    let (entry, mut position) = (entered.value.entry, u32::MAX);
+    let Ok(entered) = visitor.ask("enter", user, visitor.client.join_queue(event, user, key)).await
+    else {
+        return;
+    };
+    let (entry, mut position) = (entered.entry, u32::MAX);
     while !visitor.is_over() {
         visitor.rest(100..600).await;
         if visitor.random.random_bool(0.03) {
             let key = visitor.key();
-            return drop(visitor.client.leave_queue(event, user, key).await);
+            return drop(
+                visitor.ask("leave", user, visitor.client.leave_queue(event, user, key)).await,
+            );
         }
         // Some enter again, and keep the same place.
         let again = visitor.random.random_bool(0.1);
         let key = visitor.key();
         let seen = match again {
-            true => visitor.client.join_queue(event, user, key).await,
-            false => visitor.client.queue_place(event, user, false).await,
+            true => visitor.ask("enter", user, visitor.client.join_queue(event, user, key)).await,
+            false => {
+                visitor.ask("poll", user, visitor.client.queue_place(event, user, false)).await
+            }
         };
         let Ok(seen) = seen else { continue };
-        let seen = seen.value;
         match seen.standing {
             QueueStanding::InDraw | QueueStanding::Waiting | QueueStanding::Admitted
                 if seen.entry != entry =>
@@ -126,11 +132,11 @@ async fn visit(visitor: &mut Visitor) {
 async fn shop(visitor: &mut Visitor, user: UserId) {
     if let Ok(held) = visitor.hold(user, 1).await {
         visitor.rest(100..1_000).await;
-        if visitor.random.random_bool(0.5) && visitor.pay(&held.value).await {
+        if visitor.random.random_bool(0.5) && visitor.pay(&held).await {
             return;
         }
-        visitor.keep(&held.value).await;
+        visitor.keep(&held).await;
     }
     let (event, key) = (visitor.event(), visitor.key());
-    drop(visitor.client.leave_queue(event, user, key).await);
+    drop(visitor.ask("leave", user, visitor.client.leave_queue(event, user, key)).await);
 }

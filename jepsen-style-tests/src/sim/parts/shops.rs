@@ -4,6 +4,7 @@
 //! In the end each order's charges less its refunds must equal the price of the seats that it has (P6).
 
 use std::collections::BTreeMap;
+use std::fmt::{Debug, Display};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -14,7 +15,11 @@ use rowlock_client::engine::{
 };
 use rowlock_proto::{BookingId, BookingState, EventId};
 
+use super::calls::{OpenCall, shown};
 use super::people::{People, Visitor};
+use crate::checker::Violation;
+use crate::checker::record::End;
+use crate::sim::world::finding;
 use crate::sync::lock;
 use crate::workload::crowd::hall;
 use crate::workload::driver::{Pace, RunningWorkload};
@@ -42,8 +47,8 @@ pub(super) async fn open(mut people: People) -> Result<RunningWorkload, rowlock_
     }
     Ok(people.ending_with(move |scene, client, deadline| async move {
         let engine = Engine::from(client);
-        for what in insist(deadline, || Box::pin(audit(&engine, event, &banks))).await? {
-            scene.state.find(what);
+        for found in insist(deadline, || Box::pin(audit(&engine, event, &banks))).await? {
+            scene.state.report(found);
         }
         Ok(())
     }))
@@ -53,23 +58,47 @@ pub(super) async fn open(mut people: People) -> Result<RunningWorkload, rowlock_
 async fn visit(visitor: &mut Visitor, bank: &Bank) -> Result<(), Error> {
     let engine = Engine::from(visitor.client.clone());
     if visitor.random.random_bool(0.2) {
-        return engine.recover(bank).await.map(drop);
+        return ask(visitor, "recover", bank.name, Box::pin(engine.recover(bank))).await.map(drop);
     }
     let show = engine.event(visitor.event()).await?;
-    let order = show.hold(Customer::new(bank.name, "guest"), visitor.key().into()).best(2).await?;
+    let (guest, key) = (Customer::new(bank.name, "guest"), visitor.key().into());
+    let hold = Box::pin(async { show.hold(guest, key).best(2).await });
+    let order = ask(visitor, "hold", bank.name, hold).await?;
     // A double click.
-    let (first, second) = futures_util::join!(order.pay(bank), order.pay(bank));
+    let pay = || ask(visitor, "pay", order.id, Box::pin(order.pay(bank)));
+    let (first, second) = futures_util::join!(pay(), pay());
     if let (Ok(Paid::Sold(order)), _) | (_, Ok(Paid::Sold(order))) = (first, second) {
         if bank.balance(order.id) != i128::from(order.total) {
             visitor.tell(format!("P6: {} is sold, but not charged once", order.id));
         }
         match visitor.random.random_range(0..3) {
-            0 => drop(order.refund(bank).await?),
-            1 => drop(order.refund_seats(bank, visitor.key().into(), &order.seats[..1]).await?),
+            0 => drop(ask(visitor, "refund", order.id, order.refund(bank)).await?),
+            1 => {
+                let refund = order.refund_seats(bank, visitor.key().into(), &order.seats[..1]);
+                ask(visitor, "refund a seat", order.id, refund).await?;
+            }
             _ => {}
         }
     }
     Ok(())
+}
+
+/// Like [`Visitor::ask`], for a call of the engine.
+async fn ask<V: Debug>(
+    visitor: &Visitor,
+    request: &'static str,
+    subject: impl Display,
+    answer: impl Future<Output = Result<V, Error>>,
+) -> Result<V, Error> {
+    let call = OpenCall::begin(&visitor.shared.record, visitor.event(), request, subject);
+    let answer = answer.await;
+    call.end(match &answer {
+        Ok(value) => End::Done(shown(value)),
+        Err(Error::NotDone(_)) => End::Undecided,
+        Err(Error::InDoubt(_)) => End::Unknown,
+        Err(refused) => End::Refused(refused.to_string()),
+    });
+    answer
 }
 
 /// Recovers, and returns the orders whose money is wrong. Fails while anything is open.
@@ -77,7 +106,7 @@ async fn audit(
     engine: &Engine,
     event: EventId,
     banks: &[Arc<Bank>; 2],
-) -> Result<Vec<String>, rowlock_client::Error> {
+) -> Result<Vec<Violation>, rowlock_client::Error> {
     for bank in banks {
         let open = engine.recover(&**bank).await?.open;
         if let Some(&id) = open.first() {
@@ -93,7 +122,10 @@ async fn audit(
         let paid: i128 = banks.iter().map(|bank| bank.balance(order.id)).sum();
         let seats =
             if order.state == BookingState::Confirmed { order.seats.len() as u64 } else { 0 };
-        (paid != i128::from(seats * PRICE)).then(|| format!("P6: {paid} was paid for {order:?}"))
+        (paid != i128::from(seats * PRICE)).then(|| {
+            let what = format!("P6: {paid} was paid for {}, which has {seats} seats", order.id);
+            finding(what).with("order", order)
+        })
     });
     Ok(wrong.collect())
 }

@@ -50,14 +50,14 @@ async fn visit(visitor: &mut Visitor, number: usize) {
     } else {
         let cart = Cart { areas: vec![(0, quantity)], ..Cart::default() };
         let key = visitor.key();
-        visitor.client.hold_cart(visitor.event(), cart, user, key).await
+        visitor.ask("hold", user, visitor.client.hold_cart(visitor.event(), cart, user, key)).await
     };
-    let Ok(held) = held else { return };
-    let mut held = held.value;
+    let Ok(mut held) = held else { return };
     if visitor.random.random_bool(0.6) {
         let key = visitor.key();
-        if let Ok(cheaper) = visitor.client.apply_promotion(held.id, CODE, user, key).await {
-            held = cheaper.value;
+        let apply = visitor.client.apply_promotion(held.id, CODE, user, key);
+        if let Ok(cheaper) = visitor.ask("apply promotion", held.id, apply).await {
+            held = cheaper;
         }
     }
     if visitor.random.random_bool(0.05) && visitor.pay(&held).await {

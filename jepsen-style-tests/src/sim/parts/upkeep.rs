@@ -12,12 +12,13 @@ use rand::seq::IndexedRandom as _;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_types::CommandKind;
 
-use super::people::People;
+use super::calls::OpenCall;
+use super::people::{People, Scene};
 use crate::checker::record::End;
 use crate::sim::coverage::{DONE, REFUSED, REPEATED};
-use crate::sim::world::World;
+use crate::sim::world::{World, finding};
 use crate::sync::lock;
-use crate::workload::driver::{Failed, RunningWorkload};
+use crate::workload::driver::RunningWorkload;
 
 const SHARD: ShardId = ShardId(0);
 const OPERATORS: usize = 2;
@@ -41,9 +42,10 @@ pub(super) fn open(mut people: People) -> RunningWorkload {
                 let nonce: u64 = caller.random.random();
                 record.extend(nonce.to_be_bytes());
                 let change = CommandKind::SetClusterRecord { epoch, record };
-                let ends = propose_twice(&world, change, &mut caller.random).await;
+                let ends = propose_twice(&caller.shared, change, nonce, &mut caller.random).await;
                 lock(&changes).push((nonce, ends));
-                propose_twice(&world, CommandKind::Checksum { nonce }, &mut caller.random).await;
+                let checksum = CommandKind::Checksum { nonce };
+                propose_twice(&caller.shared, checksum, nonce, &mut caller.random).await;
             }
         });
     }
@@ -53,7 +55,10 @@ pub(super) fn open(mut people: People) -> RunningWorkload {
         let (epoch, bytes) = newest.unwrap_or_default();
         let listed: Vec<u64> =
             bytes.as_chunks().0.iter().copied().map(u64::from_be_bytes).collect();
-        check(epoch, &listed, &lock(&changes)).map_err(Failed::Other)
+        if let Err(what) = check(epoch, &listed, &lock(&changes)) {
+            world.report(finding(what).with("epoch", &epoch).with("changes", &listed));
+        }
+        Ok(())
     })
 }
 
@@ -63,12 +68,19 @@ fn record(world: &World, id: NodeId) -> Option<(u64, Vec<u8>)> {
     state.read(|it| (it.cluster_record().epoch, it.cluster_record().bytes.clone())).ok()
 }
 
-async fn propose_twice(world: &World, kind: CommandKind, random: &mut StdRng) -> [End<()>; 2] {
+async fn propose_twice(
+    scene: &Scene,
+    kind: CommandKind,
+    number: u64,
+    random: &mut StdRng,
+) -> [End<()>; 2] {
+    let world = &scene.state;
     let (mut ends, mut is_answered) = ([End::Undecided, End::Undecided], false);
     for end in &mut ends {
         let leader = world.members(SHARD).0.choose(random).and_then(|&id| world.running(id));
         let Some((machine, node)) = leader else { continue };
         let proposed = machine.run(node.propose(SHARD, kind.clone(), TIMEOUT));
+        let call = OpenCall::begin(&scene.record, "cluster record", kind.code().name(), number);
         *end = End::Unknown;
         let Ok(Some(answer)) = tokio::time::timeout(TIMEOUT, proposed).await else { continue };
         let outcome = if answer.is_ok() { DONE } else { REFUSED };
@@ -76,6 +88,7 @@ async fn propose_twice(world: &World, kind: CommandKind, random: &mut StdRng) ->
         is_answered = true;
         *end =
             answer.map_or_else(|it| End::Refused(it.code.as_str().to_owned()), |_| End::Done(()));
+        call.end(end.clone().and_then(|()| Some(String::new())));
     }
     ends
 }

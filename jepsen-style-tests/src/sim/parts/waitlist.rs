@@ -2,7 +2,6 @@
 
 use rand::RngExt as _;
 use rowlock_client::Error;
-use rowlock_client::types::Booking;
 use rowlock_client::waitlist::{WaitStanding, WaitlistRules, Wish};
 use rowlock_proto::{BookingId, EventId, UserId};
 use tokio::time::Instant;
@@ -37,7 +36,7 @@ async fn visit(visitor: &mut Visitor) {
     let user = UserId(visitor.random.random());
     let quantity = visitor.random.random_range(1..=2);
     match visitor.hold(user, quantity).await {
-        Ok(held) => visitor.keep(&held.value).await,
+        Ok(held) => visitor.keep(&held).await,
         Err(Error::Refused(_)) => wait(visitor, user, quantity).await,
         Err(Error::Unavailable { .. } | Error::Unknown) => {}
     }
@@ -48,8 +47,10 @@ async fn wait(visitor: &mut Visitor, user: UserId, quantity: u32) {
     let wish = Wish { quantity, ..Wish::default() };
     let key = visitor.key();
     let entry = loop {
-        match visitor.client.join_waitlist(visitor.event(), wish.clone(), user, key).await {
-            Ok(joined) => break joined.value.entry,
+        let join = visitor.client.join_waitlist(visitor.event(), wish.clone(), user, key);
+        let joined = visitor.ask("join", user, join).await;
+        match joined {
+            Ok(joined) => break joined.entry,
             Err(Error::Refused(_)) => return,
             Err(_) if visitor.is_over() => return,
             Err(_) => visitor.rest(20..100).await,
@@ -60,11 +61,12 @@ async fn wait(visitor: &mut Visitor, user: UserId, quantity: u32) {
         visitor.rest(100..700).await;
         if visitor.random.random_bool(0.03) {
             let key = visitor.key();
-            drop(visitor.client.leave_waitlist(visitor.event(), entry, user, key).await);
+            let leave = visitor.client.leave_waitlist(visitor.event(), entry, user, key);
+            drop(visitor.ask("leave", user, leave).await);
             return;
         }
-        let Ok(seen) = visitor.client.waiter(visitor.event(), user).await else { continue };
-        let seen = seen.value;
+        let poll = visitor.client.waiter(visitor.event(), user);
+        let Ok(seen) = visitor.ask("poll", user, poll).await else { continue };
         if (seen.user, seen.entry, seen.wish.quantity) != (user, entry, quantity) {
             return visitor.tell(format!("entry {entry} of {user} was replaced by {seen:?}"));
         }
@@ -91,16 +93,22 @@ async fn answer(visitor: &mut Visitor, user: UserId, entry: u32, offered: Option
     let Some(id) = offered else {
         return visitor.tell(format!("the offer to entry {entry} has no booking"));
     };
-    let Ok(held) = visitor.client.booking(id).await else { return };
-    let held: Booking = held.value;
+    let Ok(held) = visitor.ask("read", id, visitor.client.booking(id)).await else { return };
     if held.user != user || held.extras.waiter != Some(entry) {
         visitor.tell(format!("entry {entry} of {user} was offered another user's hold: {held:?}"));
     }
     let (event, key) = (visitor.event(), visitor.key());
     let choice = visitor.random.random_range(0..10);
     if choice < 5 {
-        drop(visitor.client.leave_waitlist(event, entry, user, key).await);
-    } else if choice < 9 && visitor.client.accept_offer(event, entry, user, key).await.is_ok() {
-        visitor.keep(&held).await;
+        drop(
+            visitor
+                .ask("decline", user, visitor.client.leave_waitlist(event, entry, user, key))
+                .await,
+        );
+    } else if choice < 9 {
+        let accept = visitor.client.accept_offer(event, entry, user, key);
+        if visitor.ask("accept", user, accept).await.is_ok() {
+            visitor.keep(&held).await;
+        }
     }
 }
