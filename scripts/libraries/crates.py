@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import tomllib
 from pathlib import Path
 
 from compat.errors import Failure
@@ -20,6 +21,7 @@ FEATURES = {
     "tokio": {"default", "io-util", "macros", "net", "rt", "sync", "time"}
     | {"bytes", "libc", "mio", "socket2", "tokio-macros"},
 }
+CLIENT = 'rowlock-client = { version = "*", default-features = false }\n'
 TOKIO = 'tokio = { version = "1", features = ["full"] }\n'
 
 
@@ -71,29 +73,42 @@ def snapshot(repository: Path) -> str:
     return repository.as_uri()
 
 
-def build(folder: Path, tutorial: str) -> None:
-    """Leaves the programs `driver`, `tutorial-package` and `tutorial-git` in `folder`. Lock files are fresh."""
+def check_testkit(project: Path, testkit: Path, patch: str) -> None:
+    example = re.findall(r"(?ms)^```rust\n(.*?)^```", (testkit / "README.md").read_text())[0]
+    sources = {"tests/readme.rs": example.replace("tokio::main", "tokio::test")}
+    create_project(project, f'{TOKIO}{CLIENT}[dev-dependencies]\nrowlock-testkit = "*"\n{patch}', sources)
+    print("the test kit, without a C++ compiler:", run(project, "cargo", "test", "--test=readme").split("\n")[-3])
+
+
+def build_from_git(folder: Path, tutorial: str) -> Path:
+    from_git = CLIENT.replace('version = "*"', f'git = "{snapshot(folder / "rowlock.git")}"')
+    create_project(folder / "rust-git", TOKIO + from_git, {"src/main.rs": tutorial})
+    run(folder / "rust-git", "cargo", "build")
+    return Path(shutil.copy(TARGET / "debug/shop", folder / "tutorial-git"))
+
+
+def build(folder: Path, tutorial: str) -> Path:
+    """Leaves the programs `driver` and `tutorial-package` in `folder`. Lock files are fresh.
+
+    Returns the tutorial's program as it was built last. `LONG=1` also builds the test kit, which compiles a whole node
+    again, and the tutorial on the client from a git URL.
+    """
     crates, project = unpack(folder / "crates"), folder / "rust"
     patch = "[patch.crates-io]\n" + "".join(f'{name}.path = "{path}"\n' for name, path in crates.items())
-    client = 'rowlock-client = { version = "*", default-features = false }\n'
-    create_project(project, client + patch, {"src/main.rs": tutorial})
+    create_project(project, CLIENT + patch, {"src/main.rs": tutorial})
     check_dependencies(project)
 
-    example = re.findall(r"(?ms)^```rust\n(.*?)^```", (crates["rowlock-testkit"] / "README.md").read_text())[0]
-    sources = {
-        "tests/readme.rs": example.replace("tokio::main", "tokio::test"),
-        "src/bin/driver.rs": (ROOT / "client/testkit/examples/driver.rs").read_text(),
-    }
-    create_project(project, f'{TOKIO}{client}[dev-dependencies]\nrowlock-testkit = "*"\n{patch}', sources)
+    driver = (ROOT / "client/testkit/examples/driver.rs").read_text()
+    create_project(project, TOKIO + CLIENT + patch, {"src/bin/driver.rs": driver})
     try:
-        print("the test kit, without a C++ compiler:", run(project, "cargo", "test", "--test=readme").split("\n")[-3])
+        run(project, "cargo", "build")
         shutil.copy(TARGET / "debug/driver", folder)
-        shutil.copy(TARGET / "debug/shop", folder / "tutorial-package")
-
-        from_git = client.replace('version = "*"', f'git = "{snapshot(folder / "rowlock.git")}"')
-        create_project(folder / "rust-git", TOKIO + from_git, {"src/main.rs": tutorial})
-        run(folder / "rust-git", "cargo", "build")
-        shutil.copy(TARGET / "debug/shop", folder / "tutorial-git")
+        packaged = Path(shutil.copy(TARGET / "debug/shop", folder / "tutorial-package"))
+        if "LONG" not in os.environ:
+            return packaged
+        check_testkit(project, crates["rowlock-testkit"], patch)
+        return build_from_git(folder, tutorial)
     finally:
         # Their sources have another path in each run, so these objects would only pile up.
-        run(project, "cargo", "clean", *(f"--package={name}" for name in {*crates, "shop"} - UNWANTED))
+        used = {it["name"] for it in tomllib.loads((project / "Cargo.lock").read_text())["package"]}
+        run(project, "cargo", "clean", *(f"--package={name}" for name in {*crates, "shop"} & used))

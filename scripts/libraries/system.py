@@ -156,7 +156,7 @@ def main() -> None:
         folder = Path(name)
         run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
         check_packages(folder)
-        crates.build(folder, tutorial.code("rust", reserved))
+        rust_tutorial = crates.build(folder, tutorial.code("rust", reserved))
         first, second = (Playground(programs, reserved, folder / data) for data in ("first", "second"))
         with first.running("--shards", 2, "--payment", "none"):
             for library in LIBRARIES:
@@ -164,7 +164,7 @@ def main() -> None:
             check_tutorial(folder, first)
         # This API server has a provider of its own, and must leave the shops' payments alone.
         with second.running("--shards", 1):
-            tutorial.run(second, folder / "tutorial-git")
+            tutorial.run(second, rust_tutorial)
             check_faults(folder, Api(second, CALLERS))
 
 

@@ -6,6 +6,9 @@ use rowlock_testing::run;
 
 use crate::support::playground::Playground;
 
+/// Calls every operation. Only `LONG=1` also tries each boundary value and chains of calls.
+const SHORT: &[&str] = &["--max-examples", "2", "--phases", "examples,fuzzing"];
+
 #[test]
 fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
     let cluster = Playground::start("--nodes 1 --shards 2");
@@ -13,14 +16,15 @@ fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
     let token = cluster.token("admin", "schema");
 
     let url = format!("http://127.0.0.1:{}", cluster.http);
+    let options = if std::env::var_os("LONG").is_some() { &[] } else { SHORT };
     // Each role has an event, bookings and tickets of its own.
     for role in ["admin", "customer"] {
-        run(Command::new("../.ci/schemathesis").args([&url, &token, role]))
+        run(Command::new("../.ci/schemathesis").args([&url, &token, role]).args(options))
             .exits(0)
             .says("Tested:");
     }
 
-    // Thousands of requests later the processes are the same, and all is as it should be.
+    // After all these requests the processes are the same, and all is as it should be.
     let status = cluster.json("status");
     assert_eq!(status["nodes"][0]["alive"], true, "{status}");
     assert_eq!(cluster.json("verify")["ok"], true);
