@@ -363,6 +363,8 @@ impl Browser {
     /// Asserts that the page has no serious fault for people who use it by keyboard, by ear or enlarged, and that it is
     /// not wider than the screen. Takes a picture of it, if pictures are wanted.
     pub(crate) async fn check(&mut self, name: &str) {
+        // The first words of a page can be seen while the rest is still being parsed.
+        self.until("the whole page", "document.readyState !== 'loading'").await;
         if self.run("typeof axe").await == "undefined" {
             self.run(&format!("{AXE}; 0")).await;
         }

@@ -121,11 +121,16 @@ async fn p3_entry_that_only_the_leader_applied_is_not_skipped_and_the_followers_
     assert_eq!(cluster.json("verify")["ok"], true);
 
     // The rebuilt replicas alone have all that was acknowledged, also after a crash.
+    let sold = sale.finish().await;
     cluster.kill(1);
     restart(&cluster, 2);
+    // A client gives up on a shard that has been without a leader for some seconds.
+    until("a new leader", async || client.user(anna).await.is_ok()).await;
     assert_eq!(client.user(anna).await.unwrap().value.user.first_name, "Anna");
     register(&client, "ben@example.com").await;
-    sale.finish().await;
+    for hold in sold.held {
+        client.booking(hold).await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -154,6 +159,7 @@ async fn entry_that_no_replica_applied_cannot_be_copied_and_is_skipped() {
         cluster.logged(node, &["prepared to skip", &format!("index={entry}")]);
         restart(&cluster, node);
     }
+    cluster.retry("verify");
     register(&cluster.client().await, "anna@example.com").await;
     cluster.retry("verify");
 }
