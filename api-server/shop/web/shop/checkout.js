@@ -45,6 +45,9 @@ function send(action, fields) {
   });
 }
 
+// A slow device may focus the message before the rest of the page is there, which leaves the button out of sight.
+pay.querySelector("#message")?.scrollIntoView({ block: "center" });
+
 /** Tells screen readers the new total. */
 const total = el("p.unseen", { role: "status" });
 pay.append(total);
