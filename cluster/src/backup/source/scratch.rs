@@ -2,8 +2,11 @@
 //!
 //! Each is locked while its process lives. The code handles these failures:
 //! - The process is killed, or the machine stops: the next run finds the directory unlocked, and deletes it.
+//! - It is killed before it marks the directory: that stays, but is empty.
+//! - It is killed while it deletes a directory: the mark goes last, so the next run finishes the work.
 //! - A sweep meets a directory that is not locked yet, or is of an earlier release, which takes no locks: only a
-//!   marked directory is deleted. Others are named in a warning.
+//!   marked directory is deleted. Others are named in a warning, unless they are empty.
+//! - Two processes want to delete a directory: the one with the lock does, and the other says nothing.
 //! - Other users share the place: only real directories of this user are deleted.
 
 use std::fs::{self, File, Permissions};
@@ -36,6 +39,13 @@ impl PrivateDir {
     }
 }
 
+impl Drop for PrivateDir {
+    fn drop(&mut self) {
+        // `TempDir` then deletes the rest, or tries again.
+        drop(delete_all_but_mark(self.path()));
+    }
+}
+
 pub fn private_dir(scratch: &Path) -> anyhow::Result<PrivateDir> {
     rowlock_location::make_private(scratch)?;
     let make = || {
@@ -57,24 +67,42 @@ pub fn sweep(scratch: &Path, reporter: Reporter) {
     for entry in fs::read_dir(scratch).into_iter().flatten().flatten() {
         let (name, path) = (entry.file_name(), entry.path());
         let is_named = SWEPT_PREFIXES.iter().any(|it| name.to_string_lossy().starts_with(it));
-        let Some(found) = is_named.then(|| own_directory(&path)).flatten() else { continue };
-        let shown = path.display();
-        if !path.join(MARK).exists() {
-            if found.modified().is_ok_and(|it| it.elapsed().is_ok_and(|age| age > UNMARKED_AGE_MIN))
-            {
-                reporter.note(&format!(
-                    "warning: {shown} may hold decrypted data of an earlier release: delete it unless it is in use"
-                ));
-            }
-        } else if File::open(&path).is_ok_and(|dir| dir.try_lock().is_ok()) {
-            reporter.note(&match fs::remove_dir_all(&path) {
-                Ok(()) => format!("deleted {shown}, the decrypted data of an interrupted run"),
-                Err(error) => {
-                    format!("warning: can't delete the decrypted data in {shown}: {error}")
-                }
-            });
+        if let Some(note) = is_named.then(|| sweep_directory(&path)).flatten() {
+            reporter.note(&note);
         }
     }
+}
+
+/// Deletes a directory if a killed run has left it. Returns what the user should know.
+fn sweep_directory(path: &Path) -> Option<String> {
+    let (found, shown) = (own_directory(path)?, path.display());
+    if !path.join(MARK).exists() {
+        let is_old = found.modified().ok()?.elapsed().ok()? > UNMARKED_AGE_MIN;
+        let is_empty = fs::read_dir(path).ok()?.next().is_none();
+        return (is_old && !is_empty).then(|| {
+            format!("warning: {shown} may hold decrypted data of an earlier release: delete it unless it is in use")
+        });
+    }
+    let lock = File::open(path).ok()?;
+    lock.try_lock().ok()?;
+    match delete_all_but_mark(path).and_then(|()| fs::remove_dir_all(path)) {
+        Ok(()) => Some(format!("deleted {shown}, the decrypted data of an interrupted run")),
+        // Whoever had the lock before has just deleted it.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        Err(error) => Some(format!("warning: can't delete the decrypted data in {shown}: {error}")),
+    }
+}
+
+fn delete_all_but_mark(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?;
+        } else if entry.file_name() != MARK {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 fn own_directory(path: &Path) -> Option<fs::Metadata> {
@@ -84,6 +112,8 @@ fn own_directory(path: &Path) -> Option<fs::Metadata> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::SystemTime;
+
     use super::*;
 
     #[test]
@@ -98,5 +128,34 @@ mod tests {
         File::create(killed.join(MARK)).unwrap();
         sweep(scratch.path(), Reporter::SILENT);
         assert_eq!([used.path(), &killed, &unmarked].map(Path::exists), [true, false, true]);
+    }
+
+    #[test]
+    fn old_unmarked_directory_causes_a_warning_only_if_it_has_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let sweep_later = || {
+            let long_ago = SystemTime::now() - 2 * UNMARKED_AGE_MIN;
+            File::open(dir.path()).unwrap().set_modified(long_ago).unwrap();
+            sweep_directory(dir.path())
+        };
+        assert_eq!(sweep_later(), None);
+        File::create(dir.path().join("shard-0")).unwrap();
+        assert!(sweep_later().is_some_and(|note| note.starts_with("warning:")));
+        assert!(dir.path().join("shard-0").exists());
+    }
+
+    #[test]
+    fn directory_keeps_its_mark_until_its_data_is_deleted() {
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = private_dir(scratch.path()).unwrap();
+        fs::create_dir(dir.path().join("store")).unwrap();
+        for file in ["shard-0", "store/CURRENT"] {
+            File::create(dir.path().join(file)).unwrap();
+        }
+        delete_all_but_mark(dir.path()).unwrap();
+        let left = fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name());
+        assert_eq!(Vec::from_iter(left), [MARK]);
+        drop(dir);
+        assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
     }
 }
