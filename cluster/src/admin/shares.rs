@@ -24,18 +24,20 @@ const PROBLEMS_MAX: usize = 100;
 const ADVICE: &str = "A restore can divide a move. API servers repair that when they start, so verify again then. \
                       If a booking still has money that it was not given, refund it.";
 
-/// Returns the problems.
-pub(super) async fn check(endpoints: &[String]) -> anyhow::Result<Vec<String>> {
+/// Describes each share that only one of its two bookings has.
+pub(super) async fn unmatched(endpoints: &[String]) -> anyhow::Result<Vec<String>> {
     let first = differences(&read(endpoints, 1).await?);
     if first.is_empty() {
         return Ok(Vec::new());
     }
     let second = differences(&read(endpoints, usize::MAX).await?);
-    let mut problems = Vec::from_iter(first.intersection(&second).take(PROBLEMS_MAX).cloned());
-    if !problems.is_empty() {
-        problems.push(ADVICE.to_owned());
-    }
-    Ok(problems)
+    Ok(first.intersection(&second).cloned().collect())
+}
+
+/// Returns the first of the unmatched shares, and what to do about them.
+pub(super) fn problems(unmatched: Vec<String>) -> Vec<String> {
+    let advice = (!unmatched.is_empty()).then(|| ADVICE.to_owned());
+    unmatched.into_iter().take(PROBLEMS_MAX).chain(advice).collect()
 }
 
 /// Returns each shard's latest list among the first `replicas_max` that answer. A replica may just have moved away.

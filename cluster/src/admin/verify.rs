@@ -22,6 +22,8 @@ pub(crate) struct Report {
     pub(crate) ok: bool,
     pub(crate) shards: Vec<Shard>,
     pub(crate) problems: Vec<String>,
+    /// Shares of moved orders that only one booking has. They are compared only if there is no other problem.
+    pub(crate) unmatched_shares: usize,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -46,7 +48,8 @@ pub(crate) async fn run(context: &Context) -> anyhow::Result<Report> {
             Err(_) => tokio::time::sleep(POLL).await,
         }
     };
-    let mut report = Report { ok: true, shards: Vec::new(), problems: Vec::new() };
+    let mut report =
+        Report { ok: true, shards: Vec::new(), problems: Vec::new(), unmatched_shares: 0 };
     let checking = Instant::now();
     // First, since an audit that reads a damaged block stops its node.
     report.problems = integrity::check_now(&map.nodes).await;
@@ -59,8 +62,13 @@ pub(crate) async fn run(context: &Context) -> anyhow::Result<Report> {
     }
     // A shard that is missing or damaged would make the shares of the others look wrong.
     if report.problems.is_empty() {
-        report.problems =
-            shares::check(&endpoints).await.unwrap_or_else(|error| vec![causes(&error)]);
+        match shares::unmatched(&endpoints).await {
+            Ok(unmatched) => {
+                report.unmatched_shares = unmatched.len();
+                report.problems = shares::problems(unmatched);
+            }
+            Err(error) => report.problems.push(causes(&error)),
+        }
     }
     report.ok = report.problems.is_empty();
     if !report.ok {

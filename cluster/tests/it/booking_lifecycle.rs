@@ -119,11 +119,12 @@ async fn verify_accepts_each_step_of_a_move_and_names_a_share_that_does_not_add_
     client.move_out(old, plan.clone(), CLUSTER, request_key()).await.unwrap();
     cluster.run("verify").exits(0);
     assert!(client.finish_move(&hold.value).await.unwrap().is_none());
-    cluster.run("verify").exits(0);
+    assert_eq!(cluster.run("verify --output json").exits(0).json()["unmatched_shares"], 0);
 
     // Now both bookings could refund the same money.
     client.refund_move(old, plan, CLUSTER, request_key()).await.unwrap();
     let verify = cluster.run("verify").exits(1);
     let problem = format!("from booking {old} to {new} was received but not given up: 8000");
     assert!(verify.stdout.contains(&problem), "{verify}");
+    assert_eq!(cluster.run("verify --output json").exits(1).json()["unmatched_shares"], 1);
 }
