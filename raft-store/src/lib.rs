@@ -31,5 +31,5 @@ pub mod types;
 pub use self::engine::{checksum, failpoint, fault, keys, reserve};
 pub use self::feed::audit;
 pub use self::log::log_writer;
-pub use self::raft::{raft_bytes, runtime};
+pub use self::raft::{raft_bytes, runtime, watch};
 pub use self::state::{collection, deferral, repair, residency, row_cache, stored_rows};

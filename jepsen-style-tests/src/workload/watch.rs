@@ -13,8 +13,8 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::types::{BookingState, ChangeKind, ShardId};
 use rowlock_client::{Client, WatchError};
+use rowlock_raft_store::watch;
 use sha2::{Digest as _, Sha256};
-use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

@@ -6,9 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rowlock_raft_store::feed;
 use rowlock_raft_store::state_machine::Progress;
-use tokio::sync::watch;
+use rowlock_raft_store::{feed, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -144,6 +144,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let transport = self.transport()?;
         tokio::select! {
+            biased;
             sent = transport.send(self.route, vote, snapshot) => Ok(sent?),
             closed = cancel => Err(StreamingError::Closed(closed)),
         }

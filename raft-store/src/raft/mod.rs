@@ -3,3 +3,4 @@
 pub mod raft_bytes;
 pub mod runtime;
 pub(crate) mod types;
+pub mod watch;

@@ -33,7 +33,6 @@ use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
 use rowlock_proto::version::{ClusterVersion, TooNew};
 use rowlock_types::About;
-use tokio::sync::watch;
 
 use crate::engine::Batch;
 use crate::engine::failpoint::{self, Point};
@@ -44,6 +43,7 @@ use crate::feed::{self, Retention, Rows, Run, Tail};
 use crate::log::log_writer::Syncer;
 use crate::log::{GroupLog, Pins, Transfer};
 use crate::raft::types::{LogId, StoredMembership};
+use crate::raft::watch;
 use crate::state::applied::{self, Applied};
 use crate::state::backlog::Backlog;
 use crate::state::cut::Cuts;

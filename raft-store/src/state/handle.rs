@@ -10,12 +10,12 @@ use rowlock_core::rows::{Missing, Wanted};
 use rowlock_proto::ids::{EventId, UserId};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Change, Subject};
-use tokio::sync::watch;
 
 use crate::engine::Pace;
 use crate::engine::fault::Fault;
 use crate::feed::{self, audit};
 use crate::raft::types::{Entry, LogId};
+use crate::raft::watch;
 use crate::state::collection::AccountPage;
 use crate::state::deferral::Unacknowledged;
 use crate::state::group::{Group, Halted, Progress};
@@ -147,7 +147,7 @@ impl StateHandle {
         self.group.deferral.want(index);
         let is_applied = |progress: &Progress| progress.applied.is_some_and(|it| it.index >= index);
         // This handle keeps the sender alive, so the wait can't fail.
-        self.watch().wait_for(is_applied).await.map(drop).unwrap_or_default();
+        self.watch().wait_for(is_applied).await.unwrap_or_default();
     }
 
     /// Defers the apply of the entry before `index`, while a follower appends up to `index`.
