@@ -69,6 +69,8 @@ pub enum Error {
     Start(String),
     #[error("a workload could not begin")]
     Workload(#[source] anyhow::Error),
+    #[error("a take-over failed: {0}")]
+    TakeOver(String),
     #[error("a worker panicked")]
     Worker(#[from] tokio::task::JoinError),
 }
@@ -214,7 +216,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
             Backups::prepare(&cluster, env, Arc::clone(&carts), kinds.of_backups.clone());
         backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(turn));
     }
-    let Played { mut faults, mut findings, mut missed } = match &kinds.upgrade {
+    let Played { mut faults, mut findings, mut missed, is_abandoned } = match &kinds.upgrade {
         None => nemesis::play(&mut cluster, &site, &mut steps, clock).await,
         Some(old) => {
             let new =
@@ -224,6 +226,12 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
             Box::pin(upgrade.play(clock, options.length)).await
         }
     };
+    if is_abandoned {
+        let log = FaultLog { faults, recorded: true, ..FaultLog::default() };
+        log.write(&FaultLog::path_of(&history))?;
+        carts.recorder.close()?;
+        return Err(Error::TakeOver([findings, missed].concat().join("; ")));
+    }
     while let Some(ended) = workers.join_next().await {
         ended?;
     }

@@ -1,5 +1,6 @@
 //! The runbooks, one after the other, with a `rowctl` that is killed. Their own purchases are the only load.
 
+use std::path::Path;
 use std::time::Duration;
 
 use rowlock_jepsen::checker::analysis::analyze;
@@ -12,12 +13,10 @@ use rowlock_jepsen::real::nemesis::schedule::Step;
 use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
 use rowlock_jepsen::real::tools::Tools;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn cluster_sells_after_each_runbook() {
-    let dir = tempfile::tempdir().unwrap();
+async fn start(dir: &Path, history: &Path, clock: Clock) -> (Cluster, Site) {
     let layout = Layout {
         binary: sibling("rowlock-node").expect("run `make build` first"),
-        data: dir.path().to_owned(),
+        data: dir.to_owned(),
         nodes: 3,
         shards: 1,
         replicas: 3,
@@ -28,11 +27,31 @@ async fn cluster_sells_after_each_runbook() {
         bootstrap: true,
         setup: Setup { tls: true, ..Setup::default() },
     };
-    let mut cluster = Cluster::start(layout, 1).await.unwrap();
+    let cluster = Cluster::start(layout, 1).await.unwrap();
+    std::fs::write(history, "").unwrap();
+    let site = Site::new(&cluster, vec![cluster.client(0).await.unwrap()], history, clock).unwrap();
+    (cluster, site)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_take_over_is_the_last_fault_of_its_run() {
+    let dir = tempfile::tempdir().unwrap();
     let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
-    std::fs::write(&history, "").unwrap();
-    let site =
-        Site::new(&cluster, vec![cluster.client(0).await.unwrap()], &history, clock).unwrap();
+    let (mut cluster, site) = start(dir.path(), &history, clock).await;
+    // Its backup needs a folder of this name.
+    std::fs::write(dir.path().join("take-over"), "").unwrap();
+    let step = |kind| Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick: 0 };
+    let mut steps = vec![step(Kind::TakeOver), step(Kind::AddNode)];
+    let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;
+    assert!(played.is_abandoned, "{played:?}");
+    assert_eq!(steps, [step(Kind::TakeOver)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_sells_after_each_runbook() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
+    let (mut cluster, site) = start(dir.path(), &history, clock).await;
     // The first node loses its disk: it then waits to bootstrap the shard, which must not block its repair.
     for (pick, kind) in (0..).zip([Kind::WipedDisk, Kind::TakeOver, Kind::LostZone]) {
         let mut steps = vec![Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick }];

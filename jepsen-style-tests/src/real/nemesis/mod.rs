@@ -88,6 +88,8 @@ pub struct Played {
     pub findings: Vec<String>,
     /// Faults that could not be caused. They say nothing about the cluster, but the run shows less than it should.
     pub missed: Vec<String>,
+    /// A take-over failed, so the clients may be left with a sealed cluster. All else would only wait for its limit.
+    pub is_abandoned: bool,
 }
 
 impl Played {
@@ -113,7 +115,7 @@ impl Played {
 }
 
 /// Plays the steps, one after the other. Removes those that would delay the run's last faults, since earlier ones took
-/// longer than they should.
+/// longer than they should, and those after a failed take-over.
 pub async fn play(
     cluster: &mut Cluster,
     site: &Site,
@@ -140,7 +142,11 @@ pub async fn play(
         if let Err(error) = mend(cluster) {
             played.findings.push(format!("failed to heal fault {}: {error}", step.kind));
         }
+        played.is_abandoned = step.kind == Kind::TakeOver && acted.is_err();
         played.add(step.kind, start_ns, clock, acted);
+        if played.is_abandoned {
+            break;
+        }
     }
     played
 }

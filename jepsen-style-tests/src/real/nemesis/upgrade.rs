@@ -103,7 +103,7 @@ impl Upgrade<'_> {
         let steps = steps(&nodes);
         let count = u32::try_from(steps.len()).unwrap_or(u32::MAX);
         let pause = length * SPREAD_PERCENT / 100 / count;
-        let mut played = Played { faults: Vec::new(), findings: Vec::new(), missed: Vec::new() };
+        let mut played = Played::default();
         let start_ns = clock.now_ns();
         for (number, step) in (1..).zip(steps) {
             tokio::time::sleep_until(clock.at(pause * number)).await;

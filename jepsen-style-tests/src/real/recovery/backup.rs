@@ -112,7 +112,7 @@ impl Backups {
         let failure = played.and(self.record.close().context("write the record of restores")).err();
         let mut findings = self.rowctl.panics();
         findings.extend(failure.map(|error| format!("{error:#}")));
-        Played { faults: self.faults, findings, missed: Vec::new() }
+        Played { faults: self.faults, findings, ..Played::default() }
     }
 
     async fn rounds(&mut self, mut turn: Turn) -> anyhow::Result<()> {
