@@ -41,7 +41,7 @@ const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen::sim::sweep
 const MINUTES_DEFAULT: u64 = 20;
 const CLIENTS_DEFAULT: u16 = 32;
 const RATE_DEFAULT: u32 = 1_000;
-/// Fewest operations a second that a run must have, unless a lower rate was requested.
+/// Fewest operations a second that a run with three replicas must have, unless a lower rate was requested.
 const RATE_MIN: u64 = 500;
 /// Changes of a feed that nodes keep where followers are to come too late. Followers that stay are never so far
 /// behind.
@@ -358,10 +358,12 @@ fn feed_changes(args: &RunArgs, seed: u64) -> Option<u64> {
     (is_followed && seed.is_multiple_of(3)).then_some(FEED_CHANGES)
 }
 
-/// Returns the minimum rate: none if less load is asked for, or certain faults alone.
-fn rate_min(args: &RunArgs) -> u64 {
+/// Returns the minimum rate: none if less load is asked for, or certain faults alone. All replicas share one machine,
+/// so more of them must do the same work in all.
+fn rate_min(args: &RunArgs, seed: u64) -> u64 {
+    let least = RATE_MIN * 3 / u64::from(replicas(args, seed).max(3));
     let is_whole = args.clients >= CLIENTS_DEFAULT && args.rate >= RATE_DEFAULT;
-    if is_whole && args.only.is_empty() { RATE_MIN } else { 0 }
+    if is_whole && args.only.is_empty() { least } else { 0 }
 }
 
 /// Carries out the runs one after the other. Returns a verdict even if one fails.
@@ -425,7 +427,7 @@ fn run_all(
             replicas: replicas(args, seed),
             workers: usize::from(args.clients),
             rate: args.rate,
-            rate_min: rate_min(args),
+            rate_min: rate_min(args, seed),
             feed_changes: feed_changes(args, seed),
             setup: setup(args, seed),
             workloads: workloads(args, seed),
@@ -463,6 +465,10 @@ fn take(
             tracing::info!(page = %outcome.page.display(), "wrote the HTML report");
             for (kind, why) in &outcome.not_run {
                 tracing::warn!(%kind, why = why.as_str(), "fault was not run");
+            }
+            // The verdict may be half an hour away.
+            if let Some(first) = outcome.violations.first() {
+                tracing::error!(seed, failures = outcome.violations.len(), %first, "the run failed");
             }
             verdict.add(&of, replay, &outcome);
         }
@@ -711,6 +717,13 @@ mod tests {
         };
         let of = |seed| (nodes(&args, seed), replicas(&args, seed));
         assert_eq!([1, 2, 5, 10].map(of), [(3, 3), (3, 3), (5, 5), (5, 3)]);
+    }
+
+    #[test]
+    fn run_with_five_replicas_needs_a_lower_rate() {
+        let line = Args::try_parse_from(["rowlock-jepsen", "run"]);
+        let Ok(Args { command: Command::Run(args) }) = line else { panic!("{line:?}") };
+        assert_eq!([1, 5, 10].map(|seed| rate_min(&args, seed)), [500, 300, 500]);
     }
 
     #[test]
