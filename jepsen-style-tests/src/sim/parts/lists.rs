@@ -107,9 +107,8 @@ impl Lists {
                     wrong.push(finding(what).with("listing", &listing).with("booking", booking));
                 }
             }
-            let unknown = listed.into_values();
-            wrong.extend(unknown.map(|it| {
-                finding(format!("{user} lists an unknown booking")).with("listing", &it)
+            wrong.extend(listed.into_iter().map(|(id, listing)| {
+                finding(format!("{user} lists the unknown booking {id}")).with("listing", &listing)
             }));
         }
         Ok(wrong)
