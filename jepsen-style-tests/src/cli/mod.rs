@@ -2,11 +2,11 @@
 //!
 //! Exit code 0: no finding; 1: a finding, or a run that could not be carried out; 2: wrong usage.
 
+mod check;
 mod sim;
 mod soak;
 
-use std::collections::BTreeMap;
-use std::io::IsTerminal as _;
+use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -19,9 +19,7 @@ use rowlock_proto::log;
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
-use crate::checker::analysis::Analysis;
-use crate::checker::{Violation, final_state};
-use crate::history::faults::{FaultLog, Kind};
+use crate::history::faults::Kind;
 use crate::history::setup::Setup;
 use crate::history::workloads::{self, Workload};
 use crate::real::nemesis::schedule;
@@ -29,8 +27,7 @@ use crate::real::nemesis::upgrade::Programs;
 use crate::real::run::{self, Options};
 use crate::real::tools::{Tool, Tools};
 use crate::real::{availability, namespaces, power, supervisor};
-use crate::report::{Outcome, Output, Source, Verdict, calls, findings, folder, page};
-use crate::sim::age;
+use crate::report::{Outcome, Output, Source, Verdict, findings, folder};
 use crate::workload::{http, standalone};
 use crate::{fuzz, history, model};
 
@@ -274,7 +271,7 @@ pub fn main() -> ExitCode {
             return conclude(Output::Json, outcome.map(|it| (true, String::new(), it)));
         }
         Command::Check(args) => {
-            (args.output, check(&args.files, &folder(args.data.as_deref(), "check")))
+            (args.output, check::run(&args.files, &folder(args.data.as_deref(), "check")))
         }
         Command::Edn(args) => return show_edn(&args.file),
         Command::Model(args) => return explore(args.name.as_deref(), args.search),
@@ -288,18 +285,34 @@ pub fn main() -> ExitCode {
 }
 
 /// Prints the result of a command, for people or for programs. Returns its exit code.
-#[expect(clippy::print_stdout, reason = "the verdict is what the program is for")]
 fn conclude(output: Output, verdict: anyhow::Result<(bool, String, impl Serialize)>) -> ExitCode {
     let shown = verdict.and_then(|(ok, table, verdict)| {
         match output {
-            Output::Table => print!("{table}"),
+            Output::Table => print(&table)?,
             Output::Json => {
-                println!("{}", serde_json::to_string(&verdict).context("write the verdict")?);
+                print(&(serde_json::to_string(&verdict).context("write the verdict")? + "\n"))?;
             }
         }
         Ok(ok)
     });
-    match shown {
+    exit_code(shown)
+}
+
+/// Prints the result of a command that checks nothing. Returns its exit code.
+fn show(text: &str) -> ExitCode {
+    exit_code(print(text).map(|()| true))
+}
+
+/// Writes to standard output. A reader such as `head` may close it early, which is no error.
+fn print(text: &str) -> anyhow::Result<()> {
+    match std::io::stdout().write_all(text.as_bytes()) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        written => written.context("write the result"),
+    }
+}
+
+fn exit_code(passed: anyhow::Result<bool>) -> ExitCode {
+    match passed {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -495,12 +508,13 @@ fn probe(data: &Path, spaces: &Result<(), String>) -> anyhow::Result<Tools> {
     Ok(tools)
 }
 
-#[expect(clippy::print_stdout, reason = "what was explored is what was asked for")]
 fn explore(name: Option<&str>, search: model::Search) -> ExitCode {
     let mut violations = Vec::new();
     for model in model::MODELS.iter().filter(|model| name.is_none_or(|name| name == model.name)) {
         let report = model.explore(search);
-        print!("{report}");
+        if let Err(error) = print(&report.to_string()) {
+            return exit_code(Err(error));
+        }
         violations.extend(report.violation());
     }
     let options = violations.first().map(|it| format!("--name {}", it.check)).unwrap_or_default();
@@ -508,14 +522,11 @@ fn explore(name: Option<&str>, search: model::Search) -> ExitCode {
     if violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-#[expect(clippy::print_stdout, reason = "the history is what was asked for")]
 fn show_edn(file: &Path) -> ExitCode {
     match history::read(file) {
         Ok(entries) => {
-            for (index, entry) in entries.iter().enumerate() {
-                println!("{}", history::edn::line(index, entry));
-            }
-            ExitCode::SUCCESS
+            let line = |(index, entry)| history::edn::line(index, entry) + "\n";
+            show(&entries.iter().enumerate().map(line).collect::<String>())
         }
         Err(error) => {
             tracing::error!(file = %file.display(), %error, "failed to read the history");
@@ -548,7 +559,6 @@ fn measured(args: &AvailabilityArgs) -> anyhow::Result<availability::Report> {
     })
 }
 
-#[expect(clippy::print_stdout, reason = "the list is what was asked for")]
 fn show_kinds(args: &RunArgs) -> ExitCode {
     let spaces = namespaces::enter();
     let tools = match probe(&folder(args.data.as_deref(), "jepsen"), &spaces) {
@@ -558,19 +568,19 @@ fn show_kinds(args: &RunArgs) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    println!("Workloads:");
+    let mut lines = vec!["Workloads:".to_owned()];
     for workload in all_workloads() {
-        println!("{workload}");
+        lines.push(workload.to_string());
     }
-    println!("\nFaults:");
+    lines.push("\nFaults:".to_owned());
     for &kind in Kind::ALL {
         let lacks_old = kind == Kind::RollingUpgrade && old_programs(args).is_none();
         match tools.why_not(kind).or(lacks_old.then_some(run::NO_OLD_PROGRAMS)) {
-            None => println!("{kind}"),
-            Some(why) => println!("{kind:<18} can't be caused here: {why}"),
+            None => lines.push(kind.to_string()),
+            Some(why) => lines.push(format!("{kind:<18} can't be caused here: {why}")),
         }
     }
-    ExitCode::SUCCESS
+    show(&(lines.join("\n") + "\n"))
 }
 
 /// Waits for SIGINT or SIGTERM.
@@ -624,73 +634,6 @@ fn fresh(data: &Path, seed: u64) -> anyhow::Result<PathBuf> {
         }
     }
     anyhow::bail!("no unused folder name in {}", data.display())
-}
-
-fn check(files: &[PathBuf], reports: &Path) -> Verdict {
-    let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
-    let mut verdict = Verdict::new(dir);
-    for (number, file) in (1..).zip(files) {
-        let name = file.display().to_string();
-        let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
-        match analyze(file) {
-            Ok(mut checked) => {
-                if checked.counts.total == 0 {
-                    let what = "the history has no operations".to_owned();
-                    checked.violations.push(Violation::new("coverage", what));
-                }
-                // Not a failure: histories of other tools need no final reads.
-                let events = final_state::unread(&checked.operations).len();
-                if events > 0 {
-                    tracing::warn!(
-                        file = name,
-                        events,
-                        "events without final reads are not checked for lost writes"
-                    );
-                }
-                checked.cases.note_failures(&checked.violations);
-                checked.violations.extend(checked.cases.over_limit());
-                verdict.checkers.merge(&checked.cases);
-                verdict.operations += checked.counts.total;
-                for violation in &checked.violations {
-                    verdict.fail(&of, &replay, violation);
-                }
-                if !checked.violations.is_empty() {
-                    let page = reports.join(format!("report-{number}.html"));
-                    match write_report(&page, file, &replay, checked) {
-                        Ok(()) => verdict.link(&of, &page),
-                        Err(error) => tracing::error!(%error, "failed to write the HTML report"),
-                    }
-                }
-            }
-            Err(error) => verdict.give_up(&of, &replay, &error.into()),
-        }
-    }
-    verdict.close();
-    verdict.report_rest(reports);
-    verdict
-}
-
-/// Checks a history and all records beside it, including the one that only simulations write.
-fn analyze(file: &Path) -> Result<Analysis, history::Error> {
-    let mut found = standalone::analyze(file, &BTreeMap::new())?;
-    age::check_saved(file, &mut found)?;
-    Ok(found)
-}
-
-fn write_report(path: &Path, file: &Path, replay: &str, checked: Analysis) -> std::io::Result<()> {
-    let last_ns = checked.asked.iter().map(|it| it.end_ns).max().unwrap_or(0);
-    let about = page::About {
-        text: format!("History {}.", file.display()),
-        replay,
-        length: Duration::from_nanos(last_ns.saturating_add(1)),
-        faults: page::Period::all_of(&FaultLog::read(&FaultLog::path_of(file))?),
-        violations: &checked.violations,
-        cases: checked.cases,
-        calls: calls::read(file, &checked.operations, checked.answered.keys())?,
-        workloads: checked.answered,
-        ..page::About::default()
-    };
-    page::write(path, &checked.asked, &about)
 }
 
 #[cfg(test)]
@@ -759,43 +702,6 @@ mod tests {
             reported[0].contains("nobody leads") && reported[1].contains("interrupted"),
             "{reported:?}"
         );
-    }
-
-    #[test]
-    fn invalid_history_file_is_reported() {
-        let reports = tempfile::tempdir().unwrap();
-        let verdict = check(&["/nowhere.jsonl".into()], reports.path());
-        assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
-        assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
-    }
-
-    #[test]
-    fn empty_history_fails_its_check() {
-        let dir = tempfile::tempdir().unwrap();
-        let files = [dir.path().join("history.jsonl")];
-        std::fs::write(&files[0], "").unwrap();
-        let verdict = check(&files, dir.path());
-        assert!(!verdict.ok && verdict.failures[0].what.contains("no operations"), "{verdict:?}");
-    }
-
-    #[test]
-    fn check_judges_a_saved_age_record() {
-        use crate::checker::record::{Call, End, path_of};
-        use crate::sim::age::check::{Lifetime, Line, Sight};
-
-        let dir = tempfile::tempdir().unwrap();
-        let files = [dir.path().join("seed-7.jsonl")];
-        std::fs::write(&files[0], "").unwrap();
-        let failure = |at_ms| {
-            let lifetime = Lifetime { kept_until_ms: 10, ended_by_ms: 20 };
-            let sight = Sight { has_ended: true, asked_ms: at_ms, answered_ms: at_ms };
-            let line = Line::Call(Call::new("a key", lifetime, End::Done(sight)));
-            history::write(&path_of(&files[0], "age"), &[line]).unwrap();
-            check(&files, dir.path()).failures.into_iter().find(|it| it.what.contains("a key"))
-        };
-        assert!(failure(15).is_none());
-        let page = std::fs::read_to_string(failure(5).unwrap().report.unwrap()).unwrap();
-        assert!(page.contains("a key ended early") && page.contains("had ended"));
     }
 
     #[test]

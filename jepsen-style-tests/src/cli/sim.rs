@@ -132,20 +132,16 @@ pub(super) fn verdict_of(sweep: &Sweep, swept: anyhow::Result<Swept>) -> Verdict
     swept.verdict
 }
 
-#[expect(clippy::print_stdout, reason = "the plan is what was asked for")]
 pub(super) fn show_plan(args: &Args) -> ExitCode {
-    print!("{}", args.sweep().choice.plan(args.seed, args.plans.tiny_user_cache));
-    ExitCode::SUCCESS
+    super::show(&args.sweep().choice.plan(args.seed, args.plans.tiny_user_cache).to_string())
 }
 
-#[expect(clippy::print_stdout, reason = "the list is what was asked for")]
 pub(super) fn show_kinds() -> ExitCode {
     let workloads: Vec<&str> = Load::all().map(Load::as_str).collect();
     let faults: Vec<&str> = Kind::ALL.iter().map(|kind| kind.as_str()).collect();
-    println!("Workloads:\n{}\n\nFaults:\n{}", workloads.join("\n"), faults.join("\n"));
     let variants: Vec<&str> = Variant::ALL.iter().map(|it| it.as_str()).collect();
-    println!("\nVariants:\n{}", variants.join("\n"));
-    ExitCode::SUCCESS
+    let [workloads, faults, variants] = [workloads, faults, variants].map(|it| it.join("\n"));
+    super::show(&format!("Workloads:\n{workloads}\n\nFaults:\n{faults}\n\nVariants:\n{variants}\n"))
 }
 
 #[cfg(test)]

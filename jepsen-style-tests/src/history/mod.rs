@@ -227,12 +227,17 @@ pub struct Asked {
     pub outcome: Outcome,
 }
 
-/// Returns the requests of a history's callers, in the order in which they were answered or given up.
+/// Returns the requests of a history's callers, in the order in which they were answered or given up. The reads that
+/// end a run are left out.
 pub fn asked(entries: &[Entry]) -> Vec<Asked> {
     let mut open: BTreeMap<u64, u64> = BTreeMap::new();
     let mut found = Vec::new();
     for entry in entries {
         let outcome = match entry.kind {
+            _ if entry.value.last => {
+                open.remove(&entry.process);
+                continue;
+            }
             Kind::Invoke => {
                 open.insert(entry.process, entry.time_ns);
                 continue;

@@ -365,7 +365,9 @@ impl Verdict {
         for (kind, count) in &self.faults {
             text.push_str(&format!("  {kind:<20} {count:>5}\n"));
         }
-        text.push_str(&format!("  not run: {}\n", self.not_run.join(", ")));
+        if !self.not_run.is_empty() {
+            text.push_str(&format!("  not run: {}\n", self.not_run.join(", ")));
+        }
         if !self.checkers.is_empty() {
             text.push_str("  checker             checked  undecided  limit\n");
         }

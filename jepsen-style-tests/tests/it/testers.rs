@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{self, Bug, RuleBug};
+use rowlock_jepsen::checker::CHECKS;
 use rowlock_jepsen::report::calls::Call;
 use rowlock_jepsen::sim::choice::Choice;
 use rowlock_jepsen::sim::parts::Part;
@@ -98,6 +99,9 @@ fn parts_whose_checks_need_no_record_still_have_calls_for_reports() {
         assert_eq!(outcome.violations, [], "{part}");
         let calls = outcome.records[&part].iter().filter_map(Call::of_line).count();
         assert!(calls > 2, "{part} has {calls} calls");
+        for check in outcome.cases.counts().keys() {
+            assert!(CHECKS.iter().any(|(name, _)| name == check), "{check} is not described");
+        }
     }
 }
 
@@ -116,4 +120,38 @@ fn soak_repeats_its_first_seed_in_another_process_and_leaves_no_files() {
     assert_eq!(verdict["seeds"], json!({"first": 1, "count": 2}));
     assert_eq!(verdict["checkers"]["determinism"]["checked"], 1);
     assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn check_of_all_files_of_a_seed_counts_its_history_once_and_without_final_reads() {
+    let (seed, dir) = short_sweep("cart");
+    sweep(&seed).unwrap();
+    let paths = dir.path().read_dir().unwrap().map(|it| it.unwrap().path());
+    let files: Vec<_> = paths.filter(|it| it.extension().unwrap() == "jsonl").collect();
+    assert!(files.len() > 1, "{files:?}");
+    let output = Command::new(env!("CARGO_BIN_EXE_rowlock-jepsen"))
+        .args(["check", "--output", "json"])
+        .args(files)
+        .output()
+        .unwrap();
+    let verdict: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(output.status.success(), "{verdict}");
+    assert!(verdict["minutes"].as_f64().unwrap() > 4.0 / 60.0, "{verdict}");
+    let alone = standalone::analyze(&dir.path().join("seed-1.jsonl"), &BTreeMap::new()).unwrap();
+    assert_eq!(verdict["operations"], alone.counts.total);
+    assert_eq!(alone.asked.len(), alone.counts.total);
+}
+
+#[test]
+fn list_and_plan_end_quietly_if_their_reader_has_left() {
+    for flag in ["--list", "--plan"] {
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        let output = Command::new(env!("CARGO_BIN_EXE_rowlock-jepsen"))
+            .args(["sim", flag])
+            .stdout(writer)
+            .output()
+            .unwrap();
+        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    }
 }

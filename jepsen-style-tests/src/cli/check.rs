@@ -1,0 +1,135 @@
+//! The command `check`: runs the checkers on saved histories.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::checker::analysis::Analysis;
+use crate::checker::{Violation, final_state};
+use crate::history;
+use crate::history::faults::FaultLog;
+use crate::report::{Length, Source, Verdict, calls, page};
+use crate::sim::age;
+use crate::workload::standalone;
+
+pub(super) fn run(files: &[PathBuf], reports: &Path) -> Verdict {
+    let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
+    let mut verdict = Verdict::new(dir);
+    let mut length = Duration::ZERO;
+    for (number, file) in (1..).zip(files).filter(|(_, file)| !lies_beside_one_of(file, files)) {
+        let name = file.display().to_string();
+        let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
+        match analyze(file) {
+            Ok(mut checked) => {
+                if checked.counts.total == 0 {
+                    let what = "the history has no operations".to_owned();
+                    checked.violations.push(Violation::new("coverage", what));
+                }
+                // Not a failure: histories of other tools need no final reads.
+                let events = final_state::unread(&checked.operations).len();
+                if events > 0 {
+                    tracing::warn!(
+                        file = name,
+                        events,
+                        "events without final reads are not checked for lost writes"
+                    );
+                }
+                checked.cases.note_failures(&checked.violations);
+                checked.violations.extend(checked.cases.over_limit());
+                verdict.checkers.merge(&checked.cases);
+                verdict.operations += checked.counts.total;
+                length += length_of(&checked);
+                for violation in &checked.violations {
+                    verdict.fail(&of, &replay, violation);
+                }
+                if !checked.violations.is_empty() {
+                    let page = reports.join(format!("report-{number}.html"));
+                    match write_report(&page, file, &replay, checked) {
+                        Ok(()) => verdict.link(&of, &page),
+                        Err(error) => tracing::error!(%error, "failed to write the HTML report"),
+                    }
+                }
+            }
+            Err(error) => verdict.give_up(&of, &replay, &error.into()),
+        }
+    }
+    verdict.length = Length::Real { minutes: length.as_secs_f64() / 60.0 };
+    verdict.close();
+    verdict.report_rest(reports);
+    verdict
+}
+
+/// True for a record `NAME.KIND.jsonl` of a history `NAME.jsonl`, which is checked with it. `*.jsonl` names both.
+fn lies_beside_one_of(file: &Path, histories: &[PathBuf]) -> bool {
+    let history = file.with_extension("").with_extension("jsonl");
+    history != file && histories.contains(&history)
+}
+
+fn length_of(checked: &Analysis) -> Duration {
+    let last_ns = checked.asked.iter().map(|it| it.end_ns).max().unwrap_or(0);
+    Duration::from_nanos(last_ns.saturating_add(1))
+}
+
+/// Checks a history and all records beside it, including the one that only simulations write.
+fn analyze(file: &Path) -> Result<Analysis, history::Error> {
+    let mut found = standalone::analyze(file, &BTreeMap::new())?;
+    age::check_saved(file, &mut found)?;
+    Ok(found)
+}
+
+fn write_report(path: &Path, file: &Path, replay: &str, checked: Analysis) -> std::io::Result<()> {
+    let about = page::About {
+        text: format!("History {}.", file.display()),
+        replay,
+        length: length_of(&checked),
+        faults: page::Period::all_of(&FaultLog::read(&FaultLog::path_of(file))?),
+        violations: &checked.violations,
+        cases: checked.cases,
+        calls: calls::read(file, &checked.operations, checked.answered.keys())?,
+        workloads: checked.answered,
+        ..page::About::default()
+    };
+    page::write(path, &checked.asked, &about)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_history_file_is_reported() {
+        let reports = tempfile::tempdir().unwrap();
+        let verdict = run(&["/nowhere.jsonl".into()], reports.path());
+        assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
+        assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
+    }
+
+    #[test]
+    fn empty_history_fails_its_check() {
+        let dir = tempfile::tempdir().unwrap();
+        let files = [dir.path().join("history.jsonl")];
+        std::fs::write(&files[0], "").unwrap();
+        let verdict = run(&files, dir.path());
+        assert!(!verdict.ok && verdict.failures[0].what.contains("no operations"), "{verdict:?}");
+    }
+
+    #[test]
+    fn check_judges_a_saved_age_record() {
+        use crate::checker::record::{Call, End, path_of};
+        use crate::sim::age::check::{Lifetime, Line, Sight};
+
+        let dir = tempfile::tempdir().unwrap();
+        let files = [dir.path().join("seed-7.jsonl")];
+        std::fs::write(&files[0], "").unwrap();
+        let failure = |at_ms| {
+            let lifetime = Lifetime { kept_until_ms: 10, ended_by_ms: 20 };
+            let sight = Sight { has_ended: true, asked_ms: at_ms, answered_ms: at_ms };
+            let line = Line::Call(Call::new("a key", lifetime, End::Done(sight)));
+            history::write(&path_of(&files[0], "age"), &[line]).unwrap();
+            run(&files, dir.path()).failures.into_iter().find(|it| it.what.contains("a key"))
+        };
+        assert!(failure(15).is_none());
+        let page = std::fs::read_to_string(failure(5).unwrap().report.unwrap()).unwrap();
+        assert!(page.contains("a key ended early") && page.contains("had ended"));
+    }
+}
