@@ -15,6 +15,7 @@ mod halted_replicas;
 mod maintenance;
 mod members;
 mod money;
+mod node_transport;
 mod publish;
 mod schema;
 mod season;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::{Pin, pin};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -60,6 +60,8 @@ pub(crate) struct Peer {
     /// Stores of the other node that the cluster record lists as discarded.
     discarded: Mutex<Vec<u64>>,
     next_exchange: AtomicU64,
+    /// Since the last connection, one with gRPC was given up in order to try a framed one again.
+    has_declined_grpc: AtomicBool,
 }
 
 impl std::fmt::Debug for Peer {
@@ -117,6 +119,7 @@ impl Peer {
             refused,
             discarded: Mutex::default(),
             next_exchange,
+            has_declined_grpc: AtomicBool::new(false),
         })
     }
 
@@ -219,6 +222,7 @@ impl Peer {
         };
         *self.lock() = Some(Link { serial, out, waiting: BTreeMap::new() });
         self.set_refused(None);
+        self.has_declined_grpc.store(false, Ordering::Relaxed);
         let framed = matches!(answers, Answers::Framed(..));
         tracing::info!(node = %self.there, framed, "connection up");
         let mut raised = pin!(required.changed());
@@ -243,17 +247,13 @@ impl Peer {
         }
     }
 
-    /// Connects without gRPC, and returns the node's first message. `None`: the node can't do that, or it refuses this
-    /// one, and gRPC will tell why.
-    async fn open_framed(
-        &self,
-        hello: &v1::FrameBatch,
-    ) -> Result<Option<(Box<Framed<Connection>>, v1::FrameBatch)>, Ended> {
-        let Some(tls) = &self.tls else { return Ok(None) };
+    /// Connects without gRPC.
+    async fn open_framed(&self, hello: &v1::FrameBatch) -> Result<FramedAttempt, Ended> {
+        let Some(tls) = &self.tls else { return Ok(FramedAttempt::Unsupported) };
         let connect = Box::pin(tls.connect_framed(&self.addr));
         let io = match tokio::time::timeout(CONNECT_TIMEOUT, connect).await {
             Ok(Ok(Some(io))) => io,
-            Ok(Ok(None)) => return Ok(None),
+            Ok(Ok(None)) => return Ok(FramedAttempt::Unsupported),
             Ok(Err(error)) => return Err(Ended::Down(error.to_string())),
             Err(_) => return Err(Ended::Down("the connection timed out".to_owned())),
         };
@@ -262,10 +262,10 @@ impl Peer {
         framed.push(hello).map_err(|error| Ended::Down(error.to_string()))?;
         let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
         match first.map_err(|_| Ended::unanswered())? {
-            Ok(first) => Ok(first.map(|first| (framed, first))),
+            Ok(Some(first)) => Ok(FramedAttempt::Open(framed, first.hello)),
             // A node that is only slow must not be left on gRPC for good.
             Err(error) if error.kind() == std::io::ErrorKind::TimedOut => Err(Ended::unanswered()),
-            Err(_) => Ok(None),
+            Ok(None) | Err(_) => Ok(FramedAttempt::Closed),
         }
     }
 
@@ -276,9 +276,13 @@ impl Peer {
         outgoing: Outgoing,
     ) -> Result<(Answers, Option<v1::Hello>), Ended> {
         let hello = v1::FrameBatch { hello: Some(self.hello()), frames: Vec::new() };
-        if let Some((framed, first)) = self.open_framed(&hello).await? {
-            return Ok((Answers::Framed(framed, outgoing), first.hello));
-        }
+        let has_frames = match self.open_framed(&hello).await? {
+            FramedAttempt::Open(framed, hello) => {
+                return Ok((Answers::Framed(framed, outgoing), hello));
+            }
+            FramedAttempt::Closed => true,
+            FramedAttempt::Unsupported => false,
+        };
         let (mut client, outgoing) = (self.client(), stream::iter([hello]).chain(outgoing));
         let open = tokio::time::timeout(HELLO_TIMEOUT, async move {
             let mut answers = Box::new(client.frames(outgoing).await?.into_inner());
@@ -286,6 +290,11 @@ impl Peer {
             Ok::<_, tonic::Status>((answers, first.and_then(|batch| batch.hello)))
         });
         match open.await.map_err(|_| Ended::unanswered())? {
+            // The node may just have learnt of this one. Connections last, so this one would stay on gRPC for good.
+            // If that happens twice in a row, gRPC is better than no connection.
+            Ok(_) if has_frames && !self.has_declined_grpc.swap(true, Ordering::Relaxed) => {
+                Err(Ended::Down("the node accepted only the second handshake".to_owned()))
+            }
             Ok((answers, hello)) => Ok((Answers::Grpc(answers), hello)),
             Err(status) if status.code() == Code::FailedPrecondition => {
                 Err(Ended::Refused(self.explain(&status, announced)))
@@ -394,6 +403,16 @@ impl Ended {
     fn unanswered() -> Self {
         Self::Down("the handshake timed out".to_owned())
     }
+}
+
+/// Result of connecting without gRPC.
+enum FramedAttempt {
+    /// With the node's answer to the handshake.
+    Open(Box<Framed<Connection>>, Option<v1::Hello>),
+    /// The node did not answer the handshake. If it refuses this one, gRPC will tell why.
+    Closed,
+    /// One of the two nodes has only gRPC.
+    Unsupported,
 }
 
 /// The messages to the other node. Frames of all groups that are ready together go in one.
