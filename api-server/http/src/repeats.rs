@@ -6,6 +6,7 @@
 //! The core's `state/requests.rs` handles late and interrupted attempts. This file handles these failures:
 //! - The repeat fails, even in part, because the resource or the caller's right is gone: it gets the first response.
 //! - Another attempt finishes while this one runs: this one gets that response.
+//! - Another attempt has acted but not finished, and this one is refused: its outcome is unknown, so the caller repeats it.
 //! - The key comes with another body or query: that is another request here. Routes may refuse it.
 //! - The response can't be stored: it is sent anyway, since the recorded steps prevent a second effect.
 //! - The response has secrets: it is encrypted, under the servers' keys and the request itself.
@@ -173,9 +174,12 @@ impl Keyed {
         }
         if !is_success || attempt.is_replay() {
             let again = Attempt::begin(&app.inventory, home, key).await;
+            // A refusal tells the caller that the request had no effect.
+            let may_be_wrong = response.status().is_client_error()
+                && again.as_ref().ok().is_none_or(|again| attempt.is_overtaken(again));
             return match again.as_ref().ok().and_then(stored) {
                 Some(first) => first.response(),
-                None if attempt.is_replay() && !is_success => {
+                None if may_be_wrong || (attempt.is_replay() && !is_success) => {
                     Err(rowlock_client::Error::Unknown.into())
                 }
                 None => Ok(response),

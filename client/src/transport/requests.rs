@@ -41,6 +41,8 @@ struct Inner {
     is_replay: AtomicBool,
     /// The slots to which steps were sent.
     slots: Mutex<BTreeSet<Slot>>,
+    /// The keys of those steps.
+    keys: Mutex<BTreeSet<Vec<u8>>>,
 }
 
 impl Attempt {
@@ -66,6 +68,7 @@ impl Attempt {
             earlier,
             is_replay,
             slots: Mutex::default(),
+            keys: Mutex::default(),
         })))
     }
 
@@ -92,6 +95,14 @@ impl Attempt {
     /// True if any command was applied in the home slot before this attempt began.
     pub fn is_resumed(&self) -> bool {
         self.0.earlier.as_ref().is_some_and(|it| !it.applied.is_empty())
+    }
+
+    /// True if another attempt applied a command in the home slot after this one began, and before `later` began. This
+    /// one may then have been refused because of the request's own effect, so don't report its refusal.
+    pub fn is_overtaken(&self, later: &Self) -> bool {
+        let own = self.keys();
+        let mut applied = later.0.earlier.iter().flat_map(|it| &it.applied);
+        applied.any(|&key| !self.has_applied(key) && !own.contains(key.to_bytes().as_slice()))
     }
 
     /// True once another attempt is known to have finished. From then on, commands change nothing: those that were
@@ -123,6 +134,10 @@ impl Attempt {
         self.0.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn keys(&self) -> MutexGuard<'_, BTreeSet<Vec<u8>>> {
+        self.0.keys.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Sends a command as a step.
     pub(crate) async fn send(
         self,
@@ -132,6 +147,7 @@ impl Attempt {
     ) -> Result<(Decided, Position), Error> {
         if self.0.earlier.is_some() {
             self.slots().insert(slot);
+            self.keys().insert(command.key.to_vec());
             let mut outer = command.clone();
             let inner = v1::Command { kind: outer.kind.take(), ..v1::Command::default() };
             outer.kind = Some(Kind::RequestStep(Box::new(v1::RequestStep {

@@ -1,10 +1,13 @@
 //! A request that is sent again, to another server of the same cluster (P4).
 
+use std::sync::atomic::Ordering;
+
 use axum::http::Method;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
+use crate::crash_points::CrashPoint;
 use crate::harness::{Server, changed, event_body, until, visa};
 use crate::route_cases::{Audience, RouteCase, route_cases};
 use crate::support::transfers::emails_to;
@@ -113,6 +116,28 @@ async fn p4_transfer_retry_succeeds_on_any_server() {
     http!(fresh, "alice" POST path key "k" with to_bob => 200);
     let fresh = first.sibling();
     http!(fresh, "alice" POST path key "another" with to_bob => 404 "ticket-not-found");
+}
+
+#[tokio::test]
+async fn p4_copy_is_not_refused_for_the_effect_of_an_unfinished_attempt() {
+    let (first, event) = Server::with_event().await;
+    let paid = first.buy(&event, "alice").await;
+    first.add_user("bob").await;
+    let path = format!("/tickets/{}/transfer", paid.text_at("/tickets/0/ticketId"));
+    let (slow, gate, faults) = (first.sibling(), CrashPoint::new(0), &first.cluster.faults);
+    *faults.after_begin.lock().unwrap() = Some(gate.clone());
+    faults.lose_outcomes.store(true, Ordering::SeqCst);
+    let copy = async {
+        http!(slow, "alice" POST path key "k" {"userId": "bob"} => 503 "unknown-outcome");
+    };
+    tokio::join!(copy, async {
+        gate.stopped().await;
+        http!(first, "alice" POST path key "k" {"userId": "bob"} => 200);
+        http!(first, "organiser" POST ("/bookings/{}/refund", paid.id()) {"reason": "Illness"} => 200);
+        gate.open();
+    });
+    http!(slow, "alice" POST path key "k" {"userId": "bob"} => 200);
+    http!(slow, "alice" POST path key "another" {"userId": "bob"} => 404 "ticket-not-found");
 }
 
 /// A route, and another valid body for it.

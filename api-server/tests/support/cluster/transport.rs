@@ -57,6 +57,8 @@ pub(crate) struct Faults {
     pub(crate) lose_attach: AtomicBool,
     /// The next command that sets an online end of sale stops here before it is sent.
     pub(crate) before_sale_end: Mutex<Option<Arc<CrashPoint>>>,
+    /// The next request with a key stops here once it has read what earlier attempts did.
+    pub(crate) after_begin: Mutex<Option<Arc<CrashPoint>>>,
     /// The next step or outcome of a request with a key stops here before it is sent.
     pub(crate) before_step: Mutex<Option<Arc<CrashPoint>>>,
     /// The next command that sets a buyer, begins a payment or moves money stops here before it is sent.
@@ -81,6 +83,7 @@ impl Default for Faults {
             organisations_down: AtomicBool::new(false),
             late: Mutex::new(None),
             before_sale_end: Mutex::new(None),
+            after_begin: Mutex::new(None),
             before_step: Mutex::new(None),
             before_order_change: Mutex::new(None),
             lose_outcomes: AtomicBool::new(false),
@@ -192,6 +195,10 @@ fn is_of_organisation(body: &Body) -> bool {
     matches!(body, Body::Query(query) if matches!(query.kind, Some(Query::GetOrganisation(_))))
 }
 
+fn is_begin(body: &Body) -> bool {
+    matches!(body, Body::Query(query) if matches!(query.kind, Some(Query::GetRequest(_))))
+}
+
 /// Returns an answer that clients don't retry.
 fn unavailable() -> v1::Answer {
     let mut retry = v1::Retry { retry_after_ms: u32::MAX, ..v1::Retry::default() };
@@ -263,7 +270,11 @@ impl FaultyTransport {
         let late =
             is_of_organisation(body).then(|| self.cluster.faults.late.lock().unwrap().take());
         let loses = is_attachment(body) && self.cluster.faults.lose_attach.load(Ordering::SeqCst);
+        let begun = is_begin(body).then(|| self.cluster.faults.after_begin.lock().unwrap().take());
         let answer = self.cluster.site.serve(call).await;
+        if let Some(Some(gate)) = begun {
+            gate.pass().await;
+        }
         if let Some(Some(release)) = late {
             // The sender may have gone away.
             release.await.ok();

@@ -19,6 +19,7 @@ functions! { requests::Attempt:
     fn outcome(it: &requests::Attempt) -> Option<&[u8]>;
     fn has_applied(it: &requests::Attempt, key: RequestKey) -> bool;
     fn is_resumed(it: &requests::Attempt) -> bool;
+    fn is_overtaken(it: &requests::Attempt, later: &requests::Attempt) -> bool;
     fn is_replay(it: &requests::Attempt) -> bool;
     async finish(it: &requests::Attempt, client: &Client, outcome: Vec<u8>) -> Result<(), Error>;
 }
