@@ -372,9 +372,10 @@ fn feed_changes(args: &RunArgs, seed: u64) -> Option<u64> {
 }
 
 /// Returns the minimum rate: none if less load is asked for, or certain faults alone. All replicas share one machine,
-/// so more of them must do the same work in all.
+/// so more of them must do the same work in all. The smallest log entries cost about half of the rate.
 fn rate_min(args: &RunArgs, seed: u64) -> u64 {
-    let least = RATE_MIN * 3 / u64::from(replicas(args, seed).max(3));
+    let share = if setup(args, seed).has_tiny_entries() { 2 } else { 1 };
+    let least = RATE_MIN * 3 / u64::from(replicas(args, seed).max(3)) / share;
     let is_whole = args.clients >= CLIENTS_DEFAULT && args.rate >= RATE_DEFAULT;
     if is_whole && args.only.is_empty() { least } else { 0 }
 }
@@ -664,9 +665,17 @@ mod tests {
 
     #[test]
     fn run_with_five_replicas_needs_a_lower_rate() {
-        let line = Args::try_parse_from(["rowlock-jepsen", "run"]);
+        let line = Args::try_parse_from(["rowlock-jepsen", "run", "--default-limits"]);
         let Ok(Args { command: Command::Run(args) }) = line else { panic!("{line:?}") };
         assert_eq!([1, 5, 10].map(|seed| rate_min(&args, seed)), [500, 300, 500]);
+    }
+
+    #[test]
+    fn run_with_tiny_entries_needs_half_the_rate() {
+        let line = Args::try_parse_from(["rowlock-jepsen", "run"]);
+        let Ok(Args { command: Command::Run(args) }) = line else { panic!("{line:?}") };
+        let of = |seed| (setup(&args, seed).limits["batch_commands"], rate_min(&args, seed));
+        assert_eq!([5201, 4101].map(of), [(4, 250), (16, 500)]);
     }
 
     #[test]
