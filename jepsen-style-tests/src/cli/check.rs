@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::checker::analysis::Analysis;
-use crate::checker::{Violation, final_state};
+use crate::checker::{Violation, feed, final_state, record, recovery, restore};
 use crate::history;
 use crate::history::faults::FaultLog;
+use crate::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
 use crate::report::{Length, Source, Verdict, calls, page};
 use crate::sim::age;
-use crate::workload::standalone;
+use crate::workload::{http, standalone};
 
 pub(super) fn run(files: &[PathBuf], reports: &Path) -> Verdict {
     let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
@@ -62,7 +63,17 @@ pub(super) fn run(files: &[PathBuf], reports: &Path) -> Verdict {
 /// True for a record `NAME.KIND.jsonl` of a history `NAME.jsonl`, which is checked with it. `*.jsonl` names both.
 fn lies_beside_one_of(file: &Path, histories: &[PathBuf]) -> bool {
     let history = file.with_extension("").with_extension("jsonl");
-    history != file && histories.contains(&history)
+    histories.contains(&history)
+        && (FaultLog::path_of(&history) == file
+            || feed::path_of(&history) == file
+            || recovery::path_of(&history) == file
+            || record_names().any(|name| record::path_of(&history, name) == file))
+}
+
+fn record_names() -> impl Iterator<Item = &'static str> {
+    let workloads = Workload::ALL.iter().copied().chain(http::workloads()).map(Workload::as_str);
+    let others = [WEB_CARTS, WEB_CROWD, restore::RECORD, age::check::CHECK];
+    workloads.chain(standalone::ALL.iter().map(|it| it.name)).chain(others)
 }
 
 fn length_of(checked: &Analysis) -> Duration {
@@ -102,6 +113,15 @@ mod tests {
         let verdict = run(&["/nowhere.jsonl".into()], reports.path());
         assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
         assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
+    }
+
+    #[test]
+    fn only_files_with_the_name_of_a_record_are_read_as_one() {
+        let is_record = |file: &str| lies_beside_one_of(file.as_ref(), &["a.jsonl".into()]);
+        for kind in ["faults", "feed", "recovery", "web", "user-list", "engine", "age"] {
+            assert!(is_record(&format!("a.{kind}.jsonl")), "{kind}");
+        }
+        assert!(!["a.jsonl", "a.bad.jsonl", "b.feed.jsonl"].into_iter().any(is_record));
     }
 
     #[test]
