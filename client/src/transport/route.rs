@@ -12,6 +12,10 @@ use crate::model::error::{Error, UnavailableCode};
 /// First pause after an answer that asks for one; doubles up to the maximum.
 const PAUSE_FIRST: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(400);
+/// While it looks for a leader, a call pauses no longer than this at first: a failover may be over within 100 ms.
+const FAILOVER_PAUSE_MAX: Duration = Duration::from_millis(25);
+/// Sum of those short pauses.
+const FAILOVER_WAIT: Duration = Duration::from_millis(500);
 /// Longest pause that a node can ask for.
 const HINT_MAX: Duration = Duration::from_secs(2);
 /// Answers that a shard is down before a call may give up: its other replicas were asked in between.
@@ -62,6 +66,10 @@ pub(crate) struct Route {
     /// True if an attempt was sent whose outcome is unknown.
     doubt: bool,
     attempts: u32,
+    /// The next pause, without its jitter and its limit.
+    backoff: Duration,
+    /// Sum of the pauses so far.
+    paused: Duration,
     /// Counts the replicas' answers that the shard is down.
     down: u32,
     /// The node that was last named as the leader.
@@ -77,6 +85,8 @@ impl Route {
             command: true,
             doubt: false,
             attempts: 0,
+            backoff: PAUSE_FIRST,
+            paused: Duration::ZERO,
             down: 0,
             hint: None,
             failed: Vec::new(),
@@ -91,7 +101,7 @@ impl Route {
     /// `jitter` is random, 0 to 255, so that callers that were refused together don't retry together.
     pub(crate) fn next(&mut self, from: NodeId, outcome: &Outcome, jitter: u8) -> Step {
         self.attempts = self.attempts.saturating_add(1);
-        let pause = self.pause(jitter);
+        let pause = self.pause(outcome, jitter);
         self.failed.retain(|&node| node != from);
         // A node that knows no leader may be about to win an election. If it was named already, it has lost its lead.
         let is_deposed = self.hint == Some(from)
@@ -175,11 +185,15 @@ impl Route {
         if self.command && self.doubt { Error::Unknown } else { Error::denied(cause) }
     }
 
-    fn pause(&self, jitter: u8) -> Duration {
-        let doublings = self.attempts.saturating_sub(1).min(10);
-        let full = PAUSE_FIRST.saturating_mul(1 << doublings).min(PAUSE_MAX);
+    fn pause(&mut self, outcome: &Outcome, jitter: u8) -> Duration {
+        let is_failover =
+            self.paused < FAILOVER_WAIT && !matches!(outcome, Outcome::Overloaded { .. });
+        let full = self.backoff.min(if is_failover { FAILOVER_PAUSE_MAX } else { PAUSE_MAX });
+        self.backoff = full * 2;
         // Between half of the full pause and all of it.
-        full / 2 + full / 2 * u32::from(jitter) / 255
+        let pause = full / 2 + full / 2 * u32::from(jitter) / 255;
+        self.paused += pause;
+        pause
     }
 }
 

@@ -46,6 +46,8 @@ enum Undo {
     Free(NodeId),
     /// Restores the cuts, losses and delays of the plan.
     NetworkFaults,
+    /// Like [`Self::NetworkFaults`], and lets two nodes connect again.
+    Link(NodeId, NodeId),
     Clocks(Vec<NodeId>),
     StartApi(usize),
     /// The spare takes the place of the lost machine.
@@ -154,7 +156,7 @@ impl Nemesis<'_> {
             Kind::Kill => {
                 let id = self.leader(&mut random);
                 world.running(id)?;
-                world.cut_power(id);
+                world.kill(id);
                 Undo::Start(vec![(id, Surviving::Everything)])
             }
             Kind::PowerCut => {
@@ -223,7 +225,11 @@ impl Nemesis<'_> {
                 let mut nodes = self.voters()?;
                 nodes.shuffle(&mut random);
                 world.network_faults().part(&nodes[..1], &nodes[1..2]);
-                Undo::NetworkFaults
+                // A firewall may reject connections, which looks like a process that is gone.
+                let is_rejected = random.random();
+                world.set_port_closed(nodes[0], nodes[1], is_rejected);
+                world.set_port_closed(nodes[1], nodes[0], is_rejected);
+                Undo::Link(nodes[0], nodes[1])
             }
             Kind::PartitionRing => {
                 let nodes = self.voters().filter(|voters| voters.len() > 2)?;
@@ -436,6 +442,11 @@ impl Nemesis<'_> {
                 self.world.start(id, Surviving::Everything).await;
             }
             Undo::NetworkFaults => *self.world.network_faults() = self.calm.clone(),
+            Undo::Link(one, other) => {
+                *self.world.network_faults() = self.calm.clone();
+                self.world.set_port_closed(one, other, false);
+                self.world.set_port_closed(other, one, false);
+            }
             Undo::Clocks(victims) => {
                 victims.into_iter().for_each(|id| self.world.repair_clock(id));
             }

@@ -43,6 +43,9 @@ const FLUSH_MS: std::ops::Range<u64> = 20..400;
 /// Intervals at which a tiny user cache is evicted between two flushes.
 const EVICT_MS: std::ops::Range<u64> = 10..200;
 
+/// Time until a node has seen its connection to a killed one end, and the next one refused.
+const NOTICE_MS: std::ops::Range<u64> = 20..60;
+
 /// Configuration of a simulated cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Shape {
@@ -406,6 +409,29 @@ impl World {
         });
     }
 
+    /// Kills the node's process. Its machine stays on, so nodes that can reach it soon find its port closed.
+    pub fn kill(self: &Arc<Self>, id: NodeId) {
+        self.cut_power(id);
+        for other in self.nodes() {
+            let after = Duration::from_millis(self.random().random_range(NOTICE_MS));
+            let world = Arc::clone(self);
+            drop(tokio::spawn(async move {
+                tokio::time::sleep(after).await;
+                let is_cut = world.network_faults().cut.contains(&(other, id));
+                if !is_cut && world.running(id).is_none() {
+                    world.set_port_closed(other, id, true);
+                }
+            }));
+        }
+    }
+
+    /// Sets whether connections from one node to another are refused, by a machine without its process or a firewall.
+    pub fn set_port_closed(&self, from: NodeId, to: NodeId, is_closed: bool) {
+        if let Some((_, node)) = self.running(from) {
+            node.set_port_closed(to, is_closed);
+        }
+    }
+
     /// Makes the disk fail, or cuts the power, at one of the next writes or syncs.
     pub fn order(&self, id: NodeId, steps: u64, trouble: StepFault) {
         self.site(id, |site| {
@@ -487,6 +513,7 @@ impl World {
         let watched = Arc::clone(self);
         drop(tokio::spawn(watch_faults(watched, machine.clone(), Arc::clone(&node))));
         self.site(id, |site| site.running = Some(Running { machine, node }));
+        self.nodes().into_iter().for_each(|other| self.set_port_closed(other, id, false));
     }
 
     /// Does the work of a process's threads: syncs, each taking its time, and write-behind.

@@ -1,17 +1,20 @@
-//! Simulated leaders with a slow, hung or full disk, a starved process, or no majority.
+//! Simulated leaders with a slow, hung or full disk, a starved or killed process, a broken link, many scans, or no majority.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
+use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use rowlock_client::{Client, Error};
 use rowlock_jepsen::sim::world::{SYNC_US_MAX, World};
 use rowlock_jepsen::sim::{calm, in_virtual_time, lasting};
 use rowlock_jepsen::workload::stage::{Bounds, make};
-use rowlock_node::simulated::Node;
-use rowlock_proto::{BookingId, EventId, NodeId, RequestKey, ShardId, UserId};
+use rowlock_node::simulated::{Node, Reply, Request};
+use rowlock_proto::{BookingId, EventId, NodeId, RequestKey, ShardId, UserId, v1};
+use rowlock_raft_store::engine::memory::Surviving;
 use rowlock_raft_store::reserve::Level;
 use tokio::time::{Instant, sleep};
 
@@ -222,4 +225,77 @@ fn feed_at_a_replica_that_is_cut_off_continues_at_the_majority() {
             }
         });
     }
+}
+
+/// Returns the time from a fault of the leader to the next leader.
+async fn time_to_next_leader(scene: &Scene, fault: impl FnOnce(NodeId)) -> Duration {
+    let (leader, start) = (scene.leader().1, Instant::now());
+    fault(leader);
+    while !scene.world.members(ShardId(0)).1.iter().any(|(_, it)| it.leads) {
+        sleep(SECOND / 100).await;
+    }
+    let taken = start.elapsed();
+    scene.world.start(leader, Surviving::Everything).await;
+    scene.sell(3 * SECOND).await;
+    taken
+}
+
+#[test]
+fn killed_leader_is_replaced_in_a_quarter_of_the_time_of_a_power_cut() {
+    play(async |scene| {
+        let by_timers = time_to_next_leader(scene, |leader| scene.world.cut_power(leader)).await;
+        for _ in 0..5 {
+            let taken = time_to_next_leader(scene, |leader| scene.world.kill(leader)).await;
+            assert!(taken <= by_timers / 4, "{taken:?} against {by_timers:?}");
+        }
+    });
+}
+
+#[test]
+fn links_that_reject_connections_one_after_the_other_depose_no_leader() {
+    play(async |scene| {
+        let first = scene.leader();
+        let followers = VOTERS.into_iter().filter(|&id| id != first.1);
+        for follower in followers.cycle().take(4) {
+            // Nothing is sold meanwhile, so the follower's log is as long as any, and only leases can stop it.
+            scene.world.network_faults().part(&[first.1], &[follower]);
+            scene.world.set_port_closed(follower, first.1, true);
+            sleep(3 * SECOND).await;
+            scene.world.network_faults().cut.clear();
+            scene.world.set_port_closed(follower, first.1, false);
+            sleep(2 * SECOND).await;
+            assert_eq!(scene.leader(), first, "after the link to node {follower} broke");
+        }
+    });
+}
+
+#[test]
+fn scans_let_a_later_query_and_other_tasks_pass() {
+    play(async |scene| {
+        let leader = scene.node(scene.leader().1);
+        let event = Bytes::copy_from_slice(&scene.event.to_bytes());
+        let ask = async |is_scan: bool| {
+            let (slot, event) = (scene.event.slot().number().into(), event.clone());
+            let kind = if is_scan {
+                v1::query::Kind::GetSeats(v1::GetSeats { event })
+            } else {
+                v1::query::Kind::GetEvent(v1::GetEvent { event })
+            };
+            let query = v1::Query { stale: true, age_max_ms: None, kind: Some(kind) };
+            let body = Some(v1::call::Body::Query(query));
+            let call = v1::Call { slot, timeout_ms: 1_000, body, ..v1::Call::default() };
+            let Some(Reply::Answer(answer)) = leader.serve(Request::Call(Box::new(call))).await
+            else {
+                panic!("no answer")
+            };
+            assert!(matches!(answer.body, Some(v1::answer::Body::Result(_))), "{answer:?}");
+            is_scan
+        };
+        let mut asked: FuturesUnordered<_> = (0..=20).map(|number| ask(number < 20)).collect();
+        assert_eq!(asked.next().await, Some(false), "the last query is answered first");
+        assert_eq!(asked.next().await, Some(true));
+        let ready = std::iter::from_fn(|| asked.next().now_or_never().flatten()).count();
+        assert!(ready < 10, "this task ran only after {ready} more scans");
+        assert_eq!(asked.count().await, 19 - ready);
+    });
 }

@@ -30,3 +30,7 @@ pub(super) fn voter_on(raft: &Raft, node: NodeId) -> Option<ReplicaId> {
         members.voter_ids().find(is_there).map(ReplicaId)
     })
 }
+
+pub(super) fn voters(raft: &Raft) -> Vec<ReplicaId> {
+    read(raft, |members| members.voter_ids().map(ReplicaId).collect())
+}

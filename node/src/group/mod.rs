@@ -8,7 +8,7 @@
 //!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: staleness.rs
 //!   gather.rs: how many commands an entry waits for
 //!   cold_queue.rs: calls about an event or a user on disk wait there until it is loaded
-//!   admission.rs, seal.rs: which writes this node accepts
+//!   admission.rs, seal.rs: which writes this node accepts       failover.rs: elects at once if the leader is gone
 //!   sweeper.rs: proposes what is due on leaders       feed.rs: changes after a revision
 //! ```
 //!
@@ -25,6 +25,7 @@ mod cold_queue;
 mod collector;
 mod condition;
 mod consumers;
+mod failover;
 mod feed;
 mod followers;
 mod gather;
@@ -47,11 +48,13 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ReplicaId, RequestKey, ShardId};
 use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::state_machine::StateHandle;
-use rowlock_raft_store::types::{Incarnation, Raft};
+use rowlock_raft_store::types::{Incarnation, Raft, TypeConfig};
 use rowlock_types::{Command, CommandKind, SYSTEM};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -77,14 +80,15 @@ use crate::base::clock::Clock;
 use crate::group::metrics::GroupMetrics;
 use crate::net::Transports;
 use crate::net::handshake::Memberships;
-use cold_queue::{ColdQueue, cold_queue};
+use cold_queue::cold_queue;
+use failover::Failover;
 use leadership::Leadership;
 use staleness::Staleness;
 
 /// Pause before a client tries again at a full queue.
 const OVERLOADED_RETRY_MS: u32 = 20;
-/// Pause before a client tries again if no leader is known: an election takes about a second.
-pub(crate) const NO_LEADER_RETRY_MS: u32 = 50;
+/// Pause before a client tries again if no leader is known: a failover may be over within 100 ms.
+pub(crate) const NO_LEADER_RETRY_MS: u32 = 25;
 
 /// Everything that is needed to start a [`Group`].
 pub(crate) struct Parts {
@@ -107,8 +111,8 @@ pub(crate) struct Group {
     replica: ReplicaId,
     raft: Raft,
     state: StateHandle,
-    cold_queue: ColdQueue<Query>,
     leadership: Arc<Leadership>,
+    failover: Arc<Failover>,
     commands: queue::Sender<Command>,
     queries: queue::Sender<Query>,
     reader: Arc<reads::Reader>,
@@ -143,6 +147,14 @@ impl Group {
             let follow = || leadership::follow(leadership, raft, shard, &others, shutdown);
             while panics.catch("leadership", follow()).await {}
         }));
+        let failover =
+            Arc::new(Failover::new(raft.clone(), shard, replica, Arc::clone(&transports)));
+        let (campaigner, panics, stop) =
+            (Arc::clone(&failover), metrics.panics.clone(), shutdown.clone());
+        tasks.spawn(on_this_machine(async move {
+            let run = async { while panics.catch("failover", campaigner.run()).await {} };
+            stop.run_until_cancelled(run).await;
+        }));
         let (commands, waiting) = queue::queue(limits.queued_calls, proposer::subject_of);
         let (cold, loader) = cold_queue(&state, limits.queued_calls, &metrics.retries);
         let (again, retries) = (commands.clone(), metrics.retries.clone());
@@ -169,10 +181,12 @@ impl Group {
         let (from, as_of) = (state.clone(), Arc::clone(&staleness));
         let answer = move |call| reads::answer(&from, shard, &as_of, call);
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), answer)));
+        let (scans, waiting_scans) = queue::queue(limits.queued_calls, Query::subject);
         let reader = Arc::new(reads::Reader {
             raft: raft.clone(),
             state: state.clone(),
-            cold_queue: cold.clone(),
+            cold_queue: cold,
+            scans,
             shard,
             leadership: Arc::clone(&leadership),
             replica,
@@ -181,13 +195,14 @@ impl Group {
             metrics: metrics.clone(),
         });
         tasks.spawn(on_this_machine(Arc::clone(&reader).run(asked, shutdown.clone())));
+        tasks.spawn(on_this_machine(Arc::clone(&reader).scan(waiting_scans, shutdown.clone())));
         Arc::new(Self {
             shard,
             replica,
             raft,
             state,
-            cold_queue: cold,
             leadership,
+            failover,
             commands,
             queries,
             reader,
@@ -348,6 +363,13 @@ impl Group {
         self.metrics.refused.inc();
     }
 
+    pub(crate) async fn pre_vote(
+        &self,
+        request: VoteRequest<TypeConfig>,
+    ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
+        self.failover.pre_vote(request).await
+    }
+
     /// Returns the commit index, if this replica leads.
     pub(crate) async fn read_index(&self) -> Option<u64> {
         reads::read_index(&self.raft).await
@@ -374,8 +396,7 @@ impl Group {
         // A replica that has applied nothing may have lost its disk, so it must not answer "not found".
         if consistency.allows(self.staleness.age()) && self.state.applied_index().is_some() {
             self.metrics.queries.inc();
-            let Self { state, shard, cold_queue, staleness, .. } = self;
-            return reads::answer_all(state, *shard, cold_queue, staleness, &mut vec![call]);
+            return self.reader.answer_all(&mut vec![call]);
         }
         if consistency == Consistency::Leader
             && let Some(retry) = self.leadership.retry_unless_leader()

@@ -91,7 +91,7 @@ macro_rules! queries {
             }
 
             pub(super) fn source(&self) -> Source {
-                use Source::{Booking, Event, Flush, Index, Memory, Rows, Summary};
+                use Source::{Booking, Event, Flush, Index, Memory, Rows, Scan, Summary};
                 match self {
                     $(Self::$name $(($($argument),*))? => $source,)*
                 }
@@ -116,14 +116,14 @@ queries! {
     // Events.
     GetEvent => Event(event: EventId), Summary(*event),
         state(|it| it.event(event).ok_or(EventNotFound)) => Event;
-    ListEvents => Events(after: Option<EventId>, limit: usize = page(wire.limit)), Memory,
+    ListEvents => Events(after: Option<EventId>, limit: usize = page(wire.limit)), Scan(None),
         state(|it| Ok(it.events_after(after, limit))) => Events(EventList { events, more });
     /// API servers probe the shards with this query, so it must not wait behind cold events.
     ListEventIds => EventIds(after: Option<EventId>, limit: usize = page(wire.limit)), Index,
         disk(|it| it.event_ids_after(after, limit)) => EventIds(EventIds { events, more });
-    GetSeats => Seats(event: EventId), Event(*event),
+    GetSeats => Seats(event: EventId), Scan(Some(*event)),
         state(|it| it.seats(event).zip(it.event(event)).ok_or(EventNotFound)) => Seats(seats);
-    GetBlocked => Blocked(event: EventId), Event(*event),
+    GetBlocked => Blocked(event: EventId), Scan(Some(*event)),
         state(|it| it.blocked(event).cloned().ok_or(EventNotFound)) => Blocked(blocked);
     GetTerms => Terms(event: EventId, after_code: u32, limit: u32), Event(*event),
         state(|it| it.terms_of(event, after_code, limit as usize).ok_or(EventNotFound)) => EventTerms;
@@ -135,7 +135,7 @@ queries! {
     // Venues and seat maps.
     GetVenue => Venue(venue: VenueId), Memory,
         state(|it| Ok((venue, it.venue(venue).ok_or(VenueNotFound)?.clone()))) => Venue;
-    ListVenues => Venues(after: Option<VenueId>, limit: usize = page(wire.limit)), Memory,
+    ListVenues => Venues(after: Option<VenueId>, limit: usize = page(wire.limit)), Scan(None),
         state(|it| {
             let (venues, more) = it.venues_after(after, limit);
             Ok((Vec::from_iter(venues.into_iter().map(|(id, venue)| (id, venue.clone()))), more))
@@ -158,11 +158,11 @@ queries! {
         ids.first().map_or(Memory, |id| Booking(id.locator())),
         state(|it| Ok((Vec::from_iter(ids.iter().filter_map(|&id| it.booking(id))), false)))
         => Bookings(BookingList { bookings, more });
-    ListBookings => Bookings(event: EventId, after_seq: u32, limit: usize = page(wire.limit)), Event(*event),
+    ListBookings => Bookings(event: EventId, after_seq: u32, limit: usize = page(wire.limit)), Scan(Some(*event)),
         state(|it| it.bookings_of(event, after_seq, limit).ok_or(EventNotFound))
         => Bookings(BookingList { bookings, more });
     /// Only bookings of events that are in memory.
-    ListUserBookings => UserBookings(user: UserId, limit: usize = page(wire.limit)), Memory,
+    ListUserBookings => UserBookings(user: UserId, limit: usize = page(wire.limit)), Scan(None),
         state(|it| Ok((it.user_bookings(user, limit), false))) => Bookings(BookingList { bookings, more });
     HasHold => HasHold(event: EventId, user: UserId, key: RequestKey), Event(*event),
         state(|it| it.has_hold(event, user, key).ok_or(EventNotFound)) => Flag(Flag { value });
@@ -170,39 +170,39 @@ queries! {
         Booking(booking.locator()),
         state(|it| it.quote_return(booking, &places)) => ReturnQuote(ReturnQuote { amount, fee });
     ListRefunds => Refunds(event: EventId, after_seq: u32, limit: usize = page(wire.limit), owed_only: bool),
-        Event(*event),
+        Scan(Some(*event)),
         state(|it| it.refunds_of(event, after_seq, limit, owed_only)) => Refunds(RefundList { refunds, next_seq });
     GetEventMoney => Revenue(event: EventId), Summary(*event),
         state(|it| it.revenue(event).ok_or(EventNotFound)) => EventMoney(revenue);
     /// Receipts and credit notes of a booking.
     GetPapers => Receipts(booking: BookingId), Booking(booking.locator()),
         state(|it| it.receipts(booking).ok_or(BookingNotFound)) => Papers(Papers { papers });
-    GetRisk => Risk(event: EventId, after_seq: u32, limit: usize = page(wire.limit)), Event(*event),
+    GetRisk => Risk(event: EventId, after_seq: u32, limit: usize = page(wire.limit)), Scan(Some(*event)),
         state(|it| it.risk_of(event, after_seq, limit).ok_or(EventNotFound)) => Risk;
 
     // Doors.
     GetDoors => Doors(event: EventId), Event(*event),
         state(|it| it.doors(event).ok_or(EventNotFound)) => Doors;
-    GetAttendance => Attendance(event: EventId, now_ms: u64), Event(*event),
+    GetAttendance => Attendance(event: EventId, now_ms: u64), Scan(Some(*event)),
         state(|it| it.attendance(event, now_ms).ok_or(EventNotFound)) => Attendance;
     ListVisits => Visits(event: EventId, ids: Vec<BookingId> = list("bookings", wire.bookings, PAGE_MAX)?),
-        Event(*event),
+        Scan(Some(*event)),
         state(|it| it.visits(event, &ids).ok_or(EventNotFound)) => Visits(TicketVisits { visits });
     FindScans => Scans(booking: BookingId, key: RequestKey), Booking(booking.locator()),
         state(|it| it.scans(booking, key).ok_or(BookingNotFound)) => Scans(RecordedScans { scans });
 
     // Imported orders.
-    ListImportedOrders => ImportedOrders(event: EventId, after_seq: u32, until_seq: u32), Event(*event),
+    ListImportedOrders => ImportedOrders(event: EventId, after_seq: u32, until_seq: u32), Scan(Some(*event)),
         state(|it| it.imported_orders(event, after_seq, until_seq).ok_or(EventNotFound))
         => ImportedOrders(EarlierImports { orders, more });
     FindBarcodes =>
         Barcodes(event: EventId, barcodes: Vec<BarcodeHash> = list("barcodes", wire.barcodes, BATCH_TICKETS_MAX)?),
-        Event(*event),
+        Scan(Some(*event)),
         state(|it| Ok((it.orders_with_barcodes(event, &barcodes).ok_or(EventNotFound)?, false)))
         => ImportedOrders(EarlierImports { orders, more });
     CheckImportRoom =>
         ImportRoom(event: EventId, tickets: Vec<ImportedTicket> = list("tickets", wire.tickets, ROOM_TICKETS_MAX)?),
-        Event(*event),
+        Scan(Some(*event)),
         state(|it| it.import_room(event, &tickets).ok_or(EventNotFound)) => ImportRoom;
 
     // Waiting rooms and waitlists.
@@ -214,7 +214,7 @@ queries! {
         state(|it| it.waitlist(event).ok_or(EventNotFound)) => Waitlist;
     GetWaiter => Waiter(event: EventId, user: UserId), Event(*event),
         state(|it| it.waiter_of(event, user).ok_or(WaitlistNotJoined)) => Waiter;
-    ListWaiters => Waiters(event: EventId, from: u32, limit: usize = page(wire.limit), live_only: bool), Event(*event),
+    ListWaiters => Waiters(event: EventId, from: u32, limit: usize = page(wire.limit), live_only: bool), Scan(Some(*event)),
         state(|it| it.waiters_of(event, from, limit, live_only).ok_or(EventNotFound)) => Waiters;
 
     // Users and their lists.
@@ -247,7 +247,7 @@ queries! {
         state(|it| it.organisation(organisation).ok_or(OrganisationNotFound)) => Organisation;
     GetGrants => Grants(organisation: OrganisationId), Memory,
         state(|it| it.grants(organisation).ok_or(OrganisationNotFound)) => Grants(Grants { grants });
-    ListOrganisations => Organisations(after: Option<OrganisationId>, limit: usize = page(wire.limit)), Memory,
+    ListOrganisations => Organisations(after: Option<OrganisationId>, limit: usize = page(wire.limit)), Scan(None),
         state(|it| Ok(it.organisations_after(after, limit))) => Organisations(OrganisationList { organisations, more });
     /// Without `all_series`, only the numbers from before the first restore.
     GetPaperNumbers => ReceiptNumbers(organisation: OrganisationId, booking: BookingId, all_series: bool),
@@ -297,6 +297,8 @@ pub(super) enum Source {
     Summary(EventId),
     /// A whole event, which may have to be read back from disk.
     Event(EventId),
+    /// All seats or bookings of an event, or a long page of anything. The query waits in the queue of scans.
+    Scan(Option<EventId>),
     /// The whole event of a booking.
     Booking(BookingLocator),
     /// Rows that are read on demand.
@@ -311,9 +313,9 @@ impl Source {
     const fn subject(self) -> Option<Subject> {
         match self {
             Self::Summary(event) => Some(Subject::EventAlone(event)),
-            Self::Event(event) => Some(Subject::Event(event)),
+            Self::Event(event) | Self::Scan(Some(event)) => Some(Subject::Event(event)),
             Self::Booking(locator) => Some(Subject::Booking(locator)),
-            Self::Memory | Self::Rows(_) | Self::Index | Self::Flush => None,
+            Self::Memory | Self::Scan(None) | Self::Rows(_) | Self::Index | Self::Flush => None,
         }
     }
 

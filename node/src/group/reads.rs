@@ -3,6 +3,9 @@
 //! P9: a round begins after its queries came in. It ends when a majority has confirmed the leader, and this replica
 //! has applied everything that was committed at its beginning. Leases are not used: a restart forgets them. A follower
 //! asks the leader for the commit index, so its answers are as up to date as the leader's.
+//!
+//! All shards share one thread. So queries that scan an event wait in a queue of their own, and other tasks run
+//! between any two of them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::cold_queue::ColdQueue;
 use super::leadership::Leadership;
 use super::query::{Read, Source};
-use super::queue::Receiver;
+use super::queue::{Receiver, Sender};
 use super::staleness::Staleness;
 use super::{Answer, Body, Call, NO_LEADER_RETRY_MS, Position, Query, Retry};
 use crate::group::metrics::GroupMetrics;
@@ -38,6 +41,8 @@ pub(super) struct Reader {
     pub(super) raft: Raft,
     pub(super) state: StateHandle,
     pub(super) cold_queue: ColdQueue<Query>,
+    /// Scans that may be answered from the state as it is now, or later.
+    pub(super) scans: Sender<Query>,
     pub(super) shard: ShardId,
     pub(super) leadership: Arc<Leadership>,
     pub(super) replica: ReplicaId,
@@ -59,36 +64,74 @@ impl Reader {
 
     async fn run_loop(&self, queue: &mut Receiver<Query>, shutdown: &CancellationToken) {
         let mut waiting = Vec::new();
-        loop {
-            let count = tokio::select! {
-                biased;
-                count = queue.take(&mut waiting, ROUND_QUERIES_MAX) => count,
-                () = shutdown.cancelled(), if !queue.is_closed() => {
-                    queue.close();
-                    continue;
-                }
-            };
-            if count == 0 {
-                return;
-            }
+        while take(queue, &mut waiting, ROUND_QUERIES_MAX, shutdown).await {
             self.round(&mut waiting).await;
         }
     }
 
-    async fn round(&self, waiting: &mut Vec<Call<Query>>) {
+    /// Answers scans one at a time, until `shutdown` and the queue is empty.
+    pub(super) async fn scan(
+        self: Arc<Self>,
+        mut queue: Receiver<Query>,
+        shutdown: CancellationToken,
+    ) {
+        let panics = &self.metrics.panics;
+        while panics.catch("scanner", self.scan_loop(&mut queue, &shutdown)).await {}
+    }
+
+    async fn scan_loop(&self, queue: &mut Receiver<Query>, shutdown: &CancellationToken) {
+        let mut next = Vec::new();
+        while take(queue, &mut next, 1, shutdown).await {
+            self.drop_expired(&mut next);
+            // Its event may have been evicted while it waited.
+            self.cold_queue.divert(&mut next);
+            if let Some(call) = next.pop() {
+                answer(&self.state, self.shard, &self.staleness, call);
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+
+    fn drop_expired(&self, waiting: &mut Vec<Call<Query>>) {
         let now = Instant::now();
         let retry = Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS };
         for call in waiting.extract_if(.., |call| call.deadline <= now) {
             self.metrics.query_retries.count(retry, 1);
             call.retry(retry);
         }
+    }
+
+    /// Answers queries from the applied state of this replica. Scans, and those that need the disk, are answered a
+    /// little later.
+    pub(super) fn answer_all(&self, calls: &mut Vec<Call<Query>>) {
+        self.cold_queue.divert(calls);
+        for call in calls.drain(..) {
+            match call.body.source() {
+                Source::Flush => self.cold_queue.put(call),
+                Source::Index => self.cold_queue.put_quick(call),
+                Source::Scan(_) => {
+                    if let Err(retry) = self.scans.put(call) {
+                        self.metrics.query_retries.count(retry, 1);
+                    }
+                }
+                Source::Memory
+                | Source::Summary(_)
+                | Source::Event(_)
+                | Source::Booking(_)
+                | Source::Rows(_) => answer(&self.state, self.shard, &self.staleness, call),
+            }
+        }
+    }
+
+    async fn round(&self, waiting: &mut Vec<Call<Query>>) {
+        self.drop_expired(waiting);
         if waiting.is_empty() {
             return;
         }
         match self.refresh().await {
             Ok(()) => {
                 self.metrics.queries.inc_by(waiting.len() as u64);
-                answer_all(&self.state, self.shard, &self.cold_queue, &self.staleness, waiting);
+                self.answer_all(waiting);
             }
             Err(retry) => {
                 self.metrics.query_retries.count(retry, waiting.len() as u64);
@@ -158,24 +201,18 @@ pub(super) async fn read_index(raft: &Raft) -> Option<u64> {
     Some(round.ok()?.ok()?.read_log_id().index())
 }
 
-/// Answers queries from the applied state of this replica. Those that need the disk are answered a little later.
-pub(super) fn answer_all(
-    handle: &StateHandle,
-    shard: ShardId,
-    cold_queue: &ColdQueue<Query>,
-    staleness: &Staleness,
-    calls: &mut Vec<Call<Query>>,
-) {
-    cold_queue.divert(calls);
-    for call in calls.drain(..) {
-        match call.body.source() {
-            Source::Flush => cold_queue.put(call),
-            Source::Index => cold_queue.put_quick(call),
-            Source::Memory
-            | Source::Summary(_)
-            | Source::Event(_)
-            | Source::Booking(_)
-            | Source::Rows(_) => answer(handle, shard, staleness, call),
+/// Waits for up to `max` calls. Returns false once the queue is empty after `shutdown`.
+async fn take(
+    queue: &mut Receiver<Query>,
+    into: &mut Vec<Call<Query>>,
+    max: usize,
+    shutdown: &CancellationToken,
+) -> bool {
+    loop {
+        tokio::select! {
+            biased;
+            count = queue.take(into, max) => return count > 0,
+            () = shutdown.cancelled(), if !queue.is_closed() => queue.close(),
         }
     }
 }

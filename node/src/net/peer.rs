@@ -160,10 +160,11 @@ impl Peer {
             .max_encoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    /// Keeps a connection open until `shutdown`.
+    /// Keeps a connection open until `shutdown`. Tells `set_port_closed` how each attempt went.
     pub(crate) async fn run(
         self: Arc<Self>,
         groups: Arc<dyn Memberships>,
+        set_port_closed: &(dyn Fn(bool) + Sync),
         shutdown: CancellationToken,
     ) {
         let (mut backoff, mut serial, mut was_up) = (BACKOFF_MIN, 0_u64, true);
@@ -171,7 +172,7 @@ impl Peer {
             serial += 1;
             let began = Instant::now();
             let ended = tokio::select! {
-                ended = self.connection(serial, &*groups) => ended,
+                ended = self.connection(serial, &*groups, set_port_closed) => ended,
                 () = shutdown.cancelled() => {
                     *self.lock() = None;
                     return;
@@ -179,6 +180,7 @@ impl Peer {
             };
             let was_live = self.lock().take().is_some();
             self.remote.send_replace(None);
+            set_port_closed(matches!(ended, Ended::PortClosed));
             match ended {
                 // This lasts until an operator acts, so it is logged once, not at every try.
                 Ended::Refused(why) if self.refused().as_ref() != Some(&why) => {
@@ -188,7 +190,10 @@ impl Peer {
                 Ended::Down(reason) if was_live || was_up => {
                     tracing::info!(node = %self.there, reason, "connection down");
                 }
-                Ended::Refused(_) | Ended::Down(_) => {}
+                Ended::PortClosed if was_up => {
+                    tracing::info!(node = %self.there, reason = "the port is closed", "connection down");
+                }
+                Ended::Refused(_) | Ended::Down(_) | Ended::PortClosed => {}
             }
             was_up = was_live;
             // The connection lasted, so the next one is tried at once.
@@ -205,7 +210,12 @@ impl Peer {
     }
 
     /// Runs one connection from opening to end. Returns why it ended.
-    async fn connection(&self, serial: u64, groups: &dyn Memberships) -> Ended {
+    async fn connection(
+        &self,
+        serial: u64,
+        groups: &dyn Memberships,
+        set_port_closed: &(dyn Fn(bool) + Sync),
+    ) -> Ended {
         let down = |reason: &str| Ended::Down(reason.to_owned());
         let (out, queue) = mpsc::channel(QUEUE_MAX);
         let (announced, mut required) =
@@ -222,6 +232,7 @@ impl Peer {
         };
         *self.lock() = Some(Link { serial, out, waiting: BTreeMap::new() });
         self.set_refused(None);
+        set_port_closed(false);
         self.has_declined_grpc.store(false, Ordering::Relaxed);
         let framed = matches!(answers, Answers::Framed(..));
         tracing::info!(node = %self.there, framed, "connection up");
@@ -254,7 +265,7 @@ impl Peer {
         let io = match tokio::time::timeout(CONNECT_TIMEOUT, connect).await {
             Ok(Ok(Some(io))) => io,
             Ok(Ok(None)) => return Ok(FramedAttempt::Unsupported),
-            Ok(Err(error)) => return Err(Ended::Down(error.to_string())),
+            Ok(Err(error)) => return Err(Ended::by(&error)),
             Err(_) => return Err(Ended::Down("the connection timed out".to_owned())),
         };
         let (mut framed, mut nothing) =
@@ -299,7 +310,7 @@ impl Peer {
             Err(status) if status.code() == Code::FailedPrecondition => {
                 Err(Ended::Refused(self.explain(&status, announced)))
             }
-            Err(status) => Err(Ended::Down(status.to_string())),
+            Err(status) => Err(Ended::by(&status)),
         }
     }
 
@@ -396,10 +407,26 @@ impl Peer {
 enum Ended {
     /// One of the two nodes refuses the other's identity.
     Refused(v1::RefusedNode),
+    /// The node's machine is there, but nothing listens.
+    PortClosed,
     Down(String),
 }
 
 impl Ended {
+    /// Classifies the error of an attempt to connect. A proxy in front of a closed port accepts, and hangs up.
+    fn by(error: &(dyn std::error::Error + 'static)) -> Self {
+        use std::io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
+        let is_closed = std::iter::successors(Some(error), |error| error.source())
+            .filter_map(|cause| cause.downcast_ref::<std::io::Error>())
+            .any(|it| {
+                matches!(
+                    it.kind(),
+                    ConnectionRefused | ConnectionReset | BrokenPipe | UnexpectedEof
+                )
+            });
+        if is_closed { Self::PortClosed } else { Self::Down(error.to_string()) }
+    }
+
     fn unanswered() -> Self {
         Self::Down("the handshake timed out".to_owned())
     }
@@ -475,5 +502,21 @@ impl Link {
             Some(Waiting::Many(sender)) => drop(sender.send(frame)),
             None => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn grpc_call_to_a_closed_port_is_recognised() {
+        // Bound, so that no other test gets the port, but not listening.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let channel = channel(&socket.local_addr().unwrap().to_string(), None).unwrap();
+        let status = RaftClient::new(channel).frames(stream::pending()).await.unwrap_err();
+        assert!(matches!(Ended::by(&status), Ended::PortClosed), "{status:?}");
+        assert!(matches!(Ended::by(&tonic::Status::unavailable("busy")), Ended::Down(_)));
     }
 }

@@ -86,9 +86,12 @@ impl Peers {
         self.transports.set(node, Some(Arc::clone(&peer) as Arc<dyn Transport>));
         let stop = self.shutdown.child_token();
         let run = (Arc::clone(&peer), Arc::clone(&self.groups), stop.clone(), self.panics.clone());
+        let transports = Arc::clone(&self.transports);
         tokio::spawn(async move {
             let (peer, groups, stop, panics) = run;
-            let connected = || Arc::clone(&peer).run(Arc::clone(&groups), stop.clone());
+            let set_closed = |is_closed| transports.set_port_closed(node, is_closed);
+            let connected =
+                || Arc::clone(&peer).run(Arc::clone(&groups), &set_closed, stop.clone());
             while panics.catch("peer", connected()).await {}
         });
         PeerEntry { addr: addr.to_owned(), channel, peer, stop }

@@ -2,7 +2,7 @@
 //!
 //! There is one implementation of Raft's network traits, on top of this one, so Raft itself is compiled once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -14,6 +14,8 @@ use openraft::raft::{AppendEntriesRequest, SnapshotResponse, StreamAppendResult}
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::types::{Incarnation, ReplicaLocation, Snapshot, TypeConfig, Vote};
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 
 use super::commits::PiggybackCommits;
 use super::exchange::Appends;
@@ -29,20 +31,44 @@ pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeC
 
 /// Transports to all other nodes. They change when nodes are added, removed or moved.
 #[derive(Debug, Default)]
-pub(crate) struct Transports(RwLock<BTreeMap<NodeId, Arc<dyn Transport>>>);
+pub(crate) struct Transports {
+    all: RwLock<BTreeMap<NodeId, Arc<dyn Transport>>>,
+    /// Nodes whose machine refused the last attempt to connect: it is there, but their process is not.
+    closed_ports: RwLock<BTreeSet<NodeId>>,
+    port_closed: Notify,
+}
 
 impl Transports {
     pub(crate) fn get(&self, node: NodeId) -> Option<Arc<dyn Transport>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()
+        self.all.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()
     }
 
     /// Sets the transport to a node, or removes it.
     pub(crate) fn set(&self, node: NodeId, transport: Option<Arc<dyn Transport>>) {
-        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        self.set_port_closed(node, false);
+        let mut all = self.all.write().unwrap_or_else(PoisonError::into_inner);
         match transport {
             Some(transport) => all.insert(node, transport),
             None => all.remove(&node),
         };
+    }
+
+    pub(crate) fn is_port_closed(&self, node: NodeId) -> bool {
+        self.closed_ports.read().unwrap_or_else(PoisonError::into_inner).contains(&node)
+    }
+
+    pub(crate) fn set_port_closed(&self, node: NodeId, is_closed: bool) {
+        let mut closed = self.closed_ports.write().unwrap_or_else(PoisonError::into_inner);
+        if !is_closed {
+            closed.remove(&node);
+        } else if closed.insert(node) {
+            self.port_closed.notify_waiters();
+        }
+    }
+
+    /// Completes when the port of any node closes after this call, even before the first poll.
+    pub(crate) fn next_closed_port(&self) -> Notified<'_> {
+        self.port_closed.notified()
     }
 }
 

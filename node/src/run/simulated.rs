@@ -366,6 +366,11 @@ impl Node {
         self.pulse.beat();
     }
 
+    /// Tells the node whether the machine of `other` refuses its connections.
+    pub fn set_port_closed(&self, other: NodeId, is_closed: bool) {
+        self.transports.set_port_closed(other, is_closed);
+    }
+
     pub fn alarms(&self) -> Vec<v1::Alarm> {
         self.pulse.health.alarms()
     }

@@ -54,6 +54,22 @@ fn pauses_grow_to_their_bound_and_follow_hints() {
 }
 
 #[test]
+fn call_without_a_leader_pauses_briefly_at_first_and_then_backs_off() {
+    let mut route = Route::of_command();
+    let (mut paused, mut last) = (Duration::ZERO, Duration::ZERO);
+    for _ in 0..40 {
+        let step = route.next(ASKED, &Outcome::NotLeader { leader: None }, 255);
+        let Step::NextReplica { pause } = step else { panic!("{step:?}") };
+        assert!(
+            paused >= FAILOVER_WAIT || pause <= FAILOVER_PAUSE_MAX,
+            "{pause:?} after {paused:?}"
+        );
+        (paused, last) = (paused + pause, pause);
+    }
+    assert_eq!(last, PAUSE_MAX);
+}
+
+#[test]
 fn jitter_spreads_over_half_the_pause() {
     let low = Route::of_command().next(ASKED, &busy(), 0);
     let high = Route::of_command().next(ASKED, &busy(), 255);

@@ -385,7 +385,7 @@ async fn handle_request(group: &Group, kind: Kind, body: Bytes) -> Result<Option
             let answer = if kind == Kind::Vote {
                 raft.vote(request).await
             } else {
-                raft.pre_vote(request).await
+                group.pre_vote(request).await
             };
             wire::encode_voted(&answer.map_err(|error| error.to_string())?)
         }
