@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use rowlock_proto::backup::restores;
 use rowlock_proto::{BookingId, BookingState, EventId, ShardId, UserId};
 use tokio::time::Instant;
@@ -35,6 +37,8 @@ const LEASE: Duration = Duration::from_secs(20);
 /// Pause after work, as a multiple of the time that the work took, up to a bound.
 const REST_FACTOR: u32 = 2;
 const REST_MAX: Duration = Duration::from_secs(1);
+/// Calls that one batch has under way at once.
+const WINDOW: usize = 64;
 /// Page size when the whole state is read. An archived event is read back from disk for each page of its bookings, so
 /// pages are as large as possible.
 const PAGE_ITEMS: u32 = 1_000;
@@ -91,6 +95,15 @@ fn by_event(ids: impl Iterator<Item = BookingId>) -> impl Iterator<Item = Vec<Bo
     events.into_values().flat_map(chunks)
 }
 
+/// Makes calls, a window of them at once, and returns their results in order.
+async fn in_window<T>(calls: Vec<BoxFuture<'_, Result<T, Error>>>) -> Result<Vec<T>, Error> {
+    stream::iter(calls).buffered(WINDOW).try_collect().await
+}
+
+fn buyer_email(order: &Order) -> Option<&str> {
+    order.extras.buyer.as_deref().map(|it| it.email.as_str()).filter(|it| !it.is_empty())
+}
+
 /// Returns listings that hide the rows of those `ids` whose sale a restore has lost. Rows can't be deleted.
 fn lost_sales(
     ids: &[BookingId],
@@ -145,13 +158,16 @@ impl UserLists {
     ) -> Result<(), Error> {
         let revision = found.at.revision;
         let mut by_shard: BTreeMap<ShardId, Vec<Listing>> = BTreeMap::new();
-        for booking in found.value.iter().filter(|booking| booking.state.was_paid()) {
+        let paid = Vec::from_iter(found.value.iter().filter(|booking| booking.state.was_paid()));
+        // Guests, and buyers at the desk, find the booking by their email address.
+        let addresses: BTreeSet<&str> = paid.iter().copied().filter_map(buyer_email).collect();
+        let calls = Vec::from_iter(addresses.iter().map(|it| self.client.guest_or_new(it).boxed()));
+        let guests = in_window(calls).await?;
+        let guests: BTreeMap<&str, Option<UserId>> = addresses.into_iter().zip(guests).collect();
+        for booking in paid {
             let others = others.get(&booking.id).cloned().unwrap_or_default();
             let mut told = listings(booking, revision, &others);
-            // Guests, and buyers at the desk, find the booking by their email address.
-            if let Some(buyer) = booking.extras.buyer.as_deref().filter(|it| !it.email.is_empty())
-                && let Some(guest) = self.client.guest_or_new(&buyer.email).await?
-            {
+            if let Some(guest) = buyer_email(booking).and_then(|address| *guests.get(address)?) {
                 let bought = told.iter().find(|listing| listing.buyer).cloned();
                 told.extend(bought.map(|bought| Listing { user: guest, ..bought }));
             }
@@ -169,12 +185,13 @@ impl UserLists {
                     .push(listing);
             }
         }
-        for (to, listings) in by_shard {
+        let mut calls = Vec::new();
+        for (&to, listings) in &by_shard {
             for some in listings.chunks(LISTINGS_MAX) {
-                self.client.apply_listings(to, source, some).await?;
+                calls.push(self.client.apply_listings(to, source, some).boxed());
             }
         }
-        Ok(())
+        in_window(calls).await.map(drop)
     }
 
     /// Sends the state of every paid booking of the shard to its users, also for archived events.
@@ -299,6 +316,10 @@ impl UserLists {
 
 impl Handle for UserLists {
     type Error = Error;
+
+    const STEP_MAX: usize = 4_096;
+    // One sale at a time, with a rest after each, would fall behind, and make a log entry for each.
+    const MERGES_BACKLOG: bool = true;
 
     async fn changes(&mut self, shard: ShardId, changes: &[Change]) -> Result<(), Error> {
         let began = Instant::now();
