@@ -48,7 +48,7 @@ def differences(old: Json, new: Json, path: str = "", ignored: Set[str] = frozen
         for index, (old_item, new_item) in enumerate(zip(old, new, strict=True)):
             yield from differences(old_item, new_item, f"{path}[{index}]", ignored)
     # In Python, True equals 1.
-    elif old != new or isinstance(old, bool) != isinstance(new, bool):
+    elif without_picture(old) != without_picture(new) or isinstance(old, bool) != isinstance(new, bool):
         yield Difference(path, without(old, ignored), without(new, ignored))
 
 
@@ -62,7 +62,12 @@ def without(value: Json, ignored: Set[str]) -> Json:
         return {name: without(item, ignored) for name, item in value.items() if name not in ignored}
     if isinstance(value, list):
         return [without(item, ignored) for item in value]
-    return value
+    return without_picture(value)
+
+
+def without_picture(value: Json) -> Json:
+    """Returns only the media type of a picture in a data URI, as for any picture: looks may change."""
+    return value.partition(",")[0] if isinstance(value, str) and value.startswith("data:image/") else value
 
 
 def shape(value: Json, path: str = "") -> set[str]:

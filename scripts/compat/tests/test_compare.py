@@ -24,6 +24,10 @@ class Differences(unittest.TestCase):
     def test_boolean_is_not_a_number(self) -> None:
         self.assertEqual(len(found([True, 0, 1], [1, False, 1.0])), 2)
 
+    def test_picture_in_a_data_uri_is_compared_by_its_media_type(self) -> None:
+        self.assertEqual(found({"a": "data:image/png;base64,AA"}, {"a": "data:image/png;base64,BB"}), [])
+        self.assertEqual(len(found({"a": "data:image/png;base64,AA"}, {"a": "data:image/gif;base64,AA"})), 1)
+
     def test_ignored_fields_are_neither_compared_nor_shown(self) -> None:
         self.assertEqual(found({"t": 1, "a": {"t": 2}}, {"a": {"t": 3}}, "t"), [])
         self.assertEqual(found([], [{"t": 1, "a": 2}], "t"), [Difference("body", [], [{"a": 2}])])
