@@ -6,6 +6,7 @@
 //!
 //! ```text
 //!   CORS                     API, public keys and the embed; answers preflights
+//!   gzip                     API: large answers to GET
 //!   `Reader::finish`         pages: the answer to a form becomes a redirect
 //!   `Exchange`               request id, trace, load shedding, timeout, metrics, log line, security headers
 //!   `Reader`                 the language; problems outside the API become pages
@@ -30,7 +31,7 @@ use api_app::money::risk_checks::ClientPrefix;
 use api_http::exchange::{Exchange, panic_response};
 use api_http::incoming::{Declaration, Incoming, origin};
 use api_http::route::Route;
-use api_http::{bearer, body, cors};
+use api_http::{bearer, body, cors, gzip};
 use api_shop::Reader;
 use axum::extract::Request;
 use axum::handler::Handler;
@@ -79,6 +80,9 @@ impl Endpoint {
         }
         let exchange = Exchange::begin(&app, self.declaration(), &request);
         let reader = Reader::of(&app, &request, self.surface == Surface::Pages);
+        let may_compress = self.surface == Surface::Api
+            && request.method() == Method::GET
+            && gzip::is_accepted(request.headers());
         let routed = pin!(async {
             let caught = AssertUnwindSafe(self.check_and_serve(&app, request)).catch_unwind().await;
             caught.unwrap_or_else(panic_response)
@@ -86,6 +90,9 @@ impl Endpoint {
         let mut response = exchange.run(pin!(reader.serve(&app, routed))).await;
         if self.surface == Surface::Pages {
             response = Box::pin(reader.finish(&app, response)).await;
+        }
+        if may_compress && gzip::is_worthwhile(&response) {
+            response = Box::pin(gzip::compress_response(&app, response)).await;
         }
         // Browsers hide a response without these headers from scripts, so refusals need them too.
         if has_cors {

@@ -172,7 +172,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let background = stop.child_token();
     let listen = listener.local_addr().context("get the listening address")?;
     let registered = registration::start(&app, setup, listen, tls, background.clone()).await;
-    let reconciler = Reconciler::default();
+    let reconciler = Reconciler::with_quota(config.payment_quota);
     let searches = indexer::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
     tokio::spawn(lost_sales::run(app.clone(), background.clone()));
@@ -326,7 +326,8 @@ fn build_mailer(config: &Config) -> anyhow::Result<Arc<dyn Mailer>> {
             }
             None => None,
         };
-        return Ok(Arc::new(Smtp::new(url, password.as_ref(), from).context("read --smtp-url")?));
+        let smtp = Smtp::new(url, password.as_ref(), from).context("read --smtp-url")?;
+        return Ok(Arc::new(smtp.with_connections(config.smtp_connections.into())));
     }
     Ok(match &config.mail_dir {
         Some(directory) => {

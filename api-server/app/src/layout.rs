@@ -1,6 +1,7 @@
 //! Cache of decoded seat maps. A map is identified by its hash, so an entry is never stale.
 
 use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use api_base::i18n::t;
@@ -23,6 +24,16 @@ pub struct Layout {
     pub map: SeatMap,
     /// Indexes of each seat's section, its row, and its place in the row.
     places: Vec<(u32, u32, u32)>,
+    /// The category of each seat.
+    categories: Vec<u8>,
+    sections: Vec<SectionSeats>,
+}
+
+/// The seats of one section.
+#[derive(Debug)]
+pub struct SectionSeats {
+    pub indexes: Range<usize>,
+    pub categories: BTreeSet<u8>,
 }
 
 /// One seat, with its section and row.
@@ -60,12 +71,40 @@ impl Place<'_> {
 impl Layout {
     pub fn new(map: SeatMap) -> Self {
         let mut places = Vec::with_capacity(map.seat_count());
+        let (mut categories, mut sections) = (Vec::with_capacity(places.capacity()), Vec::new());
         for (s, section) in (0..).zip(&map.sections) {
+            let first = places.len();
             for (r, row) in (0..).zip(&section.rows) {
                 places.extend((0..).zip(&row.seats).map(|(seat, _)| (s, r, seat)));
+                categories.extend(row.seats.iter().map(|seat| seat.category));
             }
+            let categories = categories[first..].iter().copied().collect();
+            sections.push(SectionSeats { indexes: first..places.len(), categories });
         }
-        Self { map, places }
+        Self { map, places, categories, sections }
+    }
+
+    pub fn seat_count(&self) -> usize {
+        self.places.len()
+    }
+
+    /// Returns the category of each seat.
+    pub fn seat_categories(&self) -> &[u8] {
+        &self.categories
+    }
+
+    pub fn sections(&self) -> impl Iterator<Item = (&Section, &SectionSeats)> {
+        self.map.sections.iter().zip(&self.sections)
+    }
+
+    /// Returns the seats of the section with this name, or of all sections, with their indexes.
+    pub fn seats_in(&self, section: Option<&str>) -> impl Iterator<Item = (u32, Place<'_>)> {
+        let sections =
+            self.sections().filter(move |(it, _)| section.is_none_or(|name| it.name == name));
+        sections.flat_map(|(_, seats)| seats.indexes.clone()).filter_map(|index| {
+            let index = u32::try_from(index).ok()?;
+            Some((index, self.place(index)?))
+        })
     }
 
     pub fn place(&self, index: u32) -> Option<Place<'_>> {
@@ -91,8 +130,7 @@ impl Layout {
 
     /// Returns the indexes of the categories that have places.
     pub fn categories_with_places(&self) -> BTreeSet<u8> {
-        let rows = self.map.sections.iter().flat_map(|section| &section.rows);
-        let seats = rows.flat_map(|row| &row.seats).map(|seat| seat.category);
+        let seats = self.sections.iter().flat_map(|section| &section.categories).copied();
         seats.chain(self.map.areas.iter().map(|area| area.category)).collect()
     }
 

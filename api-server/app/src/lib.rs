@@ -19,6 +19,7 @@ pub mod access;
 pub mod accounts;
 pub mod app;
 pub mod auth;
+pub mod availability;
 pub mod brand;
 pub mod broadcasters;
 pub mod caches;

@@ -52,7 +52,7 @@ pub async fn authenticate(incoming: &mut Incoming) -> Result<Option<KeyQuota>, P
                     .get("idempotency-key")
                     .is_some_and(|key| key.len() >= orders::KEY_CHARS_MIN);
             match Box::pin(orders::authenticate_for(app, token, may_repeat)).await? {
-                Some(access) => check_order_token(access, parts, &route.rules),
+                Some(access) => check_order_token(&access, parts, &route.rules),
                 None => Credentials::Invalid("the booking token is invalid, or was replaced"),
             }
         }
@@ -93,14 +93,14 @@ pub fn is_about_order(order: BookingId, parts: &Parts, rules: &Rules) -> bool {
 }
 
 /// Returns the credentials that a valid link of an order gives on a route of the API or the shop.
-pub fn check_order_token(access: GuestAccess, parts: &Parts, rules: &Rules) -> Credentials {
+pub fn check_order_token(access: &GuestAccess, parts: &Parts, rules: &Rules) -> Credentials {
     if !access.caller.order.is_some_and(|order| is_about_order(order, parts, rules)) {
         Credentials::OutOfScope("this token is for one booking only".to_owned())
     } else if !access.is_read_only
         || parts.method.is_safe()
         || matches!(rules.order_links, OrderLinks::AlsoDesk | OrderLinks::Renewal)
     {
-        Credentials::Valid(access.caller)
+        Credentials::Valid(access.caller.clone())
     } else {
         Credentials::OutOfScope(
             "this booking was sold at the desk; ask the desk to change it".to_owned(),

@@ -1,10 +1,24 @@
 //! Compression of replies, for clients that accept gzip.
+//!
+//! Pages are not compressed. They show what a link reflects beside a form's token, and browsers send their cookies
+//! with requests that other sites cause, so the sizes of the answers would reveal the token (BREACH). The API needs a
+//! bearer token, which no other site can make a browser send.
 
 use std::io::Write as _;
 
-use axum::http::{HeaderMap, header};
+use api_app::app::App;
+use api_base::problem::Problem;
+use axum::body::{Body, HttpBody as _, to_bytes};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+
+/// Smaller answers take only a few packets anyway.
+const LARGE_BYTES: u64 = 16 << 10;
+/// For answers that are compressed for one request. Level 1 has fixed Huffman codes, and leaves twice as many bytes.
+const QUICK: Compression = Compression::new(2);
 
 /// True if the request's `Accept-Encoding` allows gzip.
 pub fn is_accepted(request: &HeaderMap) -> bool {
@@ -23,10 +37,52 @@ pub fn compress(bytes: &[u8], level: Compression) -> Vec<u8> {
     written.expect("writing to memory does not fail")
 }
 
+/// Compresses `bytes` on a blocking thread.
+pub async fn compress_quickly(app: &App, bytes: Bytes) -> Result<Vec<u8>, Problem> {
+    app.render(move || compress(&bytes, QUICK)).await
+}
+
+/// Says that the body of `response` is compressed.
+pub fn mark(response: &mut Response) {
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    headers.append(header::VARY, HeaderValue::from_static("accept-encoding"));
+    headers.remove(header::CONTENT_LENGTH);
+    // A strong tag stands for exactly the bytes that it was made of.
+    let strong = headers.get(header::ETAG).filter(|tag| tag.as_bytes().starts_with(b"\""));
+    if let Some(Ok(weak)) =
+        strong.map(|tag| HeaderValue::from_bytes(&[b"W/", tag.as_bytes()].concat()))
+    {
+        headers.insert(header::ETAG, weak);
+    }
+}
+
+/// True for a large answer in JSON or CSV that is complete, and not compressed yet.
+pub fn is_worthwhile(response: &Response) -> bool {
+    let headers = response.headers();
+    let is_text = |kind: &HeaderValue| {
+        ["application/json", "text/csv"].iter().any(|it| kind.as_bytes().starts_with(it.as_bytes()))
+    };
+    response.status() == StatusCode::OK
+        && response.body().size_hint().exact().is_some_and(|bytes| bytes >= LARGE_BYTES)
+        && headers.get(header::CONTENT_TYPE).is_some_and(is_text)
+        && !headers.contains_key(header::CONTENT_ENCODING)
+}
+
+/// Compresses an answer for which that [is worthwhile](is_worthwhile).
+pub async fn compress_response(app: &App, mut response: Response) -> Response {
+    let body = to_bytes(std::mem::take(response.body_mut()), usize::MAX).await;
+    let Ok(body) = body else { return Problem::internal().into_response() };
+    match compress_quickly(app, body).await {
+        Ok(compressed) => *response.body_mut() = Body::from(compressed),
+        Err(problem) => return problem.into_response(),
+    }
+    mark(&mut response);
+    response
+}
+
 #[cfg(test)]
 mod tests {
-    use axum::http::HeaderValue;
-
     use super::*;
 
     #[test]

@@ -139,6 +139,11 @@ pub struct Config {
     /// Authorise first and capture once the seats are committed, or charge at once.
     #[arg(long, env = "ROWLOCK_API_STRIPE_CAPTURE", value_enum, default_value = "apart")]
     pub stripe_capture: StripeCapture,
+    /// Payments and refunds a second that the payment provider allows, for all servers together. Refunds in the
+    /// background use what sales leave of it, and at least a fifth.
+    #[arg(long, env = "ROWLOCK_API_PAYMENT_QUOTA", default_value_t = api_app::money::payment::quota::PER_SECOND_DEFAULT,
+        value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    pub payment_quota: u16,
     /// Address to which the bank redirects a customer after 3-D Secure; the shop's own page for this is /paid. Without
     /// it, Stripe's scripts handle 3-D Secure in the page.
     #[arg(long, env = "ROWLOCK_API_STRIPE_RETURN_URL", default_value = "")]
@@ -257,6 +262,10 @@ pub struct Config {
     /// File with the password of the mail server's user.
     #[arg(long, env = "ROWLOCK_API_SMTP_PASSWORD_FILE", requires = "smtp_url")]
     pub smtp_password_file: Option<PathBuf>,
+    /// Connections to the mail server at most. One sends five emails a second if the server takes 200 ms for each.
+    #[arg(long, env = "ROWLOCK_API_SMTP_CONNECTIONS", default_value_t = api_base::email::smtp::CONNECTIONS_DEFAULT,
+        value_parser = clap::value_parser!(u16).range(1..=256))]
+    pub smtp_connections: u16,
     /// Sender of emails.
     #[arg(long, env = "ROWLOCK_API_MAIL_FROM", default_value = "Rowlock <noreply@localhost>")]
     pub mail_from: String,

@@ -49,7 +49,7 @@ impl Part {
     pub fn text(&self, kind: &str) -> String {
         let found = self.all(kind);
         assert_eq!(found.len(), 1, "{kind} in {}", self.head);
-        String::from_utf8_lossy(&found[0].bytes).into_owned()
+        crate::pdf::readable(&found[0].bytes)
     }
 
     pub fn data_url(&self) -> String {

@@ -1,7 +1,29 @@
 //! Extracts the text of the server's PDFs, as people do who copy it.
 
 use std::collections::BTreeMap;
+use std::io::Read as _;
 use std::str::Chars;
+
+use flate2::bufread::ZlibDecoder;
+
+/// Returns a file as text. The compressed streams of a PDF are inflated, so that tests can search them.
+pub fn readable(mut file: &[u8]) -> String {
+    const START: &[u8] = b">>\nstream\n";
+    let mut out = Vec::new();
+    if file.starts_with(b"%PDF") {
+        while let Some(at) = file.windows(START.len()).position(|it| it == START) {
+            let (head, rest) = file.split_at(at + START.len());
+            let head = String::from_utf8_lossy(head);
+            out.extend(head.replace("/Filter /FlateDecode", "").as_bytes());
+            file = rest;
+            if head.rsplit(" 0 obj").next().is_some_and(|it| it.contains("/FlateDecode")) {
+                ZlibDecoder::new(&mut file).read_to_end(&mut out).expect("a whole stream");
+            }
+        }
+    }
+    out.extend(file);
+    String::from_utf8_lossy(&out).into_owned()
+}
 
 /// Its text, line by line. All blanks look alike.
 pub fn text(file: &str) -> String {

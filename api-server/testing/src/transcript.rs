@@ -289,7 +289,7 @@ pub struct Reply {
 
 impl Reply {
     pub fn new(request: String, head: response::Parts, body: &[u8]) -> Self {
-        let text = String::from_utf8_lossy(body).into_owned();
+        let text = crate::pdf::readable(body);
         let json = serde_json::from_str(&text).unwrap_or(Value::Null);
         Self { request, status: head.status, headers: head.headers, text, json }
     }

@@ -86,6 +86,11 @@ pub async fn order(app: &App, id: &str) -> Result<Answered<StoredOrder>, Problem
     }
 }
 
+/// Like `order`, but asks a follower, whose answer is as current.
+pub async fn order_at_replica(app: &App, id: BookingId) -> Result<Answered<StoredOrder>, Error> {
+    app.replicas.order(id).await
+}
+
 /// Returns the booking of the ticket, without checking who owns it.
 pub async fn booking_of_ticket(app: &App, ticket: TicketId) -> Result<Answered<Booking>, Problem> {
     Ok(order_of_ticket(app, ticket).await?.map(|order| order.booking))
@@ -123,13 +128,6 @@ pub async fn cached_organisation(
 
 pub async fn organiser_of_event(app: &App, id: EventId) -> Result<Option<OrganisationId>, Error> {
     Ok(app.events.get(&app.replicas, id).await?.spec.organisation)
-}
-
-pub async fn organiser_of_booking(
-    app: &App,
-    id: BookingId,
-) -> Result<Option<OrganisationId>, Error> {
-    organiser_of_event(app, app.replicas.booking(id).await?.value.event).await
 }
 
 /// Returns the organisations that the user is a member of.

@@ -5,7 +5,7 @@ use api_domain::moves::selling_clerk;
 use api_domain::order::Order;
 use api_domain::owner::{Claim, Owner, StoredOrder};
 use api_domain::ticket::{Action, Ticket, last_holder};
-use rowlock_client::types::{Booking, TicketId, UserId};
+use rowlock_client::types::{Booking, Event, TicketId, UserId};
 use rowlock_client::{Answered, CLUSTER, Position};
 use rowlock_proto::ErrorCode;
 
@@ -36,6 +36,8 @@ pub struct Holding {
     pub order: Order,
     pub holder: UserId,
     pub at: Position,
+    /// The order's event, if it was read with it.
+    pub event: Option<Box<Event>>,
 }
 
 impl Holding {
@@ -45,13 +47,22 @@ impl Holding {
         caller: &Caller,
     ) -> Result<Self, Problem> {
         let holder = holder(app, caller, &found.value).await?;
-        let Answered { value: order, at } = load::order(app, found).await?;
-        Ok(Self { order, holder, at })
+        let (Answered { value: order, at }, event) = load::order_with_event(app, found).await?;
+        Ok(Self { order, holder, at, event })
     }
 
     /// Finds an order by its id or reference, for its buyer and for those who were given tickets of it.
     pub async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
-        let found = Self::load(app, find::order(app, id).await?, caller).await?;
+        Self::of(app, find::order(app, id).await?, caller).await
+    }
+
+    /// Like [`Self::find`], for an order that was just read.
+    pub async fn of(
+        app: &App,
+        found: Answered<StoredOrder>,
+        caller: &Caller,
+    ) -> Result<Self, Problem> {
+        let found = Self::load(app, found, caller).await?;
         let Self { order, holder, .. } = &found;
         let has_part = order.user == *holder
             || order.extras.tickets.iter().any(|it| it.holder == Some(*holder));

@@ -7,21 +7,33 @@ use api_domain::order::Order;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use api_domain::ticket::Context;
-use rowlock_client::types::{Booking, BookingState};
+use rowlock_client::types::{Booking, BookingState, Event};
 use rowlock_client::{Answered, Error};
 
 use crate::app::App;
 
 /// Completes an order with its visits, the days of its tickets and the state of its event.
 pub async fn order(app: &App, found: Answered<StoredOrder>) -> Result<Answered<Order>, Error> {
-    let context = context(app, std::slice::from_ref(&found.value.booking)).await?;
-    Ok(found.map(|stored| Order::new(stored, context)))
+    Ok(order_with_event(app, found).await?.0)
+}
+
+/// Like [`order`]. Returns the event too, if the order's tickets needed it.
+pub async fn order_with_event(
+    app: &App,
+    found: Answered<StoredOrder>,
+) -> Result<(Answered<Order>, Option<Box<Event>>), Error> {
+    let (context, event) = read(app, std::slice::from_ref(&found.value.booking)).await?;
+    Ok((found.map(|stored| Order::new(stored, context)), event))
 }
 
 /// Returns the context of some bookings of one event. Holds have no tickets, and need no read.
 pub async fn context(app: &App, bookings: &[Booking]) -> Result<Context, Error> {
+    Ok(read(app, bookings).await?.0)
+}
+
+async fn read(app: &App, bookings: &[Booking]) -> Result<(Context, Option<Box<Event>>), Error> {
     let Some(sold) = bookings.iter().find(|it| it.state == BookingState::Confirmed) else {
-        return Ok(Context::NONE);
+        return Ok((Context::NONE, None));
     };
     // A ticket is stored only once something has happened to it, so most bookings need no read of visits.
     let changed: Vec<_> =
@@ -37,7 +49,7 @@ pub async fn context(app: &App, bookings: &[Booking]) -> Result<Context, Error> 
         let terms = Box::pin(app.inventory.terms(sold.event, 0, 0)).await?.value;
         types.into_iter().for_each(|name| context.add_days(&terms, name));
     }
-    Ok(context)
+    Ok((context, Some(Box::new(event))))
 }
 
 /// Like [`context`], for the answer to a request that may already have succeeded. A failed read is ignored.

@@ -131,10 +131,8 @@ impl Reads<'_> {
         let found = self.app.stale_seat_cache.get_with(event, read).await?;
         let age_ms = found.seats.at.age_ms.unwrap_or(0);
         if Duration::from_millis(age_ms.into()) > self.age_max {
-            // The shared read was made for another caller with a higher age limit.
-            return Err(Error::Unavailable {
-                reason: "no replica has data that is recent enough; try again shortly".to_owned(),
-            });
+            // The shared read was made for a caller with a higher age limit, or has waited behind other scans.
+            return Ok(Arc::new(SeatSnapshot::new(Box::pin(read()).await?)));
         }
         self.record_age(age_ms);
         Ok(found)

@@ -266,16 +266,16 @@ pub async fn own_booking(
     id: &str,
     caller: &Caller,
 ) -> Result<Answered<Booking>, Problem> {
-    Ok(own_order(app, id, caller).await?.map(|order| order.booking))
+    let found = require_own_order(app, find::order(app, id).await?, caller).await?;
+    Ok(found.map(|order| order.booking))
 }
 
-/// Like `own_booking`, and says whether it is a desk sale.
-pub async fn own_order(
+/// Like `own_booking`, for an order that was just read.
+pub async fn require_own_order(
     app: &App,
-    id: &str,
+    found: Answered<StoredOrder>,
     caller: &Caller,
 ) -> Result<Answered<StoredOrder>, Problem> {
-    let found = find::order(app, id).await?;
     if owns(app, caller, &found.value).await? {
         Ok(found)
     } else {
@@ -290,11 +290,21 @@ pub async fn visible_booking(
     caller: &Caller,
     permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
-    let found = find::order(app, id).await?;
+    let found = require_visible_order(app, find::order(app, id).await?, caller, permission).await?;
+    Ok(found.map(|order| order.booking))
+}
+
+/// Like `visible_booking`, for an order that was just read.
+pub async fn require_visible_order(
+    app: &App,
+    found: Answered<StoredOrder>,
+    caller: &Caller,
+    permission: Permission,
+) -> Result<Answered<StoredOrder>, Problem> {
     if owns(app, caller, &found.value).await?
         || is_allowed_for_event(app, caller, permission, found.value.event).await?
     {
-        return Ok(found.map(|order| order.booking));
+        return Ok(found);
     }
     Err(Problem::booking_not_found())
 }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_base::email::{Mailer, NullMailer};
+use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::sms::SmsSender;
 use api_documents::tickets::Signer;
@@ -22,7 +23,7 @@ use api_payments::provider::Provider;
 use api_search::index::Index;
 use rowlock_client::buyers::BuyerRules;
 use rowlock_client::engine::Engine;
-use rowlock_client::types::{Event, EventId};
+use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error};
 use rowlock_location::Location;
 use rowlock_proto::{SeatMapHash, Slot, UserId};
@@ -33,7 +34,6 @@ use crate::app::payment_state::{PendingRefunds, PendingRestore, RunningPayments}
 use crate::app::quorum::QuorumCheck;
 use crate::broadcasters::Broadcasters;
 use crate::caches::attributes::AttributeCache;
-use crate::caches::event_values::{DateLabel, EventValues};
 use crate::caches::events::EventCache;
 use crate::caches::expiry_tracker::ExpiryTracker;
 use crate::caches::idempotency::IdempotencyCache;
@@ -43,6 +43,7 @@ use crate::caches::report_index::ReportIndex;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
+use crate::caches::values::{DateLabel, ValueCache};
 use crate::delivery::email_budget::{EmailBudget, EmailLimits};
 use crate::delivery::email_queue::EmailQueue;
 use crate::delivery::webhook_sender::Sender;
@@ -217,6 +218,8 @@ pub struct Parts {
     pub searches: Arc<Semaphore>,
     /// Permits to parse an imported file, which takes memory in proportion to its size.
     imports: Arc<Semaphore>,
+    /// One permit for each core, to render a document or to compress an answer.
+    renderers: Arc<Semaphore>,
     pub tokens: Tokens,
     pub issuers: Option<Issuers>,
     pub code_flow: Option<CodeFlow>,
@@ -240,8 +243,9 @@ pub struct Parts {
     pub limiter: Arc<Limiter>,
     pub(crate) key_quotas: KeyQuotaCache,
     pub(crate) guest_holds: GuestHolds,
-    pub buyer_rules: EventValues<BuyerRules>,
-    pub(crate) date_labels: EventValues<DateLabel>,
+    pub buyer_rules: ValueCache<EventId, BuyerRules>,
+    pub(crate) date_labels: ValueCache<EventId, DateLabel>,
+    pub(crate) streets: ValueCache<VenueId, String>,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -280,13 +284,17 @@ impl App {
         &self,
         parse: impl FnOnce() -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
-        let permit = Arc::clone(&self.imports).acquire_owned().await;
-        let parsing = tokio::task::spawn_blocking(move || {
-            // The work goes on if the client leaves, so the permit must stay with it.
-            let _permit = permit;
-            parse()
-        });
-        parsing.await.map_err(|_| Problem::internal())?
+        run_blocking(&self.imports, parse).await?
+    }
+
+    /// Makes a document in the current language, on a blocking thread. On the threads that serve requests, a few
+    /// downloads would look like an overload, and buyers would be refused.
+    pub async fn render<T: Send + 'static>(
+        &self,
+        render: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Problem> {
+        let language = Language::current();
+        run_blocking(&self.renderers, move || language.sync_scope(render)).await
     }
 
     /// Waits until the emails that requests have begun in the background are accepted or queued.
@@ -317,6 +325,7 @@ impl App {
             metrics.email.clone(),
             options.email_queue_dir,
         );
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self(Arc::new(Parts {
             email_queue: Arc::new(email_queue),
             email_budget,
@@ -331,9 +340,8 @@ impl App {
             expiry_tracker: ExpiryTracker::default(),
             members: OrganisationCache::default(),
             sessions: SessionCache::default(),
-            searches: Arc::new(Semaphore::new(
-                std::thread::available_parallelism().map_or(1, usize::from),
-            )),
+            searches: Arc::new(Semaphore::new(cores)),
+            renderers: Arc::new(Semaphore::new(cores)),
             tokens,
             issuers: options.issuers,
             code_flow: options.code_flow,
@@ -356,8 +364,9 @@ impl App {
             limiter: Arc::new(Limiter::new(options.rate_limit, options.quotas, store.clone())),
             key_quotas: KeyQuotaCache::default(),
             guest_holds: GuestHolds::new(options.guest_places_max, store),
-            buyer_rules: EventValues::default(),
-            date_labels: EventValues::default(),
+            buyer_rules: ValueCache::default(),
+            date_labels: ValueCache::default(),
+            streets: ValueCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),
@@ -421,6 +430,20 @@ impl App {
     pub async fn stopped(&self) {
         self.stopping.cancelled().await;
     }
+}
+
+/// Waits for one of the `permits`, and runs `work` on a blocking thread.
+async fn run_blocking<T: Send + 'static>(
+    permits: &Arc<Semaphore>,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let permit = Arc::clone(permits).acquire_owned().await;
+    let running = tokio::task::spawn_blocking(move || {
+        // The work goes on if the client leaves, so the permit must stay with it.
+        let _permit = permit;
+        work()
+    });
+    running.await.map_err(|_| Problem::internal())
 }
 
 impl Deref for App {

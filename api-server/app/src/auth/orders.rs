@@ -82,6 +82,8 @@ pub struct GuestAccess {
     pub caller: Caller,
     /// True for a sale at the desk. Its buyer can only make the changes whose routes declare that.
     pub is_read_only: bool,
+    /// The order, as it was read to check the token.
+    pub order: Box<Answered<StoredOrder>>,
 }
 
 /// Returns the access that a booking's token grants; `None` if the token is unknown or no longer valid.
@@ -97,12 +99,13 @@ pub async fn authenticate_for(
     may_repeat_renewal: bool,
 ) -> Result<Option<GuestAccess>, Problem> {
     let Some(token) = OrderToken::parse(text) else { return Ok(None) };
-    let booking = match app.inventory.order(token.booking).await {
-        Ok(found) => found.value,
+    let order = match app.inventory.order(token.booking).await {
+        Ok(found) => Box::new(found),
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let email = buyer_email(&booking).unwrap_or_default();
+    let booking = &order.value;
+    let email = buyer_email(booking).unwrap_or_default();
     let current = booking.access.link_version;
     let previous =
         current.checked_sub(1).filter(|_| may_repeat_renewal && booking.access.link_key.is_some());
@@ -114,11 +117,9 @@ pub async fn authenticate_for(
     if email.is_empty() && booking.state.was_paid() {
         return Ok(None);
     }
-    let is_read_only = Owner::of(&booking).is_changed_at_desk(&booking);
-    Ok(Some(GuestAccess {
-        caller: Caller::of_order(booking.id, booking.user, version),
-        is_read_only,
-    }))
+    let is_read_only = Owner::of(booking).is_changed_at_desk(booking);
+    let caller = Caller::of_order(booking.id, booking.user, version);
+    Ok(Some(GuestAccess { caller, is_read_only, order }))
 }
 
 /// Returns the booking of a token, whether the token is valid or not.

@@ -1,7 +1,6 @@
 //! Caches of the cluster's data. Each is bounded, and may be lost at any time.
 
 pub(crate) mod attributes;
-pub(crate) mod event_values;
 pub(crate) mod events;
 pub(crate) mod expiry_tracker;
 pub mod idempotency;
@@ -12,3 +11,4 @@ pub(crate) mod seat_maps;
 pub mod seats;
 pub(crate) mod sessions;
 mod single_flight;
+pub(crate) mod values;

@@ -9,13 +9,16 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use api_base::problem::Problem;
 use bytes::Bytes;
 use rowlock_client::types::{EventId, Seats};
 use rowlock_client::{Answered, Client, Error};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+
+use crate::availability::Availability;
+use crate::layout::Layout;
 
 /// Limit of large answers that are still being sent, in KiB.
 const IN_FLIGHT_KIB_MAX: u32 = 512 << 10;
@@ -28,6 +31,21 @@ pub struct SeatSnapshot {
     pub seats: Answered<Seats>,
     /// JSON of all seats, as the API lists them.
     pub list: OnceCell<Bytes>,
+    /// The same with gzip.
+    pub compressed_list: OnceCell<Bytes>,
+    availability: OnceLock<Availability>,
+}
+
+impl SeatSnapshot {
+    pub(crate) fn new(seats: Answered<Seats>) -> Self {
+        let (list, compressed_list) = (OnceCell::new(), OnceCell::new());
+        Self { seats, list, compressed_list, availability: OnceLock::new() }
+    }
+
+    /// `layout` is that of the event.
+    pub fn availability(&self, layout: &Layout) -> &Availability {
+        self.availability.get_or_init(|| Availability::of(layout, &self.seats.value.states))
+    }
 }
 
 type Found = Result<Arc<SeatSnapshot>, Error>;
@@ -105,7 +123,7 @@ impl SeatCache {
         }
         let number = guard.shared.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let found = read().await;
-        let found = found.map(|seats| Arc::new(SeatSnapshot { seats, list: OnceCell::new() }));
+        let found = found.map(|seats| Arc::new(SeatSnapshot::new(seats)));
         *latest = Some((number, found.clone()));
         found
     }

@@ -34,8 +34,10 @@ pub struct DoorList {
 impl DoorList {
     /// Completes a page of an event's confirmed bookings.
     pub async fn read(app: &App, event: EventId, bookings: Vec<Booking>) -> Result<Self, Problem> {
-        let holders: BTreeSet<UserId> =
-            bookings.iter().flat_map(Ticket::as_stored).map(|it| it.holder()).collect();
+        let tickets = bookings.iter().flat_map(Ticket::as_stored);
+        // The name of a guest or a desk buyer is in the booking.
+        let tickets = tickets.filter(|it| it.booking.extras.buyer.is_none() || !it.is_with_buyer());
+        let holders: BTreeSet<UserId> = tickets.map(|it| it.holder()).collect();
         let names = stream::iter(holders).map(|user| read_name(app, user));
         Ok(Self {
             names: names.buffered(CONCURRENT_READS_MAX).try_collect().await?,

@@ -153,6 +153,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.buyer_rules.observe(&change.kind);
                     app.date_labels.observe_with_terms(&change.kind);
+                    app.streets.observe(&change.kind);
                     app.attribute_cache.observe(&change.kind);
                     seen = seen.max(change.revision);
                 }

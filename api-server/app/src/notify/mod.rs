@@ -68,16 +68,19 @@ use crate::money::risk_checks;
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
-/// Limit of changes per batch. At most this many changes are handled twice after a server dies.
-const STEP_MAX: usize = 64;
+/// Limit of changes per batch. At most this many changes are handled twice after a server dies. A purchase is
+/// four or five, and a batch must have several windows of emails, since each ends with the wait for its slowest.
+const STEP_MAX: usize = 1_024;
 /// Page size for reading the bookings of a rescheduled event.
 const PAGE_BOOKINGS: u32 = 256;
 /// The same from the queue, where a page must end within its lease.
 const QUEUED_PAGE_BOOKINGS: u32 = 32;
 const NOBODY: UserId = UserId(0);
-/// Limit of notifications that are sent at once.
-const CONCURRENCY_MAX: usize = 16;
-/// The pause after a batch is this multiple of its duration, up to a limit, so that sales have priority.
+/// Limit of SMS that are sent at once.
+const SMS_WINDOW: usize = 16;
+/// Emails that are being written while all of the mailer's connections are busy.
+const EMAILS_AHEAD: usize = 6;
+/// In an overload, the pause after a batch is this multiple of its duration, up to a limit, so that sales have priority.
 const PAUSE_FACTOR: u32 = 2;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -139,6 +142,20 @@ impl Notifier {
 
     fn lock_sent_keys(&self) -> std::sync::MutexGuard<'_, SentKeys> {
         self.sent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the number of notifications that are sent at once.
+    fn window(&self) -> usize {
+        match self.transport {
+            Transport::Email => self.app.mailer.concurrency() + EMAILS_AHEAD,
+            Transport::Sms(_) => SMS_WINDOW,
+        }
+    }
+
+    async fn pause_if_overloaded(&self, began: Instant) {
+        if self.app.overload.should_shed() {
+            tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
+        }
     }
 
     fn was_sent(&self, name: &str) -> bool {
@@ -221,7 +238,7 @@ impl Notifier {
             async move { self.notify_recipients(&order, event, trigger, NOBODY).await }.boxed()
         };
         let delayed = self.lock_sent_keys().delayed;
-        let sent = run_all(page.items.into_iter().map(notify).collect()).await;
+        let sent = run_all(page.items.into_iter().map(notify).collect(), self.window()).await;
         let outcome = match next {
             None => Outcome::Done,
             Some(_) if self.lock_sent_keys().delayed > delayed => Outcome::OverBudget,
@@ -253,7 +270,7 @@ impl Notifier {
                 Some(next) if !is_outage => after = next,
                 Some(_) | None => return outcome,
             }
-            pause_after_batch(began).await;
+            self.pause_if_overloaded(began).await;
         }
     }
 
@@ -356,12 +373,12 @@ impl Notifier {
     }
 }
 
-/// Runs all futures to completion, several at once, and returns an error if one failed. A panic is delayed until the
+/// Runs all futures to completion, `window` at once, and returns an error if one failed. A panic is delayed until the
 /// others end: if they were cancelled, each restart would notify their users again.
-async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Error> {
+async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>, window: usize) -> Result<(), Error> {
     let tasks: Vec<_> =
         tasks.into_iter().map(|task| AssertUnwindSafe(task).catch_unwind()).collect();
-    let outcomes: Vec<_> = stream::iter(tasks).buffer_unordered(CONCURRENCY_MAX).collect().await;
+    let outcomes: Vec<_> = stream::iter(tasks).buffer_unordered(window).collect().await;
     let mut result = Ok(());
     for outcome in outcomes {
         match outcome {
@@ -370,10 +387,6 @@ async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>) -> Result<(), Err
         }
     }
     result
-}
-
-async fn pause_after_batch(began: Instant) {
-    tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
 }
 
 /// Returns the value of a read, or `None` if the resource does not exist.
@@ -395,7 +408,7 @@ impl Handle for Notifier {
     type Error = Error;
 
     const STEP_MAX: usize = STEP_MAX;
-    // One sale at a time, with a pause after each, would fall thousands of changes behind.
+    // One sale at a time would fall thousands of changes behind.
     const MERGES_BACKLOG: bool = true;
     /// Starts at the end of the feed, also after an operator has removed the consumer: old bookings must not be
     /// notified again.
@@ -413,7 +426,7 @@ impl Handle for Notifier {
             bookings.map(|((booking, trigger), by)| this.notify(booking, trigger, by).boxed());
         let skipped_tasks =
             batch.passed_over.into_iter().map(|skipped| this.notify_passed_over(skipped).boxed());
-        let result = run_all(tasks.chain(skipped_tasks).collect()).await;
+        let result = run_all(tasks.chain(skipped_tasks).collect(), this.window()).await;
         for (event, reschedule) in batch.reschedules {
             this.notify_rescheduled(event, reschedule).await?;
         }
@@ -421,7 +434,7 @@ impl Handle for Notifier {
         // The keys of this batch are kept for one more batch, because a sale can consist of two changes that fall into
         // consecutive batches.
         self.lock_sent_keys().start_next_batch();
-        pause_after_batch(began).await;
+        self.pause_if_overloaded(began).await;
         Ok(())
     }
 

@@ -139,7 +139,7 @@ impl Notice {
         let details = Box::pin(Details::read(app, (order, event), (trigger, by), &to)).await?;
         let bill = Bill::read(app, event, order, &printer.layout).await;
         let language = order_language(app, event, order).await;
-        let (app, order) = (app.clone(), order.clone());
+        let (renderer, app, order) = (app, app.clone(), order.clone());
         let write = move || {
             let (order, base_url) = ((&order, &printer.event), &printer.brand.base_url);
             let notification = Notification::new(&app, trigger, order, recipient, base_url);
@@ -150,9 +150,9 @@ impl Notice {
                 &app.tickets,
             )
         };
-        // The codes and the PDF of a large order take long enough to delay requests.
-        let written = tokio::task::spawn_blocking(move || language.sync_scope(write)).await;
-        Ok(Written::Email(Box::new(written.map_err(unavailable)?)))
+        let written = renderer.render(move || language.sync_scope(write)).await;
+        let email = written.map_err(|problem| unavailable(problem.code().as_str()))?;
+        Ok(Written::Email(Box::new(email)))
     }
 
     /// Sends a notice from the queue, if it still applies.

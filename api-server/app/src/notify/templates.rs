@@ -301,7 +301,7 @@ impl<'a> Notification<'a> {
         };
         let mut files = Vec::new();
         if !valid.is_empty() {
-            match printer.pdf(signer, valid, PageSize::A4) {
+            match printer.pdf(signer, valid, PageSize::A4)() {
                 Ok(pdf) if pdf.len() <= PDF_BYTES_MAX => files.push(file("pdf", PDF, pdf)),
                 Ok(_) => {}
                 Err(error) => tracing::error!(%error, "failed to render a ticket"),

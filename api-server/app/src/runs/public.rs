@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use crate::access::max_age::MaxAge;
 use crate::app::App;
 use crate::brand::READ_TIME_MAX;
-pub use crate::caches::event_values::DateLabel;
+pub use crate::caches::values::DateLabel;
 use crate::events::prices::PriceList;
 
 /// Returns the published dates of the run that has this id, or this event.

@@ -67,7 +67,17 @@ struct Job<'a> {
 
 impl<'a> Job<'a> {
     async fn read(app: &'a App, booking: &Booking) -> Result<Self, Problem> {
-        let event = find::event_of(app, booking).await?;
+        Self::of_event(app, booking, find::event_of(app, booking).await?).await
+    }
+
+    async fn of_holding(app: &'a App, holding: &Holding) -> Result<Self, Problem> {
+        match &holding.event {
+            Some(event) => Self::of_event(app, &holding.order, Event::clone(event)).await,
+            None => Self::read(app, &holding.order).await,
+        }
+    }
+
+    async fn of_event(app: &'a App, booking: &Booking, event: Event) -> Result<Self, Problem> {
         let language = Box::pin(print_language(app, &event, booking)).await;
         let printer = Box::pin(Printer::read(app, event, booking.clone())).await?;
         Ok(Self { app, printer, language })
@@ -93,15 +103,19 @@ impl<'a> Job<'a> {
         refusal.with("ticketStatus", json!(status))
     }
 
-    fn apple_pass(&self, ticket: Ticket<'_>) -> Result<Download, Problem> {
-        let wallet = self.app.apple_wallet.as_ref().ok_or_else(|| not_set_up("apple-wallet"))?;
-        let (printed, now) = (self.print(ticket), Duration::from_millis(time::now_ms()));
-        let pass = wallet.pass(&wallet_details(&self.printer, ticket, &printed), now).map_err(
-            |error| {
+    async fn apple_pass(&self, ticket: Ticket<'_>) -> Result<Download, Problem> {
+        let (app, printed) = (self.app.clone(), self.print(ticket));
+        let PassDetails { event, starts, ends, version, .. } =
+            wallet_details(&self.printer, ticket, &printed);
+        let sign = move || {
+            let wallet = app.apple_wallet.as_ref().ok_or_else(|| not_set_up("apple-wallet"))?;
+            let details = PassDetails { event, starts, ends, version, printed: &printed };
+            wallet.pass(&details, Duration::from_millis(time::now_ms())).map_err(|error| {
                 tracing::error!(%error, "failed to create an Apple Wallet pass");
                 Problem::internal()
-            },
-        )?;
+            })
+        };
+        let pass = self.app.render(sign).await??;
         Ok(file(apple::MEDIA_TYPE, &ticket.id().to_string(), "pkpass", pass))
     }
 
@@ -121,22 +135,24 @@ impl<'a> Job<'a> {
         self.language.sync_scope(|| self.printer.ticket(&self.app.tickets, ticket))
     }
 
-    fn write(
+    async fn write(
         &self,
         document: Document,
         name: &str,
         tickets: &[Ticket<'_>],
     ) -> Result<Download, Problem> {
-        self.language.sync_scope(|| match document {
+        let (Self { app, printer, .. }, language) = (self, self.language);
+        match document {
             Document::Pdf(paper) => {
-                let bytes = self.printer.pdf(&self.app.tickets, tickets, paper);
+                let pdf = language.sync_scope(|| printer.pdf(&app.tickets, tickets, paper));
+                let bytes = app.render(move || language.sync_scope(pdf)).await?;
                 Ok(file("application/pdf", name, "pdf", bytes.map_err(render_failed)?))
             }
             Document::Calendar => {
-                let bytes = self.printer.calendar(name, tickets, false, None);
+                let bytes = language.sync_scope(|| printer.calendar(name, tickets, false, None));
                 Ok(file("text/calendar; charset=utf-8", name, "ics", bytes))
             }
-        })
+        }
     }
 }
 
@@ -175,17 +191,17 @@ pub async fn of_order(
     document: Document,
 ) -> Result<Download, Problem> {
     let Holding { order, holder, .. } = holding;
-    let job = Job::read(app, order).await?;
+    let job = Job::of_holding(app, holding).await?;
     let name = order.id.reference().to_string();
     if job.allows_void(document) {
-        return job.write(document, &name, &order.tickets_of(*holder).collect::<Vec<_>>());
+        return job.write(document, &name, &order.tickets_of(*holder).collect::<Vec<_>>()).await;
     }
     let valid = holding.valid_tickets().map_err(|it| job.explain(it))?;
     if valid.is_empty() {
         let detail = "you hold no valid tickets of this booking";
         return Err(job.explain(Problem::new(ErrorCode::BookingStateConflict, detail)));
     }
-    job.write(document, &name, &valid)
+    job.write(document, &name, &valid).await
 }
 
 /// Returns the valid tickets of a link as one file.
@@ -199,7 +215,7 @@ pub async fn of_link(
         return Err(job.explain(Problem::ticket_not_found()));
     }
     let name = linked.order.id.reference().to_string();
-    job.write(document, &name, &valid)
+    job.write(document, &name, &valid).await
 }
 
 /// Returns a ticket for a page, or the refusal that its files get.
@@ -208,7 +224,7 @@ pub async fn to_show<'a>(app: &App, named: &'a NamedTicket) -> Result<Ticket<'a>
     match named.ticket_for(Action::Show) {
         // Others learn nothing about the order.
         Err(refusal) if last_holder(order, named.id.item().into()) == *holder => {
-            Err(Job::read(app, order).await?.explain(refusal))
+            Err(Job::of_holding(app, &named.holding).await?.explain(refusal))
         }
         found => found,
     }
@@ -220,18 +236,18 @@ pub async fn of_ticket(
     format: Format,
 ) -> Result<Download, Problem> {
     let Holding { order, holder, .. } = &named.holding;
-    let job = Job::read(app, order).await?;
+    let job = Job::of_holding(app, &named.holding).await?;
     let name = &named.id.to_string();
     if let Format::Document(document) = format
         && job.allows_void(document)
     {
         let had: Vec<_> = order.tickets_of(*holder).filter(|it| it.id() == named.id).collect();
-        return job.write(document, name, &had);
+        return job.write(document, name, &had).await;
     }
     let ticket = named.ticket_for(Action::Show).map_err(|it| job.explain(it))?;
     let printed = job.print(ticket);
     match format {
-        Format::Document(document) => job.write(document, name, &[ticket]),
+        Format::Document(document) => job.write(document, name, &[ticket]).await,
         Format::Svg => {
             let drawn = tickets::svg(&printed.code).map_err(render_failed)?;
             Ok(file("image/svg+xml", name, "svg", drawn.into_bytes()))
@@ -239,13 +255,13 @@ pub async fn of_ticket(
         Format::Png => {
             Ok(file("image/png", name, "png", tickets::png(&printed.code).map_err(render_failed)?))
         }
-        Format::AppleWallet => job.apple_pass(ticket),
+        Format::AppleWallet => job.apple_pass(ticket).await,
     }
 }
 
 /// Returns the link that saves a ticket in Google Wallet.
 pub async fn google_wallet_link(app: &App, named: &NamedTicket) -> Result<String, Problem> {
-    let job = Job::read(app, &named.holding.order).await?;
+    let job = Job::of_holding(app, &named.holding).await?;
     job.google_link(named.ticket_for(Action::Show).map_err(|it| job.explain(it))?).await
 }
 
@@ -269,7 +285,7 @@ pub async fn wallet_pass(
     let ticket = holds.iter().find(|it| it.id() == id && it.allows(Action::Show));
     let ticket = *ticket.ok_or_else(|| job.explain(Problem::ticket_not_found()))?;
     match wallet {
-        "apple-wallet" => job.apple_pass(ticket).map(WalletPass::File),
+        "apple-wallet" => job.apple_pass(ticket).await.map(WalletPass::File),
         "google-wallet" => job.google_link(ticket).await.map(WalletPass::Link),
         _ => Err(Problem::page_not_found()),
     }

@@ -62,7 +62,7 @@ fn require_link(
 
 async fn replace_codes(call: &Call, holding: &Holding) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
-    let &Holding { order: ref booking, holder, at } = holding;
+    let &Holding { order: ref booking, holder, at, .. } = holding;
     let id = booking.id;
     let held = holding.valid_tickets()?;
     let mut due = Vec::new();

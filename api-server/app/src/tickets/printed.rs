@@ -26,6 +26,7 @@ use crate::brand::Brand;
 use crate::brand::seller::{Seller, one_line};
 use crate::events::refund_rule;
 use crate::layout::{Layout, SeatLabel};
+use crate::venues;
 
 /// Timeout for the street and the seller, which lie in other shards than the order. Tickets are printed without them
 /// rather than not at all.
@@ -62,16 +63,15 @@ impl Printer {
     pub async fn read(app: &App, event: Event, booking: Booking) -> Result<Self, Problem> {
         let layout = find::layout_of(app, event.id).await?;
         let (days, ticket_types) = DaysByType::read_with_types(&app.inventory, &booking).await?;
-        let (venue, seller, brand) = Box::pin(async {
+        let (street, seller, brand) = Box::pin(async {
             tokio::join!(
-                timeout(DETAIL_TIME_MAX, app.replicas.venue(event.spec.venue)),
+                venues::street_within(app, &event, DETAIL_TIME_MAX),
                 timeout(DETAIL_TIME_MAX, Seller::of(app, &event)),
                 app.brand(event.spec.organisation),
             )
         })
         .await;
-        let venue = venue.ok().and_then(Result::ok);
-        let street = venue.map(|found| one_line(&found.value.venue.address)).unwrap_or_default();
+        let street = one_line(&street);
         let (seller, logo) = (seller.ok().flatten(), logo(app, &brand).await);
         Ok(Self { event, booking, layout, days, ticket_types, street, seller, brand, logo })
     }
@@ -135,13 +135,14 @@ impl Printer {
         }
     }
 
-    /// Returns one PDF of these tickets, which all have the same holder.
+    /// Returns a function that renders one PDF of these tickets, which all have the same holder. It takes long, and can
+    /// run on another thread.
     pub fn pdf(
         &self,
         signer: &Signer,
         tickets: &[Ticket<'_>],
         paper: PageSize,
-    ) -> Result<Vec<u8>, RenderError> {
+    ) -> impl FnOnce() -> Result<Vec<u8>, RenderError> + Send + use<> {
         let Self { event, booking, brand, .. } = self;
         let is_buyer = tickets.iter().all(Ticket::is_with_buyer);
         let tickets: Vec<_> = tickets.iter().map(|&it| self.ticket(signer, it)).collect();
@@ -158,7 +159,7 @@ impl Printer {
             [only] => format!("{} · {}", only.event, only.place()),
             _ => format!("{} · {}", event.spec.name, booking.id.reference()),
         };
-        Ok(pdf::pdf(&tickets, &letterhead, &title, paper)?)
+        move || Ok(pdf::pdf(&tickets, &letterhead, &title, paper)?)
     }
 
     /// Returns the calendar entry for these tickets. Calendars replace an earlier entry of the same `name`.

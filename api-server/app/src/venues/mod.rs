@@ -22,9 +22,7 @@ use crate::fields::{self, check_length};
 
 /// Maximum bytes of an address.
 const ADDRESS_BYTES_MAX: usize = 1_024;
-/// Greatest age of the hall's street address, and the longest wait for it. The hall may lie in
-/// another shard, whose trouble must not stop this sale.
-const STREET_AGE_MAX: Duration = Duration::from_secs(10);
+/// Longest wait for the hall's street address. The hall may lie in another shard, whose trouble must not stop this sale.
 const STREET_TIME_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -228,6 +226,7 @@ pub async fn update(
         .inventory
         .put_venue(id, venue.clone(), caller.user, venue_edit_key(request.key()))
         .await?;
+    app.streets.invalidate(id);
     // A repeat has changed nothing, and its events must follow the venue as it is now.
     let entry = match put.at.first_index {
         0 => VenueEntry { id, venue },
@@ -256,7 +255,15 @@ pub async fn search(call: &Call, text: &str) -> Result<Vec<VenueEntry>, Problem>
 
 /// Returns the street address of an event's venue. It is empty if there is none, or it can't be read now.
 pub async fn street_of(app: &App, event: &Event) -> String {
-    let client = app.inventory.from_replicas(STREET_AGE_MAX).with_call_timeout(STREET_TIME_MAX);
-    let venue = client.venue(event.spec.venue).await;
-    venue.map(|found| found.value.venue.address).unwrap_or_default()
+    street_within(app, event, STREET_TIME_MAX).await
+}
+
+/// Like [`street_of`], with another timeout.
+pub(crate) async fn street_within(app: &App, event: &Event, timeout: Duration) -> String {
+    let id = event.spec.venue;
+    let read = || async {
+        let found = app.replicas.with_call_timeout(timeout).venue(id).await;
+        found.map(|found| found.value.venue.address)
+    };
+    app.streets.get(id, read).await.unwrap_or_default()
 }

@@ -82,6 +82,11 @@ pub trait Mailer: Send + Sync + std::fmt::Debug {
     /// Hands an email over for delivery, which does not guarantee that it arrives.
     fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>>;
 
+    /// Returns the number of emails that it can send at once.
+    fn concurrency(&self) -> usize {
+        smtp::CONNECTIONS_DEFAULT.into()
+    }
+
     /// Returns true if this mailer can send anything at all.
     fn is_configured(&self) -> bool {
         true

@@ -33,7 +33,8 @@ use crate::secret::Secret;
 
 /// Timeout of one attempt, from the connect to the reply that accepts the email.
 const TRY_TIME_MAX: Duration = Duration::from_secs(20);
-const CONNECTIONS_MAX: usize = 10;
+/// Default limit of connections. Mail servers commonly allow a client this many.
+pub const CONNECTIONS_DEFAULT: u16 = 10;
 /// A connection is closed after it was unused for this long.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 const QUIT_TIME_MAX: Duration = Duration::from_secs(2);
@@ -66,6 +67,7 @@ pub struct Smtp {
     credentials: Option<Credentials>,
     from: Mailbox,
     try_time_max: Duration,
+    connections_max: usize,
     /// One permit for each attempt that is under way.
     attempts: Semaphore,
     idle: Arc<Idle>,
@@ -132,9 +134,15 @@ impl Smtp {
             credentials: password.map(|it| Credentials::new(decode(url.username()), it)),
             from,
             try_time_max: TRY_TIME_MAX,
-            attempts: Semaphore::new(CONNECTIONS_MAX),
+            connections_max: CONNECTIONS_DEFAULT.into(),
+            attempts: Semaphore::new(CONNECTIONS_DEFAULT.into()),
             idle: Arc::default(),
         })
+    }
+
+    /// Changes the limit of connections.
+    pub fn with_connections(self, connections_max: usize) -> Self {
+        Self { connections_max, attempts: Semaphore::new(connections_max), ..self }
     }
 
     /// Changes the timeout of an attempt.
@@ -276,6 +284,10 @@ fn failure(stage: Stage, error: &smtp::Error) -> Failure {
 }
 
 impl Mailer for Smtp {
+    fn concurrency(&self) -> usize {
+        self.connections_max
+    }
+
     fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async move {
             let (to, message) = mime::encode(&self.from, &email, Encoding::SevenBit)?;

@@ -1,9 +1,12 @@
 //! Builds the pages of a PDF file. Each font is embedded as a subset with only the glyphs that the pages use.
 
 use std::collections::BTreeMap;
+use std::io::Write as _;
 
 use api_base::i18n::Language;
 use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::ZlibEncoder;
 use pdf_writer::types::{
     CidFontType, FontFlags, StructRole, SystemInfo, TextRenderingMode, UnicodeCmap,
 };
@@ -242,7 +245,7 @@ impl Document {
         for (index, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
             let content = next.bump();
             pdf.page(id).parent(tree).contents(content).struct_parents(to_pdf_integer(index));
-            pdf.stream(content, &page.content.finish());
+            pdf.stream(content, &deflate(&page.content.finish())).filter(Filter::FlateDecode);
             let first = parts.len();
             for (index, part) in page.parts.iter().enumerate() {
                 let part_id = next.bump();
@@ -283,6 +286,13 @@ impl Document {
         structure.finish();
         pdf.finish()
     }
+}
+
+/// Uses the fastest level, since every purchase makes several documents.
+fn deflate(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = ZlibEncoder::new(Vec::with_capacity(bytes.len() / 2), Compression::fast());
+    let written = encoder.write_all(bytes).and_then(|()| encoder.finish());
+    written.expect("writing to memory does not fail")
 }
 
 fn embed_logo(pdf: &mut Pdf, id: Ref, logo: &Logo) -> Ref {
@@ -374,10 +384,14 @@ fn embed_font(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> R
     described.finish();
     match outlines {
         Some(outlines) => {
-            pdf.stream(file, outlines.as_bytes()).pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
+            pdf.stream(file, &deflate(outlines.as_bytes()))
+                .filter(Filter::FlateDecode)
+                .pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
         }
         None => {
-            pdf.stream(file, &bytes).pair(Name(b"Length1"), to_pdf_integer(bytes.len()));
+            pdf.stream(file, &deflate(&bytes))
+                .filter(Filter::FlateDecode)
+                .pair(Name(b"Length1"), to_pdf_integer(bytes.len()));
         }
     }
 

@@ -1,39 +1,60 @@
 //! A QR code as a grid of dark and light squares (modules), independent of the output format.
 
-use qrcode::{Color, EcLevel, QrCode};
+use std::num::NonZeroUsize;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+
+use fast_qr::qr::QRCodeError;
+use fast_qr::{ECL, Module, QRBuilder};
+use lru::LruCache;
 
 /// Width of the quiet zone around the code, in squares. Scanners need it.
 pub(crate) const QUIET: usize = 4;
+/// Each takes about two kilobytes.
+const CACHED_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
+
+/// The latest grids, by their text. A purchase shows each code on its page, in its email and in two PDFs.
+static GRIDS: LazyLock<Mutex<LruCache<String, Arc<Grid>>>> =
+    LazyLock::new(|| Mutex::new(LruCache::new(CACHED_MAX)));
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Grid {
-    /// Number of squares along one side, without the quiet zone.
+    /// Number of squares along one side, without the quiet zone. At most 177.
     pub(crate) side: usize,
-    dark: Vec<bool>,
+    runs: Box<[[u8; 3]]>,
 }
 
 impl Grid {
-    pub(crate) fn of(text: &str) -> Result<Self, qrcode::types::QrError> {
-        let code = QrCode::with_error_correction_level(text, EcLevel::M)?;
-        let side = code.width();
-        let dark = code.into_colors().into_iter().map(|colour| colour == Color::Dark).collect();
-        Ok(Self { side, dark })
+    pub(crate) fn of(text: &str) -> Result<Arc<Self>, QRCodeError> {
+        let cache = || GRIDS.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(grid) = cache().get(text) {
+            return Ok(Arc::clone(grid));
+        }
+        let grid = Arc::new(Self::encode(text)?);
+        cache().put(text.to_owned(), Arc::clone(&grid));
+        Ok(grid)
     }
 
-    /// Returns the horizontal runs of dark squares as (row, first column, length). Each run is drawn as one rectangle,
-    /// so that no hairline shows between its squares.
-    pub(crate) fn runs(&self) -> Vec<(usize, usize, usize)> {
+    fn encode(text: &str) -> Result<Self, QRCodeError> {
+        let code = QRBuilder::new(text).ecl(ECL::M).build()?;
+        let narrow =
+            |squares: usize| u8::try_from(squares).expect("a side has at most 177 squares");
         let mut runs = Vec::new();
-        for (row, squares) in self.dark.chunks(self.side.max(1)).enumerate() {
+        for row in 0..code.size {
             let mut column = 0;
-            for run in squares.chunk_by(|a, b| a == b) {
-                if run.first() == Some(&true) {
-                    runs.push((row, column, run.len()));
+            for run in code[row].chunk_by(|a, b| a.value() == b.value()) {
+                if run.first().copied().is_some_and(Module::value) {
+                    runs.push([row, column, run.len()].map(narrow));
                 }
                 column += run.len();
             }
         }
-        runs
+        Ok(Self { side: code.size, runs: runs.into() })
+    }
+
+    /// Returns the horizontal runs of dark squares as (row, first column, length). Each run is drawn as one rectangle,
+    /// so that no hairline shows between its squares.
+    pub(crate) fn runs(&self) -> impl Iterator<Item = (usize, usize, usize)> {
+        self.runs.iter().map(|run| run.map(usize::from).into())
     }
 }
 
@@ -48,8 +69,19 @@ mod tests {
         for (row, column, length) in grid.runs() {
             drawn[row * grid.side + column..][..length].fill(true);
         }
-        assert_eq!(drawn, grid.dark);
+        let code = QRBuilder::new("RWL1.test").ecl(ECL::M).build().unwrap();
+        assert!(code.data.iter().take(drawn.len()).map(|it| it.value()).eq(drawn));
         // The first run is the top edge of the upper left finder pattern.
-        assert_eq!(grid.runs()[0], (0, 0, 7));
+        assert_eq!(grid.runs().next(), Some((0, 0, 7)));
+    }
+
+    #[test]
+    fn same_text_is_encoded_once() {
+        assert!(Arc::ptr_eq(&Grid::of("RWL1.once").unwrap(), &Grid::of("RWL1.once").unwrap()));
+    }
+
+    #[test]
+    fn text_that_fits_no_code_is_refused() {
+        assert!(Grid::of(&"x".repeat(3_000)).is_err());
     }
 }

@@ -19,14 +19,12 @@ mod picture;
 pub mod printed;
 pub mod wallet;
 
-use std::num::NonZeroUsize;
-use std::sync::{LazyLock, Mutex, PoisonError, RwLock};
+use std::sync::{PoisonError, RwLock};
 
 use api_base::signing_keys;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
-use lru::LruCache;
 use rowlock_proto::{EventId, TicketId};
 use serde_json::{Value, json};
 
@@ -37,12 +35,6 @@ const PREFIX_TRANSFERRED: &str = "RWL2";
 const PAYLOAD_BYTES: usize = 45;
 const VERSION_BYTES: usize = 4;
 const FLAG_TEST: u8 = 1;
-/// Each takes about two kilobytes.
-const CACHED_PICTURES_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
-
-/// The latest PNG files, by their code. A purchase shows each in its answer, on its page and in its email.
-static PICTURES: LazyLock<Mutex<LruCache<String, Vec<u8>>>> =
-    LazyLock::new(|| Mutex::new(LruCache::new(CACHED_PICTURES_MAX)));
 
 /// Contents of a ticket's code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,25 +148,19 @@ impl Signer {
 #[derive(Debug, thiserror::Error)]
 pub enum RenderError {
     #[error("the ticket code is too long for a QR code")]
-    Code(#[from] qrcode::types::QrError),
+    Code(#[from] fast_qr::qr::QRCodeError),
     #[error("failed to encode the QR image")]
     Png(#[from] ::png::EncodingError),
 }
 
 /// Renders a ticket's code as a QR code in PNG format.
 pub fn png(code: &str) -> Result<Vec<u8>, RenderError> {
-    let cache = || PICTURES.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(bytes) = cache().get(code) {
-        return Ok(bytes.clone());
-    }
-    let bytes = picture::png(&Grid::of(code)?)?;
-    cache().put(code.to_owned(), bytes.clone());
-    Ok(bytes)
+    Ok(picture::png(&*Grid::of(code)?)?)
 }
 
 /// Renders a ticket's code as a QR code in SVG format.
 pub fn svg(code: &str) -> Result<String, RenderError> {
-    Ok(picture::svg(&Grid::of(code)?))
+    Ok(picture::svg(&*Grid::of(code)?))
 }
 
 /// Returns true if `text` starts with the prefix of a ticket code, ignoring case. The signature is not checked.

@@ -2,7 +2,7 @@
 //! graphics.
 
 use api_base::i18n::t;
-use qrcode::types::QrError;
+use fast_qr::qr::QRCodeError;
 
 use super::grid::Grid;
 use super::printed::{PrintedTicket, location};
@@ -57,7 +57,7 @@ pub fn pdf(
     letterhead: &Letterhead,
     title: &str,
     page_size: PageSize,
-) -> Result<Vec<u8>, QrError> {
+) -> Result<Vec<u8>, QRCodeError> {
     let (width, height) = page_size.size();
     let mut document = Document::new(width, height);
     for (index, ticket) in tickets.iter().enumerate() {

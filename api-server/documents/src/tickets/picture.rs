@@ -1,5 +1,7 @@
 //! Renders a QR code as a 1-bit PNG or as SVG.
 
+use std::fmt::Write as _;
+
 use super::grid::{Grid, QUIET};
 
 /// Side of one square, in pixels.
@@ -24,6 +26,8 @@ pub(super) fn png(grid: &Grid) -> Result<Vec<u8>, png::EncodingError> {
     let mut encoder = png::Encoder::new(&mut bytes, pixels_side, pixels_side);
     encoder.set_color(png::ColorType::Grayscale);
     encoder.set_depth(png::BitDepth::One);
+    encoder.set_compression(png::Compression::Fast);
+    encoder.set_filter(png::Filter::Up);
     let mut writer = encoder.write_header()?;
     writer.write_image_data(&pixels)?;
     writer.finish()?;
@@ -36,7 +40,7 @@ pub(super) fn svg(grid: &Grid) -> String {
     let mut path = String::new();
     for (row, column, length) in grid.runs() {
         let (x, y) = (column + QUIET, row + QUIET);
-        path.push_str(&format!("M{x} {y}h{length}v1h-{length}z"));
+        write!(path, "M{x} {y}h{length}v1h-{length}z").expect("writing to memory does not fail");
     }
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {side} {side}\" \
@@ -61,7 +65,7 @@ mod tests {
         );
         let mut pixels = vec![0; reader.output_buffer_size().unwrap()];
         reader.next_frame(&mut pixels).unwrap();
-        let dark: usize = grid.runs().iter().map(|(_, _, length)| length).sum();
+        let dark: usize = grid.runs().map(|(_, _, length)| length).sum();
         let light_bits: u32 = pixels.iter().map(|byte| byte.count_ones()).sum();
         let unused = (side.div_ceil(8) * 8 - side) * side;
         let squares = (side / SCALE) * (side / SCALE);
@@ -69,6 +73,6 @@ mod tests {
         assert_eq!(light, (squares - dark) * SCALE * SCALE);
         let svg = svg(&grid);
         assert!(svg.starts_with("<svg") && svg.ends_with("</svg>\n"), "{svg}");
-        assert_eq!(svg.matches("v1h-").count(), grid.runs().len());
+        assert_eq!(svg.matches("v1h-").count(), grid.runs().count());
     }
 }

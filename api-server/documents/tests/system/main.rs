@@ -1,6 +1,7 @@
 //! Documents, checked by programs that others wrote.
 #![cfg(test)]
 
+mod codes;
 #[path = "../../src/tickets/apple/tests/fixture.rs"]
 mod fixture;
 

@@ -11,7 +11,7 @@ use api_base::problem::Problem;
 use api_base::query::Query;
 use api_domain::status::SeatStatus;
 use api_http::cache::{self, CachePolicy};
-use api_http::{Path, reply};
+use api_http::{Path, gzip, reply};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
@@ -77,14 +77,25 @@ pub(crate) async fn list(
     let section = query.get("section");
     let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::CURRENT);
     let found = seats::find(&age.reads(&app, find::event_id(&id)?), caller.as_ref()).await?;
-    let list = if status.is_none() && section.is_none() {
-        let list = || to_json(&app, &found.seats.value, None, None);
-        found.list.get_or_try_init(list).await?.clone()
-    } else {
-        to_json(&app, &found.seats.value, section, status).await?
-    };
     // The response must not be cached, or a seat that has since been taken would be shown as free.
-    Ok(cache::apply(&headers, reply::raw_json_at(found.seats.at, list), "", CachePolicy::Never))
+    let reply = |list| {
+        cache::apply(&headers, reply::raw_json_at(found.seats.at, list), "", CachePolicy::Never)
+    };
+    if status.is_some() || section.is_some() {
+        return Ok(reply(to_json(&app, &found.seats.value, section, status).await?));
+    }
+    let list = found.list.get_or_try_init(|| to_json(&app, &found.seats.value, None, None)).await?;
+    let plain = reply(list.clone());
+    if !gzip::is_accepted(&headers) || !gzip::is_worthwhile(&plain) {
+        return Ok(plain);
+    }
+    // Once for all who share this read, rather than once for each of them.
+    let compress = || async {
+        app.seat_cache.reserve_memory(gzip::compress_quickly(&app, list.clone()).await?).await
+    };
+    let mut compressed = reply(found.compressed_list.get_or_try_init(compress).await?.clone());
+    gzip::mark(&mut compressed);
+    Ok(compressed)
 }
 
 /// Serialises the seats to JSON, optionally filtered by section and status.

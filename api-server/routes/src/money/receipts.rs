@@ -121,5 +121,5 @@ pub(crate) async fn download(
     found: Answered<Booking>,
     query: Query,
 ) -> Result<Response, Problem> {
-    receipts::download(&app, &found, &query).await.map(reply::download)
+    receipts::download_of_booking(&app, &found.value, &query).await.map(reply::download)
 }

@@ -2,6 +2,7 @@
 
 use api_app::app::Call;
 use api_app::app::restores::RestoreTimes;
+use api_app::organisations::webhooks::concurrency;
 use api_app::organisations::webhooks::endpoints::{self, StoredWebhook};
 use api_app::organisations::{ManagedOrganisation, authors};
 use api_base::problem::Problem;
@@ -37,6 +38,10 @@ pub(crate) struct NewWebhook {
     /// Message types to send. If omitted, all but `hold.expired`, `payment.unresolved` and `refund.owed`.
     #[schema(value_type = Option<Vec<values::WebhookType>>)]
     types: Option<Vec<String>>,
+    /// Messages that may be under way at once. Above 1, only those about one booking and its tickets keep their order.
+    /// The default is 1.
+    #[schema(minimum = 1, maximum = 32)]
+    concurrency: Option<u8>,
 }
 
 /// Fields that are left out stay as they are.
@@ -49,6 +54,9 @@ pub(crate) struct WebhookPatch {
     types: Option<Vec<String>>,
     /// Enables or disables the webhook. Changes that happen while it is disabled are never delivered.
     enabled: Option<bool>,
+    /// Messages that may be under way at once. Above 1, only those about one booking and its tickets keep their order.
+    #[schema(minimum = 1, maximum = 32)]
+    concurrency: Option<u8>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -89,6 +97,8 @@ pub(crate) struct WebhookView {
     types: Vec<String>,
     /// Set to false after five days without a successful delivery.
     enabled: bool,
+    /// Messages that may be under way at once.
+    concurrency: u8,
     /// The time since which messages have been waiting for a successful delivery.
     #[serde(skip_serializing_if = "Option::is_none")]
     late_since: Option<String>,
@@ -102,13 +112,14 @@ pub(crate) struct WebhookView {
 }
 
 impl WebhookView {
-    fn of(id: u128, webhook: &Webhook, secret: Option<String>, restores: &RestoreTimes) -> Self {
+    fn of(id: u128, webhook: &Webhook, concurrency: u8, restores: &RestoreTimes) -> Self {
         let Webhook { endpoint, late, taken_ms: _, deliveries } = webhook;
         Self {
             id: format!("{id:032x}"),
             url: endpoint.url.clone(),
             types: endpoint.kinds.clone(),
             enabled: endpoint.enabled,
+            concurrency,
             late_since: late.iter().map(|(_, late)| late.since_ms).min().map(time::rfc3339),
             deliveries: deliveries
                 .iter()
@@ -116,7 +127,7 @@ impl WebhookView {
                 .map(|it| WebhookDeliveryView::of(it, restores))
                 .collect(),
             created_by: None,
-            secret,
+            secret: None,
         }
     }
 }
@@ -138,15 +149,12 @@ pub(crate) struct WebhookTestView {
 async fn respond(
     call: &Call,
     status: StatusCode,
-    stored: &StoredWebhook,
+    (stored, concurrency): (&StoredWebhook, u8),
     secret: Option<String>,
 ) -> Result<Response, Problem> {
     let restores = call.app.restore_times(stored.at.revision).await?;
-    Ok(reply::json_at(
-        status,
-        stored.at,
-        &WebhookView::of(stored.id, &stored.webhook, secret, restores),
-    ))
+    let view = WebhookView::of(stored.id, &stored.webhook, concurrency, restores);
+    Ok(reply::json_at(status, stored.at, &WebhookView { secret, ..view }))
 }
 
 /// Create a webhook.
@@ -163,9 +171,16 @@ pub(crate) async fn create(
     found: ManagedOrganisation,
     body: Json<NewWebhook>,
 ) -> Result<Response, Problem> {
-    let NewWebhook { url, types } = body.value;
-    let created = endpoints::create(&call, &found, url, types.unwrap_or_default()).await?;
-    respond(&call, StatusCode::CREATED, &created, created.secret(&call.app)).await
+    let NewWebhook { url, types, concurrency } = body.value;
+    let created =
+        endpoints::create(&call, &found, url, types.unwrap_or_default(), concurrency).await?;
+    respond(
+        &call,
+        StatusCode::CREATED,
+        (&created, concurrency.unwrap_or(1)),
+        created.secret(&call.app),
+    )
+    .await
 }
 
 /// List the webhooks of an organisation.
@@ -176,11 +191,12 @@ pub(crate) async fn create(
 pub(crate) async fn list(call: Call, found: ManagedOrganisation) -> Result<Response, Problem> {
     let mut authors = authors::of(&call.app, &found.organisation, GrantKind::Webhook).await?;
     let restores = call.app.restore_times(found.at.revision).await?;
+    let attributes = call.app.fresh_attributes(found.organisation.id).await?;
     let all = found.organisation.webhooks.iter();
     let webhooks = all
         .map(|(id, webhook)| WebhookView {
             created_by: authors.remove(id).map(AuthorView::of),
-            ..WebhookView::of(*id, webhook, None, restores)
+            ..WebhookView::of(*id, webhook, concurrency::of(&attributes, *id), restores)
         })
         .collect();
     Ok(reply::json_at(StatusCode::OK, found.at, &WebhooksView { webhooks }))
@@ -195,7 +211,9 @@ pub(crate) async fn get(
     found: ManagedOrganisation,
     Item(id): Item,
 ) -> Result<Response, Problem> {
-    respond(&call, StatusCode::OK, &endpoints::find(&found, &id)?, None).await
+    let stored = endpoints::find(&found, &id)?;
+    let attributes = call.app.fresh_attributes(found.organisation.id).await?;
+    respond(&call, StatusCode::OK, (&stored, concurrency::of(&attributes, stored.id)), None).await
 }
 
 /// Change a webhook.
@@ -211,9 +229,11 @@ pub(crate) async fn update(
     Item(id): Item,
     body: Json<WebhookPatch>,
 ) -> Result<Response, Problem> {
-    let WebhookPatch { url, types, enabled } = body.value;
-    let changed = endpoints::update(&call, found, &id, url, types, enabled).await?;
-    respond(&call, StatusCode::OK, &changed, None).await
+    let WebhookPatch { url, types, enabled, concurrency } = body.value;
+    let attributes = call.app.fresh_attributes(found.organisation.id).await?;
+    let changed = endpoints::update(&call, found, &id, url, types, enabled, concurrency).await?;
+    let concurrency = concurrency.unwrap_or_else(|| concurrency::of(&attributes, changed.id));
+    respond(&call, StatusCode::OK, (&changed, concurrency), None).await
 }
 
 /// Delete a webhook.
@@ -242,8 +262,10 @@ pub(crate) async fn rotate(
     found: ManagedOrganisation,
     Item(id): Item,
 ) -> Result<Response, Problem> {
+    let attributes = call.app.fresh_attributes(found.organisation.id).await?;
     let changed = endpoints::rotate_secret(&call, found, &id).await?;
-    respond(&call, StatusCode::OK, &changed, changed.secret(&call.app)).await
+    let concurrency = concurrency::of(&attributes, changed.id);
+    respond(&call, StatusCode::OK, (&changed, concurrency), changed.secret(&call.app)).await
 }
 
 /// Send a test message to a webhook.

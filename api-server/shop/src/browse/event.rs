@@ -151,7 +151,7 @@ fn render_details(sale: &Sale, address: &str, seller: Option<&Seller>) -> Markup
             div.stack {
                 h2 { (t!("About the event")) }
                 @if !spec.description.is_empty() { p.lines { (with_links(&spec.description)) } }
-                @if sale.may_hold() && sale.layout.map.seat_count() > 0 {
+                @if sale.may_hold() && sale.layout.seat_count() > 0 {
                     p.soft { (t!("Not enough seats together? "))
                         a href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) } }
                 }

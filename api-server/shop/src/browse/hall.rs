@@ -15,7 +15,7 @@ use api_http::{Path, gzip};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use flate2::Compression;
-use rowlock_client::types::{Event, SeatState};
+use rowlock_client::types::Event;
 use rowlock_proto::seat_map::{Row, SeatMap};
 use serde::Serialize;
 
@@ -126,12 +126,6 @@ impl<'a> HallView<'a> {
 /// the response indefinitely.
 pub(crate) fn path(event: &Event) -> String {
     format!("/events/{}/hall/{}", event.id, event.spec.map)
-}
-
-/// Returns one character per seat: `A` if the seat is available, `-` otherwise.
-pub(crate) fn encode_states(states: &[SeatState]) -> String {
-    let character = |state: &SeatState| if *state == SeatState::Available { 'A' } else { '-' };
-    states.iter().map(character).collect()
 }
 
 pub(crate) async fn show(

@@ -58,13 +58,10 @@ async fn hold(
         return Ok(redirect_to_sign_in(&selection.path_to_hold(app, visitor, event, nonce)));
     }
     let caller = visitor.caller.clone().unwrap_or_else(|| visitor.guest(app, nonce));
-    let (mut booking, is_new) =
+    let (booking, is_new) =
         reservation.replace(app, &caller, event, &form_data.request, selection).await?;
     let mut response = redirect(&format!("/bookings/{}", booking.id));
     if is_new && visitor.caller.is_none() {
-        // If this form was submitted before, the hold may already have a buyer.
-        let now = find::booking(app, &booking.id.to_string()).await;
-        booking = now.map_err(Problem::after_side_effect)?.value;
         let email = buyer_email(&booking).unwrap_or_default();
         visitor.store_order_token(&mut response, &orders::token(app, booking.id, email));
         visitor.note_made(app, &mut response, booking.id);

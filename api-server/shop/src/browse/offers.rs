@@ -2,8 +2,8 @@
 //! those of the other ticket types. A script adds the best seats to each (`web/shop/offers.js`).
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use api_app::availability::Availability;
 use api_app::events::prices::PriceList;
 use api_app::layout::Layout;
 use api_app::places::SEATS_MAX;
@@ -12,24 +12,21 @@ use api_base::money;
 use api_domain::places::AreaId;
 use maud::{Markup, html};
 use rowlock_client::terms::TicketType;
-use rowlock_client::types::{Event, SeatState, Seats};
+use rowlock_client::types::Event;
 
 use crate::selection::Selection;
 
-/// `seats` has the visitor's own places as available, and `public` has them as others see them.
+/// `event` and `available` have the visitor's own places as available, and `public` has them as others see them.
 /// `selection` is `None` if nothing can be chosen now.
 pub(crate) fn render(
-    (seats, public): (&Seats, &Event),
+    (event, public): (&Event, &Event),
+    available: &Availability,
     layout: &Layout,
     prices: &PriceList,
     selection: Option<&Selection>,
 ) -> Markup {
-    let event = &seats.event;
-    let mut has_seats = BTreeMap::<usize, bool>::new();
-    for ((_, place), &state) in layout.seats().zip(&seats.states) {
-        *has_seats.entry(place.seat.category.into()).or_default() |= state == SeatState::Available;
-    }
-    let mut categories: Vec<(usize, bool)> = has_seats.into_iter().collect();
+    let categories = available.by_category.iter();
+    let mut categories = Vec::from_iter(categories.map(|(&it, &left)| (usize::from(it), left > 0)));
     categories.sort_by_cached_key(|&(category, _)| Reverse(prices.full(category)));
     let areas = (0..).zip(layout.map.areas.iter().zip(event.areas.iter().zip(&public.areas)));
     let (others, note) = (other_types(prices), prices.note(layout));

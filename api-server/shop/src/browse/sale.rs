@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api_app::access::max_age::Reads;
 use api_app::access::sold_by;
+use api_app::availability::Availability;
 use api_app::caches::seats::SeatSnapshot;
 use api_app::events::prices::PriceList;
 use api_app::events::seats;
@@ -17,7 +18,7 @@ use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::{place_counts, time};
 use api_domain::status::EventStatus;
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 use rowlock_client::types::{Event, Seats};
 
 use crate::browse::{hall, offers, seat_picker};
@@ -192,16 +193,21 @@ impl Sale {
         let (seats, layout) = (self.seats(), &*self.layout);
         let (event, section) = (&seats.event, self.selection.section.as_deref());
         let selection = Some(&self.selection).filter(|_| self.may_hold());
-        let is_seatless = layout.map.seat_count() == 0;
+        let is_seatless = layout.seat_count() == 0;
+        let available = match &seats {
+            Cow::Borrowed(_) => Cow::Borrowed(self.found.availability(layout)),
+            Cow::Owned(with_own) => Cow::Owned(Availability::of(layout, &with_own.states)),
+        };
         let plan = html! {
             div.plan {
-                (self.map_container(&seats))
+                (self.map_container(event, &available))
                 @if shown == Shown::InShop && !is_seatless {
-                    (seat_picker::render(&seats, layout, &self.prices.all(), section, selection))
+                    (seat_picker::render((&seats, &available), layout, &self.prices.all(), section, selection))
                 }
             }
         };
-        let offers = offers::render((&seats, self.event()), layout, &self.prices, selection);
+        let offers =
+            offers::render((event, self.event()), &available, layout, &self.prices, selection);
         let Some(selection) = selection else {
             return html! {
                 div.picker.seatless[is_seatless] {
@@ -257,8 +263,8 @@ impl Sale {
     }
 
     /// Renders the element in which `web/shop/choosing.js` draws the map, with all that it needs.
-    fn map_container(&self, seats: &Seats) -> Markup {
-        let (event, spec) = (&seats.event, &seats.event.spec);
+    fn map_container(&self, event: &Event, available: &Availability) -> Markup {
+        let spec = &event.spec;
         let stage = match &*spec.category.to_lowercase() {
             "sport" | "sports" | "fußball" => t!("Field"),
             "film" | "cinema" | "movies" | "kino" => t!("Screen"),
@@ -267,7 +273,7 @@ impl Sale {
         let chosen: &[u32] = if self.may_hold() { &self.selection.seats } else { &[] };
         let limit = Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0);
         html! {
-            div #map hidden data-map=(hall::path(event)) data-states=(hall::encode_states(&seats.states))
+            div #map hidden data-map=(hall::path(event)) data-available=(PreEscaped(&available.bitmap))
                 data-live={ "/api/v1/events/" (event.id) "/seats/stream" } data-status=(self.status.as_str())
                 data-prices=(dotted(&self.prices.all())) data-currency=(spec.currency)
                 data-adds-up[self.prices.adds_up()] data-quote={ "/api/v1/events/" (event.id) "/quote" }

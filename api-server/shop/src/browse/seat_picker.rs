@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use api_app::availability::Availability;
 use api_app::layout::{Layout, Place};
 use api_base::i18n::{number, t};
 use api_base::money;
@@ -26,13 +27,13 @@ const PITCH_MM: f64 = 500.0;
 
 /// Returns true if the page shows individual seats, and false if it shows the list of sections.
 pub(crate) fn shows_seats(layout: &Layout, section: Option<&str>) -> bool {
-    section.is_some() || layout.map.seat_count() <= PAGE_SEATS_MAX
+    section.is_some() || layout.seat_count() <= PAGE_SEATS_MAX
 }
 
 /// Renders the seats or the list of sections. `prices` has the full price of each category.
 /// `selection` is `None` if nothing can be selected now.
 pub(crate) fn render(
-    seats: &Seats,
+    (seats, available): (&Seats, &Availability),
     layout: &Layout,
     prices: &[u64],
     section: Option<&str>,
@@ -47,7 +48,7 @@ pub(crate) fn render(
                 }
                 (seat_checkboxes(seats, layout, prices, section, selection))
             } @else {
-                (section_list(seats, layout, prices, selection))
+                (section_list(event, available, layout, prices, selection))
             }
             @if let Some(selection) = selection { (selected_in_other_sections(event, layout, section, selection)) }
         }
@@ -152,10 +153,9 @@ fn seat_checkboxes(
     selection: Option<&Selection>,
 ) -> Markup {
     let selection = selection.map(|selection| &*selection.seats);
-    let inside = |place: &Place<'_>| section.is_none_or(|section| place.section.name == section);
     let step = seat_spacing(layout, section);
     let margin = step * 1.7;
-    let bounds = Bounds::of(layout.seats().map(|(_, place)| place).filter(inside), margin);
+    let bounds = Bounds::of(layout.seats_in(section).map(|(_, place)| place), margin);
     let width = (bounds.width / step * PITCH_PX).clamp(WIDTH_PX_MIN, WIDTH_PX_MAX);
     let height = width * bounds.height / bounds.width;
     html! {
@@ -165,7 +165,8 @@ fn seat_checkboxes(
                 @for candidate in layout.map.sections.iter().filter(|candidate| section.is_none_or(|section| candidate.name == section)) {
                     @for row in &candidate.rows { (row_label(row, bounds, step)) }
                 }
-                @for ((index, place), &state) in layout.seats().zip(states).filter(|((_, place), _)| inside(place)) {
+                @for (index, place) in layout.seats_in(section) {
+                    @let state = states.get(index as usize).copied().unwrap_or(SeatState::Blocked);
                     (seat_checkbox(event, (layout, prices), (index, place), state, bounds, section.is_none(), selection))
                 }
             }
@@ -228,22 +229,22 @@ struct SectionSummary {
 }
 
 fn section_list(
-    Seats { event, states, .. }: &Seats,
+    event: &Event,
+    available: &Availability,
     layout: &Layout,
     prices: &[u64],
     selection: Option<&Selection>,
 ) -> Markup {
     let mut summaries: BTreeMap<&str, SectionSummary> = BTreeMap::new();
-    for ((_, place), &state) in layout.seats().zip(states) {
-        let price = prices.get(usize::from(place.seat.category)).copied().unwrap_or(0);
-        let entry = summaries.entry(&place.section.name).or_insert(SectionSummary {
-            min: price,
-            max: price,
-            ..SectionSummary::default()
-        });
-        entry.available += u32::from(state == SeatState::Available);
-        entry.min = entry.min.min(price);
-        entry.max = entry.max.max(price);
+    for ((section, seats), available) in layout.sections().zip(&available.by_section) {
+        let prices =
+            seats.categories.iter().map(|&it| prices.get(usize::from(it)).copied().unwrap_or(0));
+        let Some((min, max)) = prices.clone().min().zip(prices.max()) else { continue };
+        let entry =
+            summaries.entry(&section.name).or_insert(SectionSummary { available: 0, min, max });
+        entry.available += available;
+        entry.min = entry.min.min(min);
+        entry.max = entry.max.max(max);
     }
     html! {
         h2 { (t!("Choose a section")) }

@@ -1,6 +1,6 @@
 //! Renders a booking's page by its state: checkout, tickets, or a notice that it has ended.
 
-use api_app::access::load;
+use api_app::access::{find, load};
 use api_app::app::App;
 use api_base::problem::Problem;
 use api_base::time;
@@ -17,7 +17,7 @@ pub(crate) async fn show(
     app: App,
     OwnOrder { order, caller, mut visitor }: OwnOrder,
 ) -> Result<Response, Problem> {
-    let found = load::order(&app, order).await?;
+    let (found, event) = load::order_with_event(&app, order).await?;
     let booking = &found.value.booking;
     visitor.note_hold(booking, time::now(found.at));
     // Another tab may have paid since a payment was refused.
@@ -31,7 +31,12 @@ pub(crate) async fn show(
     let feedback = Feedback { notice, part: form.map_or(Part::Page, |it| it.part), form };
     let mut page = match booking.state {
         BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => {
-            Box::pin(order_page::render(app, visitor, caller, &found.value, notice)).await?
+            let event = match event {
+                Some(event) => *event,
+                None => find::event_of(app, booking).await?,
+            };
+            Box::pin(order_page::render(app, visitor, caller, (&found.value, event), notice))
+                .await?
         }
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
             Box::pin(page::render(app, (visitor, caller), booking, feedback)).await?

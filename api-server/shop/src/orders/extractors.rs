@@ -45,9 +45,10 @@ pub(crate) struct OwnOrder {
 audience! {
     /// The owner of the booking. An unknown visitor is sent to the sign-in page.
     pub(crate) OrderOwner: Optional, |incoming| -> Result<(App, OwnOrder), Response> {
-        let visitor = Visitor::identify(incoming).await?;
+        let mut visitor = Visitor::identify(incoming).await?;
         let caller = visitor.caller.clone().ok_or_else(|| redirect_to_sign_in(&visitor.here))?;
-        let order = access::own_order(&incoming.app, incoming.parameter("bookingId"), &caller).await?;
+        let found = visitor.find_order(&incoming.app, incoming.parameter("bookingId")).await?;
+        let order = access::require_own_order(&incoming.app, found, &caller).await?;
         Ok((incoming.app.clone(), OwnOrder { order, caller, visitor }))
     }
 }
@@ -61,7 +62,8 @@ impl BookingForm {
     ) -> Result<(App, Self), Response> {
         let id = incoming.parameter("bookingId");
         let caller = caller.ok_or_else(|| redirect_to_sign_in(&format!("/bookings/{id}")))?;
-        let booking = access::own_booking(&incoming.app, id, &caller).await?.value;
+        let found = form_data.visitor.find_order(&incoming.app, id).await?;
+        let booking = access::require_own_order(&incoming.app, found, &caller).await?.value.booking;
         incoming.resolve_booking(booking.id);
         form_data.request = incoming.request(&caller.subject)?;
         Ok((incoming.app.clone(), Self { booking, caller, form_data }))

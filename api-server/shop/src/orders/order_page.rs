@@ -1,6 +1,5 @@
 //! The page of an order that was paid: its tickets, its bill and its refunds.
 
-use api_app::access::find;
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
@@ -30,11 +29,10 @@ pub(crate) async fn render(
     app: &App,
     visitor: &Visitor,
     caller: &Caller,
-    order: &Order,
+    (order, event): (&Order, Event),
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
     let booking = &order.booking;
-    let event = find::event_of(app, booking).await?;
     let (title, content) = if booking.state == BookingState::Confirmed {
         let printer = Box::pin(Printer::read(app, event, booking.clone())).await?;
         (t!("Your tickets"), confirmed(app, visitor, caller, order, &printer).await?)

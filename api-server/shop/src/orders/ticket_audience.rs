@@ -5,11 +5,11 @@ use api_app::access::{self, Permission};
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
 use api_http::audience;
 use api_http::incoming::Incoming;
 use axum::response::Response;
 use rowlock_client::Answered;
-use rowlock_client::types::Booking;
 
 use crate::session::audience::{Identified, IdentifiedVisitor};
 use crate::session::redirects::redirect_to_sign_in;
@@ -51,8 +51,9 @@ audience! {
 audience! {
     /// The buyer of the booking, and holders of its tickets.
     pub(crate) HolderVisitor: Optional, |incoming| -> Result<(App, Holding), Response> {
-        let (app, identified) = Identified::admit(incoming).await?;
-        let holding = Holding::find(&app, incoming.parameter("bookingId"), &identified.caller).await?;
+        let (app, IdentifiedVisitor { mut visitor, caller }) = Identified::admit(incoming).await?;
+        let found = visitor.find_order(&app, incoming.parameter("bookingId")).await?;
+        let holding = Holding::of(&app, found, &caller).await?;
         Ok((app, holding))
     }
 }
@@ -60,8 +61,9 @@ audience! {
 audience! {
     /// The buyer of the booking, and holders of its tickets, with a form.
     pub(crate) HolderForm: Optional, |incoming| -> Result<(Call, With<SubmittedForm, Holding>), Response> {
-        let (form_data, caller) = read_form(incoming).await?;
-        let holding = Holding::find(&incoming.app, incoming.parameter("bookingId"), &caller).await?;
+        let (mut form_data, caller) = read_form(incoming).await?;
+        let found = form_data.visitor.find_order(&incoming.app, incoming.parameter("bookingId")).await?;
+        let holding = Holding::of(&incoming.app, found, &caller).await?;
         incoming.resolve_booking(holding.order.id);
         Ok((call_of(incoming, caller)?, With(form_data, holding)))
     }
@@ -69,10 +71,10 @@ audience! {
 
 audience! {
     /// The owner of the booking, and sellers and managers of its event.
-    pub(crate) ReceiptVisitor: Optional, |incoming| -> Result<(App, Answered<Booking>), Response> {
-        let (app, identified) = Identified::admit(incoming).await?;
-        let id = incoming.parameter("bookingId");
-        let found = access::visible_booking(&app, id, &identified.caller, Permission::Sell).await?;
+    pub(crate) ReceiptVisitor: Optional, |incoming| -> Result<(App, Answered<StoredOrder>), Response> {
+        let (app, IdentifiedVisitor { mut visitor, caller }) = Identified::admit(incoming).await?;
+        let found = visitor.find_order(&app, incoming.parameter("bookingId")).await?;
+        let found = access::require_visible_order(&app, found, &caller, Permission::Sell).await?;
         Ok((app, found))
     }
 }

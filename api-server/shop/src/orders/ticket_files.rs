@@ -7,6 +7,7 @@ use api_app::tickets::downloads::{self, Document, WalletPass};
 use api_app::tickets::links::LinkedTickets;
 use api_base::problem::Problem;
 use api_base::query::Query;
+use api_domain::owner::StoredOrder;
 use api_domain::ticket::Ticket;
 use api_http::{Path, reply};
 use axum::response::Response;
@@ -25,7 +26,7 @@ pub(crate) async fn calendar_entry(app: App, holding: Holding) -> Result<Respons
 
 pub(crate) async fn receipt(
     app: App,
-    found: Answered<Booking>,
+    found: Answered<StoredOrder>,
     query: Query,
 ) -> Result<Response, Problem> {
     receipts::download(&app, &found, &query).await.map(reply::download)

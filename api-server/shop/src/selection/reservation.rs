@@ -43,14 +43,16 @@ impl Reservation {
 
     async fn read(app: &App, visitor: &Visitor, event: EventId) -> Option<(Booking, Caller)> {
         let id = visitor.held.iter().find(|it| it.event == event)?.booking;
-        let caller = match visitor.order_token(id) {
+        let (caller, found) = match visitor.order_token(id) {
             Some(token) => {
                 let access = orders::authenticate(app, token).await.ok()??;
-                (!access.is_read_only).then_some(access.caller)?
+                (!access.is_read_only).then_some((access.caller, *access.order))?
             }
-            None => visitor.account.clone()?,
+            None => {
+                (visitor.account.clone()?, access::find::order(app, &id.to_string()).await.ok()?)
+            }
         };
-        let booking = access::own_booking(app, &id.to_string(), &caller).await.ok()?.value;
+        let booking = access::require_own_order(app, found, &caller).await.ok()?.value.booking;
         let is_live = matches!(booking.state, BookingState::Held | BookingState::Paying);
         (is_live && booking.event == event).then_some((booking, caller))
     }
@@ -116,8 +118,8 @@ impl Reservation {
         }
     }
 
-    /// Holds the selection in place of the reserved places, or else as a new hold of `caller`. Returns the hold, and
-    /// true if it is new.
+    /// Holds the selection in place of the reserved places, or else as a new hold of `caller`. Returns the hold as it
+    /// is now, and true if it is new.
     pub(crate) async fn replace(
         &self,
         app: &App,
@@ -126,11 +128,11 @@ impl Reservation {
         request: &Request,
         selection: &Selection,
     ) -> Result<(Booking, bool), Problem> {
-        let hold_anew = || Box::pin(selection.hold(app, caller, event, request));
+        let hold_anew = || Box::pin(current_hold(app, caller, event, request, selection));
         // The hold refuses a selection of any other size.
         let has_size = (1..=SEATS_MAX).contains(&selection.places().take(SEATS_MAX + 1).count());
         let Some((old, owner)) = self.0.as_ref().filter(|_| has_size) else {
-            return Ok((hold_anew().await?.value, true));
+            return Ok((hold_anew().await?, true));
         };
         let owner = &Call { app: app.clone(), caller: owner.clone(), request: request.clone() };
         let refusal = match Box::pin(exchange(owner, old, selection)).await {
@@ -151,7 +153,7 @@ impl Reservation {
         if releases_first {
             release().await?;
         }
-        let new = hold_anew().await?.value;
+        let new = hold_anew().await?;
         if !releases_first && new.id != old.id {
             // A hold that can't be released expires by itself.
             drop(release().await);
@@ -182,4 +184,20 @@ async fn exchange(owner: &Call, old: &Booking, selection: &Selection) -> Result<
     };
     let cart = selection.with_usual_types(&owner.app, old.event, refusal).await?.cart();
     change_hold(owner, old, Vec::new(), cart).await
+}
+
+/// Makes a hold. If the form was submitted before, the hold may have got a buyer since, so it is read again.
+async fn current_hold(
+    app: &App,
+    caller: &Caller,
+    event: EventId,
+    request: &Request,
+    selection: &Selection,
+) -> Result<Booking, Problem> {
+    let held = selection.hold(app, caller, event, request).await?;
+    if held.at.first_index == 0 {
+        return Ok(held.value);
+    }
+    let now = access::find::booking(app, &held.value.id.to_string()).await;
+    Ok(now.map_err(Problem::after_side_effect)?.value)
 }

@@ -5,9 +5,11 @@
 use api_app::access::find;
 use api_app::app::App;
 use api_app::brand::{self, READ_TIME_MAX};
+use api_domain::owner::StoredOrder;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use rowlock_client::Answered;
 use rowlock_client::types::OrganisationId;
 use tokio::time::timeout;
 
@@ -31,13 +33,24 @@ pub(crate) async fn in_query(app: &App, path: &str) -> Option<OrganisationId> {
     timeout(READ_TIME_MAX, Box::pin(brand::organisation_with_slug(app, shop))).await.ok()?
 }
 
-/// Returns the organisation of the page at `path`; `Some(None)` for an event or order that belongs to none.
-pub(crate) async fn at_path(app: &App, path: &str) -> Option<Option<OrganisationId>> {
+/// Returns the organisation of the page at `path`; `Some(None)` for an event or order that belongs to none. The path's
+/// order is read into `order`, unless it is there already.
+pub(crate) async fn at_path(
+    app: &App,
+    path: &str,
+    order: &mut Option<Box<Answered<StoredOrder>>>,
+) -> Option<Option<OrganisationId>> {
     let read = async {
         match segments(path)? {
             ("o", slug) => brand::organisation_with_slug(app, slug).await.map(Some),
             ("events", id) => find::organiser_of_event(app, id.parse().ok()?).await.ok(),
-            ("bookings", id) => find::organiser_of_booking(app, id.parse().ok()?).await.ok(),
+            ("bookings", id) => {
+                let id = id.parse().ok()?;
+                if order.as_ref().is_none_or(|known| known.value.id != id) {
+                    *order = Some(Box::new(find::order_at_replica(app, id).await.ok()?));
+                }
+                find::organiser_of_event(app, order.as_ref()?.value.event).await.ok()
+            }
             _ => None,
         }
     };
@@ -52,7 +65,7 @@ pub async fn redirect_of_stranger(app: &App, parts: &Parts) -> Option<Response> 
         return None;
     }
     let owner = at_host(app, parts).await?;
-    if at_path(app, path).await? == Some(owner) {
+    if at_path(app, path, &mut None).await? == Some(owner) {
         return None;
     }
     redirect_to(&format!("{}{path}", app.public_url))
@@ -65,7 +78,7 @@ pub(crate) async fn redirect_to_host_of_order(
     (booking, path): (&str, &str),
     at_host: Option<OrganisationId>,
 ) -> Option<Response> {
-    let organisation = at_path(app, &format!("/bookings/{booking}")).await?;
+    let organisation = at_path(app, &format!("/bookings/{booking}"), &mut None).await?;
     let brand = app.brand(organisation).await;
     if brand.host.is_empty() || at_host.is_some() {
         return None;

@@ -1,7 +1,8 @@
 //! Identifies the visitor of a page by cookies, and protects forms against CSRF.
 
+use api_app::access::find;
 use api_app::app::App;
-use api_app::auth::orders;
+use api_app::auth::orders::{self, GuestAccess};
 use api_app::brand::Brand;
 use api_app::identity::caller::Caller;
 use api_app::request::Request;
@@ -12,6 +13,7 @@ use api_base::query::{Query, encode};
 use api_base::time;
 use api_domain::now::Now;
 use api_domain::order::remaining_s;
+use api_domain::owner::StoredOrder;
 use api_http::bearer::{self, bearer_token};
 use api_http::body::Upload;
 use api_http::card_in_form;
@@ -22,8 +24,8 @@ use axum::extract::{Form, FromRequest};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::response::Response;
-use rowlock_client::subject;
 use rowlock_client::types::{Booking, BookingId, EventId, OrganisationId};
+use rowlock_client::{Answered, subject};
 use rowlock_proto::ErrorCode;
 
 use crate::session::flash::Flash;
@@ -102,14 +104,14 @@ pub fn credentials(app: &App, headers: &HeaderMap) -> Credentials {
     token.map(Caller::from_token).map_or(Credentials::Missing, Credentials::Valid)
 }
 
-/// Returns the guest caller for a booking token, if the page is about that booking or is the
+/// Returns the access of a booking token, if the page is about that booking or is the
 /// payment return page.
-async fn guest_caller(
+async fn guest_access(
     app: &App,
     token: &str,
     parts: &Parts,
     rules: &Rules,
-) -> Result<Option<Caller>, Problem> {
+) -> Result<Option<GuestAccess>, Problem> {
     let path = parts.uri.path();
     let query = Query::parse(parts.uri.query().unwrap_or("")).ok();
     let named: Option<BookingId> = query.and_then(|query| query.get("booking")?.parse().ok());
@@ -123,7 +125,7 @@ async fn guest_caller(
     }
     let visit =
         orders::authenticate_for(app, token, rules.order_links == OrderLinks::Renewal).await?;
-    Ok(visit.and_then(|visit| bearer::check_order_token(visit, parts, rules).valid().cloned()))
+    Ok(visit.filter(|visit| bearer::check_order_token(visit, parts, rules).valid().is_some()))
 }
 
 /// Returns the path to return to after sign-in. It is the `next` parameter if there is one. Otherwise it is the current
@@ -171,6 +173,8 @@ pub(crate) struct Visitor {
     made: Option<String>,
     /// A guest caller for each of `tokens` that applies to this page.
     orders: Vec<Caller>,
+    /// The order that was read to identify the visitor or the shop. It says nothing about who may see it.
+    read_order: Option<Box<Answered<StoredOrder>>>,
     /// True if the visitor is signed in or has a booking. Such visitors get fresh reads, so that
     /// they see their own changes.
     pub(crate) needs_fresh_reads: bool,
@@ -203,9 +207,12 @@ impl Visitor {
         let tokens =
             tokens.split(TOKEN_SEPARATOR).filter(|token| !token.is_empty()).take(ORDERS_MAX);
         let tokens: Vec<String> = tokens.map(str::to_owned).collect();
-        let mut orders = Vec::new();
+        let (mut orders, mut read_order) = (Vec::new(), None);
         for token in &tokens {
-            orders.extend(guest_caller(app, token, parts, &route.rules).await?);
+            if let Some(access) = guest_access(app, token, parts, &route.rules).await? {
+                orders.push(access.caller);
+                read_order = Some(access.order);
+            }
         }
         let order = orders.first().filter(|_| parts.uri.path() != RETURN_PATH);
         let caller = order.or(account.as_ref()).cloned();
@@ -221,7 +228,7 @@ impl Visitor {
         let at_host = storefront::at_host(app, parts).await;
         let is_storefront = parts.uri.path().starts_with("/o/");
         let about = if is_storefront { parts.uri.path() } else { &here };
-        let at_path = storefront::at_path(app, about).await;
+        let at_path = storefront::at_path(app, about, &mut read_order).await;
         let otherwise = match at_host {
             None => storefront::in_query(app, about).await,
             own => own,
@@ -237,6 +244,7 @@ impl Visitor {
             tokens,
             made: cookies.get(&parts.headers, MADE_COOKIE),
             orders,
+            read_order,
             needs_fresh_reads,
             cookies,
             csrf_secret,
@@ -269,6 +277,19 @@ impl Visitor {
             here: format!("/events/{event}"),
             ..Self::identify(incoming).await?
         })
+    }
+
+    /// Returns the order with this id or reference, without checking who owns it. For audiences only: it may be the one
+    /// that was read when the request began.
+    pub(crate) async fn find_order(
+        &mut self,
+        app: &App,
+        id: &str,
+    ) -> Result<Answered<StoredOrder>, Problem> {
+        match self.read_order.take().filter(|order| id.parse() == Ok(order.value.id)) {
+            Some(order) => Ok(*order),
+            None => find::order(app, id).await,
+        }
     }
 
     /// Returns the path of the brand's list of events. It stays on this host name, which has the visitor's cookies.

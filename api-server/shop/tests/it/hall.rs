@@ -1,7 +1,9 @@
+use api_app::availability::Availability;
 use api_app::layout::Layout;
 use api_http::gzip;
 use flate2::Compression;
 use rowlock_api_server_shop::browse::hall::{Numbers, delta_encode, to_json};
+use rowlock_client::types::SeatState;
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 
 /// Builds an arena of 20,000 seats in arcs, spaced as regularly as in a real arena.
@@ -61,4 +63,18 @@ fn regular_seat_numbers_are_encoded_as_start_and_step() {
 #[test]
 fn positions_are_delta_encoded() {
     assert_eq!(delta_encode([1_000, 1_500, 1_495, -20].into_iter()), [100, 50, -1, -151]);
+}
+
+#[test]
+fn availability_counts_by_section_and_category_and_has_a_bit_for_each_seat() {
+    let layout = Layout::new(sample_arena());
+    let mut states = vec![SeatState::Available; 20_000];
+    for (seat, state) in [(0, SeatState::Held), (9, SeatState::Sold), (1_999, SeatState::Blocked)] {
+        states[seat] = state;
+    }
+    let available = Availability::of(&layout, &states);
+    assert_eq!(available.by_section[..3], [998, 999, 1_000]);
+    assert_eq!(Vec::from_iter(available.by_category), [(0, 10_498), (1, 9_499)]);
+    // The bytes fe, fd and ff.
+    assert!(available.bitmap.starts_with("/v3/") && available.bitmap.len() == 3_336);
 }

@@ -34,7 +34,8 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
   const canChoose = picker.matches("form");
   const prices = numbers(place.dataset.prices);
   const most = Number(place.dataset.most);
-  const free = Uint8Array.from(place.dataset.states, (letter) => (letter === "A" ? 1 : 0));
+  const bitmap = atob(place.dataset.available);
+  const free = Uint8Array.from({ length: hall.count }, (_, seat) => (bitmap.charCodeAt(seat >> 3) >> (seat & 7)) & 1);
   /** Seats that this visitor has reserved. To others they are taken. */
   const own = new Set(numbers(place.dataset.own));
   /** Seats of this visitor, in the order in which they were chosen. */

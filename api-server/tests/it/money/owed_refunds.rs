@@ -192,3 +192,34 @@ async fn refused_refund_raises_alert_even_if_another_was_accepted() {
         looked_after(&server, is_told).await;
     }
 }
+
+#[tokio::test]
+async fn one_round_asks_for_all_refunds_although_the_provider_answers_none() {
+    let psp = Psp::start().await.unwrap();
+    let server = start(Cluster::new(), &psp, None);
+    let (venue, mut orders) = (server.venue().await, Vec::new());
+    for _ in 0..3 {
+        let booked = server.book(&server.event_with(&venue, json!({})).await, "alice").await;
+        server.pay(&booked, "alice").await;
+        orders.push(booked);
+    }
+    psp.set_down(true);
+    for booked in &orders {
+        check!(refund(&server, booked, json!([0])).await => .refunds[0].status == "OWED");
+    }
+    server
+        .reconcile_until(Duration::ZERO, async || {
+            server.metrics().await.contains("\nrefunds_owed 3\n")
+        })
+        .await;
+    psp.set_down(false);
+    orders.iter().for_each(|_| psp.fail_next("refund", Fault::DoneHung));
+    let is_asked = |booked: &Reply| psp.account(booked.text_at("/bookingId")).refunded > 0;
+    let all_asked = crate::harness::until("all refunds", async || orders.iter().all(is_asked));
+    // In turn, each would have waited for the timeout of the one before.
+    let all_asked = tokio::time::timeout(api_payments::stripe::CALL_TIME_MAX, all_asked);
+    tokio::select! {
+        () = server.reconcile(Duration::from_secs(3_600)) => panic!("the round did not wait for answers"),
+        asked = all_asked => asked.unwrap(),
+    }
+}

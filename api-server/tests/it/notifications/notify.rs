@@ -321,3 +321,36 @@ async fn panic_on_one_email_does_not_duplicate_others() {
     taken.sort();
     assert_eq!(taken, names.map(|name| format!("{name}@example.org")));
 }
+
+/// Accepts ticket emails only once it has a whole window of them.
+#[derive(Debug)]
+struct Wide(tokio::sync::Barrier);
+
+impl Mailer for Wide {
+    fn send(&self, _: Email) -> BoxFuture<'_, Result<(), Failure>> {
+        Box::pin(self.0.wait().map(|_| Ok(())))
+    }
+
+    fn concurrency(&self) -> usize {
+        WIDE
+    }
+}
+
+/// More than the default window.
+const WIDE: usize = 20;
+
+#[tokio::test]
+async fn ticket_emails_use_all_connections_of_the_mailer() {
+    let server =
+        Server::with(|options| options.mailer = Arc::new(Wide(tokio::sync::Barrier::new(WIDE))));
+    let venue = server.venue().await;
+    server.add_user("ann").await;
+    for _ in 0..WIDE {
+        server.buy(&server.event_with(&venue, json!({})).await, "ann").await;
+    }
+    let changes = server.cluster.changes(0).await;
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    let sent =
+        tokio::time::timeout(crate::harness::TIMEOUT, notifier.changes(ShardId(0), &changes));
+    sent.await.expect("fewer emails were under way at once").unwrap();
+}

@@ -15,7 +15,7 @@ use http_body_util::Full;
 use rowlock_client::CLUSTER;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::key::request_key;
-use rowlock_client::types::{Change, ChangeKind, ShardId};
+use rowlock_client::types::{Change, ChangeKind, OrganisationId, ShardId};
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server, pass, until};
@@ -489,4 +489,45 @@ async fn sale_and_refund_of_a_shop_name_its_customer_and_reference() {
     for call in receiver.calls() {
         check!(body_of(&call) => .data.customer == "c-1", .data.reference == "order-1");
     }
+}
+
+#[tokio::test]
+async fn endpoint_with_concurrency_gets_bookings_at_once_and_each_in_order() {
+    let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
+    let (path, _) = hall.call(&receiver, json!(null)).await;
+    check!(hall.ask(Method::GET, &path, "", Value::Null).await => .concurrency == 1);
+    for wrong in [0, 33] {
+        check!(hall.ask(Method::PATCH, &path, "", json!({"concurrency": wrong})).await => 422 "invalid");
+    }
+    check!(hall.ask(Method::PATCH, &path, "", json!({"concurrency": 2})).await => .concurrency == 2);
+    let first = hall.sell(0).await;
+    http!(hall.server(), "olga" POST "/bookings/{first}/refund" {"places": [0], "reason": "ill"} => success);
+    let (second, third) = (hall.sell(1).await, hall.sell(0).await);
+
+    let busy = receiver.busy.lock().await;
+    let watch = async {
+        until("two calls at once", async || receiver.calls().len() == 2).await;
+        let mut asked = receiver.bookings();
+        asked.sort_by_key(|it| *it != first);
+        assert_eq!(asked, [first.clone(), second.clone()], "the refund waits for its sale");
+        receiver.refuse_next(2);
+        drop(busy);
+    };
+    tokio::join!(hall.tell_news(), watch);
+    assert_eq!(receiver.calls().len(), 2, "nothing follows a failure");
+
+    hall.try_again().await;
+    let again = receiver.calls().split_off(2);
+    let kinds_of = |booking: &str| {
+        let bodies = again.iter().map(body_of).filter(|it| it["data"]["bookingId"] == booking);
+        Vec::from_iter(bodies.map(|it| it["type"].clone()))
+    };
+    assert_eq!(kinds_of(&first), ["booking.confirmed", "booking.refunded"]);
+    assert_eq!([kinds_of(&second), kinds_of(&third)], [["booking.confirmed"]; 2]);
+    check!(hall.ask(Method::GET, &path, "", Value::Null).await => .concurrency == 2, .lateSince == null);
+
+    check!(hall.ask(Method::DELETE, &path, "", Value::Null).await => 204);
+    let organisation: OrganisationId = hall.world.organisation.parse().unwrap();
+    let attributes = hall.server().app.fresh_attributes(organisation).await.unwrap();
+    assert!(attributes.iter().all(|(key, _)| !key.starts_with("webhook")), "{attributes:?}");
 }

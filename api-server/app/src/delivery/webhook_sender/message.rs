@@ -2,6 +2,7 @@
 //! `rowlock_client::messages`.
 
 use api_base::time;
+use rowlock_client::types::BookingId;
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
@@ -38,6 +39,8 @@ pub struct Message {
     pub revision: u64,
     /// Number among the messages of its change, from 0.
     pub nth: usize,
+    /// The booking that it is about, or whose ticket it is about.
+    pub booking: Option<BookingId>,
     pub kind: &'static str,
     pub id: String,
     pub body: String,
@@ -51,7 +54,14 @@ impl Message {
     /// Returns a test message without data.
     pub fn test(now_ms: u64) -> Self {
         let id = format!("msg_test_{:016x}", rand::random::<u64>());
-        Self { revision: 0, nth: 0, kind: TEST, id, body: body(TEST, now_ms, &json!({})) }
+        Self {
+            revision: 0,
+            nth: 0,
+            booking: None,
+            kind: TEST,
+            id,
+            body: body(TEST, now_ms, &json!({})),
+        }
     }
 }
 

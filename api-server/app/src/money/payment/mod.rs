@@ -14,6 +14,7 @@ pub mod lost_sales;
 pub(crate) mod ownership;
 pub mod pay;
 pub mod provider_webhooks;
+pub mod quota;
 pub mod reconcile;
 mod refund_note;
 pub mod refunds;

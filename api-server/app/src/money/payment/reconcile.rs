@@ -4,6 +4,9 @@
 //! and the same saga brings it to its end. Any number of servers may do this at once: the fence in the log lets one of
 //! them win, and every step can be repeated.
 //!
+//! A round checks a window of bookings at once, open payments first, and the next follows at once under a backlog.
+//! `quota` paces the refunds.
+//!
 //! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed.
 //!
 //! Payments from before the server's start, or from a gap in the feed, are found by a scan of all events: one page of
@@ -16,8 +19,8 @@ use std::time::Duration;
 use api_base::place_counts::count_places;
 use api_payments::provider::{self, Intent, with_timeout};
 use api_payments::saga::{self, Outcome, ResumeReason, Step};
-use futures_util::FutureExt as _;
 use futures_util::future::try_join_all;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::types::{
     Booking, BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange,
     ShardId,
@@ -27,6 +30,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::drive::{Attempt, run_saga};
+use super::quota::Quota;
 use super::refunds::{self, Unfinished};
 use super::{ownership, shares};
 use crate::app::App;
@@ -45,8 +49,12 @@ const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 /// payment.
 const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
 /// Limit of bookings that are settled in one round; `EVENTS_MAX` limits the events that are scanned.
-const SETTLED_MAX: usize = 50;
+const SETTLED_MAX: usize = 250;
 const EVENTS_MAX: usize = 20;
+/// Time after which a round begins no further check, so that open payments need not wait for a slow backlog.
+const ROUND_TIME_MAX: Duration = Duration::from_secs(10);
+/// Limit of bookings that are checked at once.
+const WINDOW: usize = 48;
 const PAGE_BOOKINGS: u32 = 500;
 /// Number of a shard's events that are checked in one round.
 const PAGE_EVENTS: u32 = 200;
@@ -71,6 +79,7 @@ struct Backlog {
     /// Bookings whose foreign attempt the cluster has put into the feed.
     reported: BTreeSet<BookingId>,
     has_recorded_marks: bool,
+    quota: Quota,
     /// Events to scan, since they have bookings that this server has not seen in the feed.
     events: VecDeque<EventId>,
     /// Shards whose events still have to be checked, each with the last event checked so far.
@@ -78,6 +87,11 @@ struct Backlog {
 }
 
 impl Reconciler {
+    /// `per_second` is the number of payments and refunds that the provider allows.
+    pub fn with_quota(per_second: u16) -> Self {
+        Self(Arc::new(Mutex::new(Backlog { quota: Quota::new(per_second), ..Backlog::default() })))
+    }
+
     fn lock_backlog(&self) -> MutexGuard<'_, Backlog> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -108,6 +122,7 @@ impl Reconciler {
                 self.schedule_check(*booking, ROUND_INTERVAL);
             }
             ChangeKind::PaymentStarted { booking, .. } => {
+                self.lock_backlog().quota.note_payment(Instant::now());
                 self.schedule_check(*booking, STALE_AFTER)
             }
             ChangeKind::Money { booking, change: MoneyChange::PaymentCommitted { .. } } => {
@@ -121,6 +136,7 @@ impl Reconciler {
                 self.remove_from_backlog(*booking);
             }
             ChangeKind::RefundSettled { booking, .. } => {
+                self.lock_backlog().quota.note_refund(Instant::now());
                 if self.lock_backlog().foreign.contains_key(booking) {
                     self.schedule_check_within(*booking, ROUND_INTERVAL);
                 }
@@ -207,14 +223,30 @@ impl Reconciler {
         self.lock_backlog().owing.insert(booking);
     }
 
-    /// Returns the bookings whose check is due, the longest overdue first. That order prevents bookings that can never
-    /// be settled from starving the others.
-    fn due_bookings(&self, now: Instant) -> Vec<BookingId> {
+    /// Returns the bookings whose check is due and that are not `busy`. Open payments come first, since they hold
+    /// seats. The longest overdue is first, so that bookings that can never be settled don't starve the others.
+    fn due_bookings(&self, now: Instant, is_busy: impl Fn(BookingId) -> bool) -> Vec<BookingId> {
         let open = self.lock_backlog();
-        let due = open.payments.iter().filter(|(_, at)| **at <= now);
-        let mut due: Vec<(Instant, BookingId)> = due.map(|(&booking, &at)| (at, booking)).collect();
+        let due = open.payments.iter().filter(|(booking, at)| **at <= now && !is_busy(**booking));
+        let mut due = Vec::from_iter(due.map(|(&it, &at)| (open.owing.contains(&it), at, it)));
         due.sort_unstable();
-        due.into_iter().take(SETTLED_MAX).map(|(_, booking)| booking).collect()
+        // All servers have the same backlog. Each begins elsewhere, or they would ask for the same refunds.
+        let first_refund = due.partition_point(|(is_refund, ..)| !is_refund);
+        let refunds = &mut due[first_refund..];
+        if refunds.len() > WINDOW {
+            refunds.rotate_left(
+                usize::try_from(key::request_key().0 % refunds.len() as u128).unwrap_or(0),
+            );
+        }
+        due.into_iter().take(SETTLED_MAX).map(|(.., booking)| booking).collect()
+    }
+
+    /// Removes a booking's check if it is still due. While it waited for its turn, a new payment may have begun, which
+    /// must not be ended as abandoned.
+    fn take_if_due(&self, booking: BookingId, now: Instant) -> bool {
+        let mut open = self.lock_backlog();
+        open.payments.get(&booking).is_some_and(|at| *at <= now)
+            && open.payments.remove(&booking).is_some()
     }
 
     /// Runs reconciliation rounds until `stop`.
@@ -233,7 +265,7 @@ impl Reconciler {
         let endless = async {
             loop {
                 tokio::time::sleep(ROUND_INTERVAL).await;
-                self.round(&app, Instant::now()).await;
+                while self.round(&app, Instant::now()).await {}
             }
         };
         if Box::pin(stop.run_until_cancelled(endless)).await.is_none() {
@@ -241,7 +273,8 @@ impl Reconciler {
         }
     }
 
-    pub async fn round(&self, app: &App, now: Instant) {
+    /// Returns true if more bookings may be due than it has taken.
+    pub async fn round(&self, app: &App, now: Instant) -> bool {
         if !self.lock_backlog().has_recorded_marks {
             let is_recorded = ownership::record_start_of_marks(app).await == Ok(true);
             self.lock_backlog().has_recorded_marks = is_recorded;
@@ -267,45 +300,86 @@ impl Reconciler {
                 break;
             }
         }
-        for booking in self.due_bookings(now) {
-            if app.running_payments.contains(booking) {
-                continue;
-            }
-            let resume_reason = |found: &Answered<Booking>| match self.is_overdue(found, now) {
-                true => ResumeReason::Overdue,
-                false => ResumeReason::Stale,
-            };
-            // The scheduled check is removed first, so that a payment that starts during this check can schedule a new
-            // one.
-            self.lock_backlog().payments.remove(&booking);
-            // Clear the pending mark that an earlier request or webhook may have left, so that it reflects only this
-            // check.
-            app.pending_refunds.remove(booking);
-            let is_settled = match advance(app, booking, resume_reason).await {
-                Ok(()) => true,
-                Err(Unfinished::Open) => false,
-                Err(foreign @ (Unfinished::ForeignAttempt(_) | Unfinished::ForeignRefund)) => {
-                    self.watch_foreign(app, booking, foreign, now).await;
-                    continue;
-                }
-            };
-            if !is_settled && app.pending_refunds.remove(booking) {
-                self.lock_backlog().accepted.insert(booking);
-                self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
-                continue;
-            }
-            self.lock_backlog().accepted.remove(&booking);
-            if is_settled {
-                self.mark_settled(booking);
-            } else {
-                self.schedule_check_within(booking, RETRY_AFTER);
-            }
-        }
+        let due = self.due_bookings(now, |booking| app.running_payments.contains(booking));
+        let (is_full, until) = (due.len() == SETTLED_MAX, Instant::now() + ROUND_TIME_MAX);
+        let checks =
+            Vec::from_iter(due.into_iter().map(|it| self.check(app, it, now, until).boxed()));
+        stream::iter(checks).buffer_unordered(WINDOW).collect::<()>().await;
         app.metrics.set_refunds_owed(self.owed_count());
         let open = self.lock_backlog();
         let attempts = open.foreign.values().filter(|(it, _)| *it != Unfinished::ForeignRefund);
         let ages = attempts.map(|(_, since)| now.saturating_duration_since(*since));
         app.metrics.set_payments_unresolved(ages.clone().count(), ages.max().unwrap_or_default());
+        is_full || Instant::now() >= until
+    }
+
+    /// True if the booking is noted as owing, and no other server has paid its refunds since.
+    async fn needs_quota(&self, app: &App, booking: BookingId) -> bool {
+        let is_noted = self.lock_backlog().owing.contains(&booking);
+        is_noted
+            && app
+                .inventory
+                .booking(booking)
+                .await
+                .map_or(true, |it| refunds::owes_refund(&it.value))
+    }
+
+    /// Waits for the provider's quota. Returns false if there was none `until` then.
+    async fn await_quota(&self, until: Instant) -> bool {
+        while Instant::now() < until {
+            let turn = self.lock_backlog().quota.take(Instant::now());
+            let Err(wait) = turn else { return true };
+            tokio::time::sleep(wait).await;
+        }
+        false
+    }
+
+    /// Checks one booking. One that is not checked stays due.
+    async fn check(&self, app: &App, booking: BookingId, now: Instant, until: Instant) {
+        if Instant::now() >= until {
+            return;
+        }
+        let is_refund = self.needs_quota(app, booking).await;
+        if is_refund && !self.await_quota(until).await {
+            return;
+        }
+        if app.running_payments.contains(booking) {
+            return;
+        }
+        let resume_reason = |found: &Answered<Booking>| match self.is_overdue(found, now) {
+            true => ResumeReason::Overdue,
+            false => ResumeReason::Stale,
+        };
+        // The scheduled check is removed first, so that a payment that starts during this check can schedule a new
+        // one.
+        if !self.take_if_due(booking, now) {
+            return;
+        }
+        // Clear the pending mark that an earlier request or webhook may have left, so that it reflects only this
+        // check.
+        app.pending_refunds.remove(booking);
+        let is_settled = match advance(app, booking, resume_reason).await {
+            Ok(()) => true,
+            Err(Unfinished::Open) => false,
+            Err(foreign @ (Unfinished::ForeignAttempt(_) | Unfinished::ForeignRefund)) => {
+                self.watch_foreign(app, booking, foreign, now).await;
+                return;
+            }
+        };
+        if !is_settled && app.pending_refunds.remove(booking) {
+            self.lock_backlog().accepted.insert(booking);
+            self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
+            return;
+        }
+        self.lock_backlog().accepted.remove(&booking);
+        if is_settled {
+            if is_refund {
+                self.lock_backlog().quota.note_own_refund(Instant::now());
+            }
+            self.mark_settled(booking);
+        } else {
+            self.schedule_check_within(booking, RETRY_AFTER);
+        }
     }
 
     async fn watch_foreign(&self, app: &App, booking: BookingId, what: Unfinished, now: Instant) {
@@ -521,8 +595,30 @@ mod tests {
         for id in (0..).take(2 * SETTLED_MAX) {
             reconciler.lock_backlog().payments.insert(BookingId(id), late);
         }
-        let due = reconciler.due_bookings(late);
+        let due = reconciler.due_bookings(late, |_| false);
         assert_eq!((due.len(), due.first()), (SETTLED_MAX, Some(&last)));
-        assert_eq!(reconciler.due_bookings(start), [last]);
+        assert_eq!(reconciler.due_bookings(start, |_| false), [last]);
+    }
+
+    #[test]
+    fn check_that_was_put_off_during_a_round_is_not_taken() {
+        let (reconciler, booking) = (Reconciler::default(), BookingId(1));
+        reconciler.schedule_check(booking, Duration::ZERO);
+        let now = Instant::now();
+        assert_eq!(reconciler.due_bookings(now, |_| false), [booking]);
+        reconciler.schedule_check(booking, STALE_AFTER);
+        assert!(!reconciler.take_if_due(booking, now));
+        assert!(reconciler.take_if_due(booking, Instant::now() + STALE_AFTER));
+    }
+
+    #[test]
+    fn open_payment_is_checked_before_a_backlog_of_older_refunds() {
+        let reconciler = Reconciler::default();
+        (0..1_000).for_each(|id| reconciler.mark_owing(BookingId(id)));
+        let (open, busy) = (BookingId(5_000), BookingId(5_001));
+        reconciler.schedule_check(busy, STALE_AFTER);
+        reconciler.schedule_check(open, STALE_AFTER);
+        let due = reconciler.due_bookings(Instant::now() + STALE_AFTER, |it| it == busy);
+        assert_eq!((due.len(), due[0], due.contains(&busy)), (SETTLED_MAX, open, false));
     }
 }

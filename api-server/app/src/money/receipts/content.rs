@@ -8,7 +8,7 @@ use api_domain::movements::{
     Decision, Movement, Payment, Refund, chargebacks, movements, paid_taxes, portion, sale_amounts,
 };
 use api_domain::moves::RefundKind;
-use api_domain::owner::Owner;
+use api_domain::owner::{Owner, StoredOrder};
 use api_domain::places::places;
 use api_payments::test_mode::is_test_payment;
 use rowlock_client::Error;
@@ -399,11 +399,9 @@ pub(super) async fn seller(app: &App, event: &Event) -> Result<(Vec<String>, Lan
 
 /// Returns the buyer's name, postal address and email address. The account of the booking's user stands in for a buyer
 /// without a name, unless it is that of the clerk who made the sale.
-pub(super) async fn buyer(app: &App, booking: &Booking) -> Result<Vec<String>, Problem> {
+pub(super) async fn buyer(app: &App, booking: &StoredOrder) -> Result<Vec<String>, Problem> {
     let mut buyer = booking.extras.buyer.as_deref().cloned().unwrap_or_default();
-    if buyer.name.is_empty()
-        && !Owner::of(&app.inventory.order(booking.id).await?.value).is_organiser()
-    {
+    if buyer.name.is_empty() && !Owner::of(booking).is_organiser() {
         match app.inventory.user(booking.user).await {
             Ok(found) => {
                 let user = found.value.user;

@@ -24,6 +24,7 @@ mod pdf;
 use crate::download::Download;
 use api_base::query::Query;
 use api_domain::movements;
+use api_domain::owner::StoredOrder;
 use rowlock_client::Answered;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::money::Paper;
@@ -61,10 +62,10 @@ pub struct Issued {
 
 impl Issued {
     /// Prints the receipt of a booking for `event`. Only the logo is not stored with it: that is the seller's current one.
-    pub async fn pdf(&self, app: &App, event: EventId) -> Result<Vec<u8>, Problem> {
+    pub async fn pdf(self, app: &App, event: EventId) -> Result<Vec<u8>, Problem> {
         let organisation = app.cached_event(event).await?.spec.organisation;
         let logo = printed::logo(app, &app.brand(organisation).await).await;
-        Ok(pdf::pdf(self, logo.as_ref()))
+        app.render(move || pdf::pdf(&self, logo.as_ref())).await
     }
 }
 
@@ -94,8 +95,11 @@ fn number_key(subject: Subject, content: &Content) -> u32 {
 /// Returns all receipts of a booking, in the order of their subjects. Issues those that are due. A booking that
 /// was sold without money has none.
 pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issued>, Problem> {
-    let found = &app.inventory.booking_with_ledger(found.value.id).await?;
-    let (booking, ledger) = &found.value;
+    of_order(app, &app.inventory.order(found.value.id).await?).await
+}
+
+async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Issued>, Problem> {
+    let StoredOrder { booking, ledger, .. } = &found.value;
     let event = app.inventory.event(booking.event).await?.value;
     let due = content::due_receipts(booking, ledger);
     if due.is_empty() {
@@ -105,9 +109,15 @@ pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issu
         let what = "receipts are unavailable because no seller is configured; the operator must set `seller`";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let receipts = store_missing_receipts(app, found, &event, &due).await?;
+    let stored = app.inventory.papers(booking.id).await?.value;
     let seller = seller_id_of(&event);
-    let mut numbers = app.inventory.receipt_numbers(seller, booking.id).await?.value;
+    // Numbering is safe to repeat, so a first receipt needs no look at the numbers before it.
+    let is_first = stored.is_empty();
+    let receipts = store_missing_receipts(app, (found, stored), &event, &due).await?;
+    let mut numbers = match is_first {
+        true => Vec::new(),
+        false => app.inventory.receipt_numbers(seller, booking.id).await?.value,
+    };
     let has_number = |place| numbers.iter().any(|it| it.place == place);
     let rest: Vec<_> =
         receipts.iter().filter(|(it, content)| !has_number(number_key(*it, content))).collect();
@@ -170,26 +180,26 @@ pub async fn note_refund(app: &App, before: &Booking, after: &Booking) {
 /// afterwards the taxes can't be attributed to the individual payments.
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
     let event = app.inventory.event(found.value.event).await?.value;
-    let found = &app.inventory.booking_with_ledger(found.value.id).await?;
-    let (booking, ledger) = &found.value;
+    let found = &app.inventory.order(found.value.id).await?;
+    let StoredOrder { booking, ledger, .. } = &found.value;
     let due =
         if has_seller(app, &event) { content::due_receipts(booking, ledger) } else { Vec::new() };
     if due.is_empty() {
         Ok(())
     } else {
-        store_missing_receipts(app, found, &event, &due).await.map(drop)
+        let stored = app.inventory.papers(booking.id).await?.value;
+        store_missing_receipts(app, (found, stored), &event, &due).await.map(drop)
     }
 }
 
 /// Stores the receipts that are due, and returns all receipts of the booking in the order of their keys.
 async fn store_missing_receipts(
     app: &App,
-    found: &Answered<(Booking, Ledger)>,
+    (found, stored): (&Answered<StoredOrder>, Vec<Paper>),
     event: &Event,
     due: &[content::Due],
 ) -> Result<Vec<(Subject, Content)>, Problem> {
-    let (booking, ledger) = &found.value;
-    let stored = app.inventory.papers(booking.id).await?.value;
+    let (booking, ledger) = (&found.value.booking, &*found.value.ledger);
     let (notes, receipts) = (decode_notes(&stored), decode_receipts(stored)?);
     let is_new = |subject| !receipts.iter().any(|(known, _)| *known == subject);
     let new: Vec<_> = due.iter().filter(|due| is_new(due.subject)).collect();
@@ -199,7 +209,7 @@ async fn store_missing_receipts(
     let layout = find::layout_of(app, booking.event).await?;
     let fees = bill::load_fees_for_bill(app, booking).await;
     let (seller, language) = content::seller(app, event).await?;
-    let buyer = content::buyer(app, booking).await?;
+    let buyer = content::buyer(app, &found.value).await?;
     let days = content::days(app, booking).await?;
     let now_ms = time::now(found.at).ms();
     let current = language.sync_scope(|| lines::itemise(booking, &layout, &fees));
@@ -257,10 +267,19 @@ fn serde_problem(error: &serde_json::Error) -> Problem {
     Problem::internal()
 }
 
+/// Like [`download`], for a booking whose ledger is not read yet.
+pub async fn download_of_booking(
+    app: &App,
+    booking: &Booking,
+    query: &Query,
+) -> Result<Download, Problem> {
+    download(app, &app.inventory.order(booking.id).await?, query).await
+}
+
 /// Returns the PDF that the query of a [`Subject::pdf_path`] names.
 pub async fn download(
     app: &App,
-    found: &Answered<Booking>,
+    found: &Answered<StoredOrder>,
     query: &Query,
 ) -> Result<Download, Problem> {
     let subject = match (query.number("refund")?, query.number("payment")?) {
@@ -268,17 +287,14 @@ pub async fn download(
         (None, Some(payment)) => Subject::Payment(payment),
         (None, None) => Subject::Sale,
     };
-    let all = of_booking(app, found).await?;
+    let all = of_order(app, found).await?;
     if all.is_empty() {
         return Err(nothing_paid_problem());
     }
-    let issued = all.iter().find(|issued| issued.subject == subject).ok_or_else(|| {
+    let issued = all.into_iter().find(|issued| issued.subject == subject).ok_or_else(|| {
         Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund or payment")
     })?;
-    let pdf = Box::pin(issued.pdf(app, found.value.event)).await?;
-    Ok(Download {
-        media_type: "application/pdf",
-        name: format!("{}.pdf", issued.number),
-        bytes: pdf,
-    })
+    let name = format!("{}.pdf", issued.number);
+    let bytes = Box::pin(issued.pdf(app, found.value.event)).await?;
+    Ok(Download { media_type: "application/pdf", name, bytes })
 }

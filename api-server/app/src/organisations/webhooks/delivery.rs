@@ -1,18 +1,22 @@
-//! Sends messages to one endpoint, in order, and records the outcomes.
+//! Sends messages to one endpoint, in order or several bookings at once, and records the outcomes.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api_base::time;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use rowlock_client::organisations::OrganisationOrder;
 use rowlock_client::types::ShardId;
 use rowlock_client::webhooks::{DELIVERIES_MAX, Delivery, Endpoint, Progress, Report};
 use rowlock_client::{CLUSTER, Error, key};
 use tokio::time::Instant;
 
+use super::concurrency;
 use crate::app::App;
 use crate::auth::emails;
-use crate::delivery::webhook_sender::Target;
 use crate::delivery::webhook_sender::message::{Message, OPT_IN_KINDS};
+use crate::delivery::webhook_sender::{Sender, Target};
 
 /// `410 Gone`: in Standard Webhooks, the answer of an endpoint that wants no more messages.
 const GONE: u32 = 410;
@@ -22,19 +26,43 @@ pub(super) fn is_subscribed(kinds: &[String], kind: &str) -> bool {
     (kinds.is_empty() && !OPT_IN_KINDS.contains(&kind)) || kinds.iter().any(|it| it == kind)
 }
 
-/// Results of messages that were sent one after another.
+/// Results of the messages that were sent to an endpoint.
 #[derive(Debug, Default)]
 pub(super) struct Sent {
     pub(super) deliveries: Vec<Delivery>,
     /// Revision of the first message that was not accepted.
     pub(super) first_failed: Option<u64>,
-    /// Revision and number of the last message that was accepted.
+    /// Revision and number of the last message up to which all are accepted or skipped.
     pub(super) last_accepted: Option<(u64, usize)>,
     /// The endpoint wants no more messages.
     pub(super) is_gone: bool,
+    /// The most calls that were under way at once.
+    pub(super) calls_at_once: usize,
 }
 
-/// Sends messages in order. Returns false as soon as a message is not accepted or `until` has passed. With `may_fail`,
+impl Sent {
+    /// Returns the first of `messages` that is not known to be accepted.
+    pub(super) fn first_open<'a>(&self, messages: &'a [Arc<Message>]) -> Option<&'a Message> {
+        messages.iter().map(Arc::as_ref).find(|it| Some((it.revision, it.nth)) > self.last_accepted)
+    }
+
+    /// Records an answer, and returns true if the message was accepted.
+    fn record(&mut self, app: &App, shard: ShardId, message: &Message, status: u32) -> bool {
+        let (revision, kind) = (message.revision, message.kind.to_owned());
+        let delivery = Delivery { shard: shard.0, revision, kind, at_ms: time::now_ms(), status };
+        let was_accepted = delivery.was_taken();
+        app.metrics.count_webhook(match status {
+            _ if was_accepted => "taken",
+            0 => "unanswered",
+            _ => "refused",
+        });
+        self.deliveries.push(delivery);
+        self.is_gone |= status == GONE;
+        was_accepted
+    }
+}
+
+/// Sends messages. Returns false as soon as a message is not accepted or `until` has passed. With `may_fail`,
 /// a single failed message is skipped if the endpoint accepts the following one, even if that one is sent by a later
 /// call.
 pub(super) async fn send_all(
@@ -45,33 +73,76 @@ pub(super) async fn send_all(
     sent: &mut Sent,
 ) -> bool {
     let Some(sender) = &app.webhooks else { return false };
+    if messages.len() > 1 && !may_fail {
+        let attributes = app.attributes_or_empty(target.organisation).await;
+        let window = concurrency::of(&attributes, target.webhook).into();
+        if window > 1 {
+            return send_at_once(app, sender, (target, shard), messages, (until, window), sent)
+                .await;
+        }
+    }
     for message in messages {
         if Instant::now() >= until {
             sent.first_failed = sent.first_failed.or(Some(message.revision));
             return false;
         }
         let status = sender.send(target, message).await;
-        let (revision, kind) = (message.revision, message.kind.to_owned());
-        let delivery = Delivery { shard: shard.0, revision, kind, at_ms: time::now_ms(), status };
-        let was_accepted = delivery.was_taken();
-        app.metrics.count_webhook(match status {
-            _ if was_accepted => "taken",
-            0 => "unanswered",
-            _ => "refused",
-        });
-        sent.deliveries.push(delivery);
-        if was_accepted {
-            (sent.first_failed, sent.last_accepted) = (None, Some((revision, message.nth)));
+        if sent.record(app, shard, message, status) {
+            (sent.first_failed, sent.last_accepted) = (None, Some((message.revision, message.nth)));
             continue;
         }
         let is_second = sent.first_failed.is_some();
-        sent.first_failed = sent.first_failed.or(Some(revision));
-        sent.is_gone = status == GONE;
+        sent.first_failed = sent.first_failed.or(Some(message.revision));
         if is_second || !may_fail || sent.is_gone {
             return false;
         }
     }
     true
+}
+
+/// Like [`send_all`], with up to `window` calls at once. A message waits for the one before it about the same booking,
+/// and those about events wait for each other. After a failure, it only waits for the calls that are under way.
+async fn send_at_once(
+    app: &App,
+    sender: &Sender,
+    (target, shard): (&Target, ShardId),
+    messages: &[Arc<Message>],
+    (until, window): (Instant, usize),
+    sent: &mut Sent,
+) -> bool {
+    let (mut ready, mut follower, mut latest) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+    for (index, message) in messages.iter().enumerate() {
+        match latest.insert(message.booking, index) {
+            Some(before) => _ = follower.insert(before, index),
+            None => _ = ready.insert(index),
+        }
+    }
+    let call = |index: usize| async move { (index, sender.send(target, &messages[index]).await) };
+    let (mut calls, mut accepted) = (FuturesUnordered::new(), BTreeSet::new());
+    let (mut first_open, mut has_failed) = (0, false);
+    loop {
+        while !has_failed
+            && calls.len() < window
+            && Instant::now() < until
+            && let Some(index) = ready.pop_first()
+        {
+            calls.push(call(index));
+        }
+        sent.calls_at_once = sent.calls_at_once.max(calls.len());
+        let Some((index, status)) = calls.next().await else { break };
+        if !sent.record(app, shard, &messages[index], status) {
+            has_failed = true;
+            continue;
+        }
+        ready.extend(follower.remove(&index));
+        accepted.insert(index);
+        while accepted.remove(&first_open) {
+            sent.last_accepted = Some((messages[first_open].revision, messages[first_open].nth));
+            first_open += 1;
+        }
+    }
+    sent.first_failed = messages.get(first_open).map(|message| message.revision);
+    sent.first_failed.is_none()
 }
 
 /// Disables an endpoint that responded with `410 Gone`, and records its deliveries. Returns false if the owner has

@@ -36,7 +36,7 @@ const CONCURRENCY_MAX: usize = 64;
 type EndpointId = (OrganisationId, u128);
 type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
 
-/// Judges by the mean, because a backlog takes long at a fast endpoint too.
+/// Judges by the mean of the calls that were made one after another, because a backlog takes long at a fast endpoint too.
 fn was_slow(elapsed: Duration, deliveries: usize) -> bool {
     elapsed / u32::try_from(deliveries.max(1)).unwrap_or(u32::MAX) >= SLOW_TIME
 }
@@ -59,7 +59,7 @@ async fn deliver(
         let sending = send_all(&app, (&target, shard), &messages, (until, false), &mut sent);
         if timeout_at(until, sending).await.is_err() {
             // A call was cut off. Its outcome is unknown, so that message is sent again.
-            sent.first_failed = messages.get(sent.deliveries.len()).map(|it| it.revision);
+            sent.first_failed = sent.first_open(&messages).map(|it| it.revision);
         }
     }
     if sent.is_gone {
@@ -69,7 +69,7 @@ async fn deliver(
         }
         // The endpoint was changed meanwhile, so the messages are recorded as missed.
     }
-    let is_slow = was_slow(began.elapsed(), sent.deliveries.len());
+    let is_slow = was_slow(began.elapsed(), sent.deliveries.len() / sent.calls_at_once.max(1));
     let progress = match sent.first_failed {
         Some(left) => Progress::Missed { after: left.saturating_sub(1), until: last.revision },
         None => Progress::Taken,

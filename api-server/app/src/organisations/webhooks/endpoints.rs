@@ -8,6 +8,7 @@ use rowlock_client::types::OrganisationId;
 use rowlock_client::webhooks::{Endpoint, SECRETS_MAX, Webhook};
 use rowlock_proto::ErrorCode;
 
+use super::concurrency;
 use crate::app::{App, Call};
 use crate::delivery::webhook_sender::message::{KINDS, Message, OPT_IN_KINDS};
 use crate::delivery::webhook_sender::{Sender, Target};
@@ -74,9 +75,25 @@ pub async fn create(
     found: &ManagedOrganisation,
     url: String,
     types: Vec<String>,
+    at_once: Option<u8>,
 ) -> Result<StoredWebhook, Problem> {
     require_webhook_sender(&call.app)?.check(&url)?;
     let kinds = validate_types(&call.app, types).await?;
+    concurrency::validate(&call.app, at_once).await?;
+    let created = create_endpoint(call, found, url, kinds).await?;
+    if let Some(at_once) = at_once {
+        let set = concurrency::set(&call.app, found, (created.id, at_once), call.request.key());
+        set.await.map_err(Problem::after_side_effect)?;
+    }
+    Ok(created)
+}
+
+async fn create_endpoint(
+    call: &Call,
+    found: &ManagedOrganisation,
+    url: String,
+    kinds: Vec<String>,
+) -> Result<StoredWebhook, Problem> {
     let id = call.request.id();
     // If the webhook exists already, this request is a retry.
     if let Ok(existing) = find(found, &format!("{id:x}")) {
@@ -131,6 +148,7 @@ pub async fn update(
     url: Option<String>,
     types: Option<Vec<String>>,
     enabled: Option<bool>,
+    at_once: Option<u8>,
 ) -> Result<StoredWebhook, Problem> {
     if let Some(url) = &url {
         require_webhook_sender(&call.app)?.check(url)?;
@@ -139,6 +157,11 @@ pub async fn update(
         Some(types) => Some(validate_types(&call.app, types).await?),
         None => None,
     };
+    concurrency::validate(&call.app, at_once).await?;
+    if let Some(at_once) = at_once.filter(|_| !call.request.was_applied()) {
+        let setting = (find(&found, id)?.id, at_once);
+        concurrency::set(&call.app, &found, setting, call.request.step_key()).await?;
+    }
     let change = |endpoint: &mut Endpoint| {
         if let Some(url) = &url {
             endpoint.url.clone_from(url);
@@ -148,7 +171,8 @@ pub async fn update(
         }
         endpoint.enabled = enabled.unwrap_or(endpoint.enabled);
     };
-    update_endpoint(call, found, id, change).await
+    let updated = update_endpoint(call, found, id, change).await;
+    if at_once.is_some() { updated.map_err(Problem::after_side_effect) } else { updated }
 }
 
 pub async fn rotate_secret(
@@ -179,7 +203,10 @@ pub async fn delete(
     found: &ManagedOrganisation,
     id: &str,
 ) -> Result<Position, Problem> {
-    let order = OrganisationOrder::SetWebhook(find(found, id)?.id, None);
+    let webhook = find(found, id)?.id;
+    // First, since nothing would remove the attribute of a webhook that is gone.
+    concurrency::set(&call.app, found, (webhook, 1), call.request.step_key()).await?;
+    let order = OrganisationOrder::SetWebhook(webhook, None);
     found.change(&call.app, order, call.request.key()).await
 }
 

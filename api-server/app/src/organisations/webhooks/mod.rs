@@ -6,16 +6,19 @@
 //!                                                        '--> `retries` --in order--> lagging endpoints
 //! ```
 //!
-//! Owns: the settings (`endpoints`), which changes are sent (`reader`, `shop_messages`), immediate delivery (`dispatcher`), and retries
+//! Owns: the settings (`endpoints`, `concurrency`), which changes are sent (`reader`, `shop_messages`), immediate delivery (`dispatcher`), and retries
 //! (`retries`). The messages, calls and signatures are in `webhook_sender`. Must not: affect sales.
 //!
 //! Invariants:
 //! - A message has the same id and body however often it is sent, and whichever server sends it.
+//! - An endpoint that wants several messages at once still gets those of one booking in order. After a failure it gets
+//!   all again from the first that it has not accepted.
 //! - Messages that an endpoint has not accepted are recorded before the consumer advances, so a server's crash loses
 //!   nothing.
 //! - An endpoint that is slow or unresponsive delays the other endpoints of a shard for a few seconds, and not again
 //!   for a while: meanwhile it counts as lagging at once, and follows the feed at its own pace.
 
+pub mod concurrency;
 mod delivery;
 mod dispatcher;
 pub mod endpoints;

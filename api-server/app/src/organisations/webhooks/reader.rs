@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use rowlock_client::Error;
 use rowlock_client::messages::{self, About, of_sale};
 use rowlock_client::organisations::Organisation;
-use rowlock_client::types::{Change, ChangeKind, EventId, OrganisationId, ShardId};
+use rowlock_client::types::{BookingId, Change, ChangeKind, EventId, OrganisationId, ShardId};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -89,14 +89,18 @@ impl Reader {
         let Some((event, owner)) = self.locate(change, sale.about).await? else { return Ok(None) };
         let (kind, about) = (sale.kind, sale.about);
         let Some(mut data) = self.changes.data(change, sale, event).await? else { return Ok(None) };
-        if let About::Booking(booking) | About::Exchange(booking) = about
+        let booking = match about {
+            About::Booking(booking) | About::Exchange(booking) => Some(booking),
+            About::Event(_) => None,
+        };
+        if let Some(booking) = booking
             && kind.starts_with("booking.")
             && self.is_wanted(owner, kind).await?
         {
             Box::pin(shop_messages::add_customer(&self.app, booking, &mut data)).await?;
         }
         let restores = self.app.restore_times(change.revision).await?;
-        Ok(Some((owner, message(restores, shard, change, (0, kind), &data))))
+        Ok(Some((owner, message(restores, shard, change, (0, kind), booking, &data))))
     }
 
     async fn for_shops(
@@ -117,11 +121,9 @@ impl Reader {
                 reads.push(async move {
                     let data = shop_messages::data(&app, change, event, booking).await?;
                     let restores = app.restore_times(change.revision).await?;
-                    Ok::<_, Error>(
-                        data.map(|data| {
-                            (owner, message(restores, shard, change, (nth, kind), &data))
-                        }),
-                    )
+                    Ok::<_, Error>(data.map(|data| {
+                        (owner, message(restores, shard, change, (nth, kind), Some(booking), &data))
+                    }))
                 });
             }
         }
@@ -134,8 +136,9 @@ fn message(
     shard: ShardId,
     change: &Change,
     (nth, kind): (usize, &'static str),
+    booking: Option<BookingId>,
     data: &Value,
 ) -> Arc<Message> {
     let (revision, id) = (change.revision, restores.message_id(shard.0, change.revision, nth));
-    Arc::new(Message { revision, nth, kind, id, body: body(kind, change.time_ms, data) })
+    Arc::new(Message { revision, nth, booking, kind, id, body: body(kind, change.time_ms, data) })
 }

@@ -1,10 +1,12 @@
-//! Cache of one value for each event, such as the rules for its buyers, so that a hold or a page needs no read of it.
+//! Cache of one value for each event or venue, such as the rules for buyers, so that a hold or a page needs no read of it.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
+use std::hash::Hash;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
-use rowlock_client::types::{ChangeKind, EventId};
+use rowlock_client::types::{ChangeKind, EventId, VenueId};
 use tokio::time::Instant;
 
 use super::single_flight::SingleFlight;
@@ -12,7 +14,7 @@ use super::single_flight::SingleFlight;
 /// Lifetime of cached values. The change feed evicts them sooner, unless it has a gap.
 const TTL: Duration = Duration::from_secs(60);
 /// Size of the cache. When the cache is full, all values are evicted.
-const EVENTS_MAX: usize = 16_384;
+const VALUES_MAX: usize = 16_384;
 
 /// The name and prices of one date in a choice of dates.
 #[derive(Clone, Debug, Default)]
@@ -22,46 +24,53 @@ pub struct DateLabel {
     pub prices: Option<(u64, u64)>,
 }
 
-#[derive(Debug, Default)]
-pub struct EventValues<T> {
-    entries: RwLock<Entries<T>>,
-    reads: SingleFlight,
+#[derive(Debug)]
+pub struct ValueCache<K, T> {
+    entries: RwLock<Entries<K, T>>,
+    reads: SingleFlight<K>,
 }
 
-#[derive(Debug, Default)]
-struct Entries<T> {
-    by_event: HashMap<EventId, (T, Instant)>,
+#[derive(Debug)]
+struct Entries<K, T> {
+    by_key: HashMap<K, (T, Instant)>,
     /// Number of invalidations so far.
     invalidations: u64,
 }
 
-impl<T: Clone> EventValues<T> {
+impl<K, T> Default for ValueCache<K, T> {
+    fn default() -> Self {
+        let entries = Entries { by_key: HashMap::new(), invalidations: 0 };
+        Self { entries: RwLock::new(entries), reads: SingleFlight::default() }
+    }
+}
+
+impl<K: Copy + Debug + Eq + Hash, T: Clone> ValueCache<K, T> {
     /// Returns the cached value, or calls `read`.
     pub async fn get<E, F: Future<Output = Result<T, E>>>(
         &self,
-        event: EventId,
+        key: K,
         read: impl FnOnce() -> F,
     ) -> Result<T, E> {
-        match self.cached(event) {
+        match self.cached(key) {
             Some(value) => Ok(value),
             // Boxed, so that a hit has a small future.
-            None => Box::pin(self.read(event, read)).await,
+            None => Box::pin(self.read(key, read)).await,
         }
     }
 
-    fn cached(&self, event: EventId) -> Option<T> {
+    fn cached(&self, key: K) -> Option<T> {
         let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
-        let (value, read) = entries.by_event.get(&event)?;
+        let (value, read) = entries.by_key.get(&key)?;
         (read.elapsed() < TTL).then(|| value.clone())
     }
 
     async fn read<E, F: Future<Output = Result<T, E>>>(
         &self,
-        event: EventId,
+        key: K,
         read: impl FnOnce() -> F,
     ) -> Result<T, E> {
-        let _flight = self.reads.lead_or_wait(event).await;
-        if let Some(value) = self.cached(event) {
+        let _flight = self.reads.lead_or_wait(key).await;
+        if let Some(value) = self.cached(key) {
             return Ok(value);
         }
         let invalidations =
@@ -70,20 +79,22 @@ impl<T: Clone> EventValues<T> {
         let mut entries = self.entries.write().unwrap_or_else(PoisonError::into_inner);
         // The result may predate a change that was seen during the read.
         if entries.invalidations == invalidations {
-            if entries.by_event.len() >= EVENTS_MAX {
-                entries.by_event.clear();
+            if entries.by_key.len() >= VALUES_MAX {
+                entries.by_key.clear();
             }
-            entries.by_event.insert(event, (value.clone(), Instant::now()));
+            entries.by_key.insert(key, (value.clone(), Instant::now()));
         }
         Ok(value)
     }
 
-    pub fn invalidate(&self, event: EventId) {
+    pub fn invalidate(&self, key: K) {
         let mut entries = self.entries.write().unwrap_or_else(PoisonError::into_inner);
-        entries.by_event.remove(&event);
+        entries.by_key.remove(&key);
         entries.invalidations += 1;
     }
+}
 
+impl<T: Clone> ValueCache<EventId, T> {
     /// Like `observe`, for a value that also depends on the event's terms.
     pub(crate) fn observe_with_terms(&self, change: &ChangeKind) {
         if let ChangeKind::EventChanged { event, .. } | ChangeKind::Terms { event, .. } = change {
@@ -94,6 +105,14 @@ impl<T: Clone> EventValues<T> {
     pub(crate) fn observe(&self, change: &ChangeKind) {
         if let ChangeKind::EventChanged { event, .. } = change {
             self.invalidate(*event);
+        }
+    }
+}
+
+impl<T: Clone> ValueCache<VenueId, T> {
+    pub(crate) fn observe(&self, change: &ChangeKind) {
+        if let ChangeKind::VenuePut { venue } = change {
+            self.invalidate(*venue);
         }
     }
 }

@@ -1,0 +1,43 @@
+//! The number of messages that an endpoint wants at once. It is an attribute of the organisation, which servers of
+//! earlier releases ignore: they send one at a time, which every endpoint accepts.
+
+use api_base::problem::Problem;
+use rowlock_proto::RequestKey;
+
+use crate::app::App;
+use crate::app::attributes::{AttributePatch, Attributes};
+use crate::organisations::ManagedOrganisation;
+
+pub const MAX: u8 = 32;
+
+fn key(webhook: u128) -> String {
+    format!("webhook-concurrency.{webhook:032x}")
+}
+
+/// Returns a webhook's setting, from the attributes of its organisation.
+pub fn of(attributes: &Attributes, webhook: u128) -> u8 {
+    attributes.parse(&key(webhook)).unwrap_or(1).clamp(1, MAX)
+}
+
+pub(super) async fn validate(app: &App, concurrency: Option<u8>) -> Result<(), Problem> {
+    match concurrency {
+        None | Some(1) => Ok(()),
+        Some(2..=MAX) => app.require_version_3("concurrency").await,
+        Some(_) => Err(Problem::field("concurrency", format!("must be 1 to {MAX}"))),
+    }
+}
+
+pub(super) async fn set(
+    app: &App,
+    found: &ManagedOrganisation,
+    (webhook, concurrency): (u128, u8),
+    request: RequestKey,
+) -> Result<(), Problem> {
+    let id = found.organisation.id;
+    if of(&*app.fresh_attributes(id).await?, webhook) == concurrency {
+        return Ok(());
+    }
+    let value = Some(concurrency).filter(|it| *it > 1);
+    let patch = AttributePatch::default().set_or_remove(&key(webhook), value);
+    Ok(app.set_attributes(id, patch, found.principal, request).await?)
+}
