@@ -2,14 +2,42 @@
 
 use crate::cmd::output::Output;
 use crate::context::Context;
-use crate::load::workload::Summary;
 use crate::load::workload::measure::{self, Args};
+use crate::load::workload::{Kind, Summary, purchase};
+use crate::table::{row, table};
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+    args.check()?;
+    if args.kind == Kind::Purchase {
+        let show = |summary: &purchase::Summary| output.show(summary, purchase_text);
+        return Box::pin(purchase::run(args, context, show)).await;
+    }
     let warning = "this may be a production cluster. The load slows its sales down, and leaves events and bookings in \
                    its data";
     let confirm = || context.reporter.confirm(warning, "Run the workload?", false);
     measure::run(args, context, confirm, |summary| output.show(summary, text)).await
+}
+
+fn purchase_text(summary: &purchase::Summary) -> String {
+    let steps = summary.steps.iter().map(|it| (it.step.to_string(), it.cost));
+    let rows = steps.chain([("whole purchase".to_owned(), summary.total)]).map(|(name, cost)| {
+        let [all, api, kb] =
+            [cost.cpu_us, cost.api_cpu_us, cost.bytes].map(|it| format!("{:.1}", it / 1e3));
+        row![name, all, api, cost.commands, cost.entries, cost.queries, kb]
+    });
+    format!(
+        "{}\nEach figure is for one purchase.\n{} purchases, {} a second; {} failed, {} seats sold twice\n\
+         p99 of a hold {} ms, of a payment {} ms; emails {} ms late at the median, {} ms at most",
+        table(&["STEP", "CPU MS", "OF THAT API", "COMMANDS", "ENTRIES", "QUERIES", "KB"], rows),
+        summary.purchases,
+        summary.purchases_per_s,
+        summary.failed,
+        summary.double_sales,
+        summary.hold_p99_ms,
+        summary.payment_p99_ms,
+        summary.email_lag_p50_ms,
+        summary.email_lag_max_ms,
+    )
 }
 
 fn text(summary: &Summary) -> String {

@@ -87,6 +87,10 @@ pub(crate) struct Settings {
     /// --rate-limit. A password can be in the file that ROWLOCK_API_RATE_LIMIT_STORE_PASSWORD_FILE names.
     #[arg(long, value_name = "URL")]
     rate_limit_store: Option<String>,
+    /// Send emails to a mail server at this port of 127.0.0.1, such as Mailpit or `rowctl workload purchase`, instead of
+    /// writing them to files.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    smtp_port: Option<u16>,
     /// Disable TLS, so that any program on this machine can connect to the nodes without a certificate.
     #[arg(long)]
     without_tls: bool,
@@ -159,6 +163,7 @@ pub(crate) async fn run(
         rate_limit: args.rate_limit || args.rate_limit_store.is_some(),
         payment: args.payment,
         rate_limit_store: args.rate_limit_store,
+        smtp_port: args.smtp_port,
         restore: plain.as_ref().map(|plain| plain.dir().to_owned()),
         location: args.restore.clone(),
         source: args.source.clone(),

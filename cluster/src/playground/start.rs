@@ -47,6 +47,8 @@ pub struct Request {
     pub payment: String,
     pub rate_limit: bool,
     pub rate_limit_store: Option<String>,
+    /// Port of a mail server on this machine. With `None`, emails are written to files.
+    pub smtp_port: Option<u16>,
     /// The backup that a new cluster begins with.
     pub restore: Option<PathBuf>,
     /// The place that this backup was built from, which has the keys and pictures.
@@ -269,7 +271,10 @@ async fn spawn_api(
         ("--token-key", directory.token_key().display().to_string()),
         ("--ticket-key", directory.ticket_key().display().to_string()),
         ("--webhook-key", directory.webhook_key().display().to_string()),
-        ("--mail-dir", directory.mail().display().to_string()),
+        match request.smtp_port {
+            Some(port) => ("--smtp-url", format!("smtp://127.0.0.1:{port}")),
+            None => ("--mail-dir", directory.mail().display().to_string()),
+        },
         ("--visits-dir", directory.visits().display().to_string()),
         ("--pictures", directory.pictures().display().to_string()),
         ("--payment", request.payment.clone()),

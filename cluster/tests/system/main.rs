@@ -17,6 +17,7 @@ mod members;
 mod money;
 mod node_transport;
 mod publish;
+mod purchases;
 mod schema;
 mod season;
 mod shared_limits;

@@ -12,7 +12,7 @@ use clap::builder::PossibleValuesParser;
 
 use crate::plan::{self, Design, Only, Part, Turn};
 use crate::proxy::{self, Proxy};
-use crate::results::{Line, Measured, Run, Writer};
+use crate::results::{Line, Measured, Purchases, Run, Writer};
 use crate::servers::{self, PORTS, PROGRAMS, REPLICAS, Site};
 use crate::table;
 
@@ -24,16 +24,18 @@ const MILLION_GIB: f64 = 3.0;
 const OVERHEAD_S: u64 = 4;
 const MILLION_S: u64 = 35;
 const REPORT_S: u64 = 60;
+const PURCHASES_S: u64 = 25;
+const PEAK_S: u64 = 70;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Seconds of a run.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=999))]
     seconds: u64,
-    /// Rounds of the parts `local` and `delayed`.
+    /// Rounds of the parts `purchase`, `peak`, `local` and `delayed`.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=999))]
     rounds: u16,
-    /// Parts (local to reports), designs (rowlock to redis) and loads to run, with commas. Of a kind that is not named,
+    /// Parts (purchase to reports), designs (rowlock to redis) and loads to run, with commas. Of a kind that is not named,
     /// all run. The previous release runs in `delayed` and `millions` only if it is named.
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(plan::words()))]
     only: Vec<String>,
@@ -47,7 +49,7 @@ pub(crate) struct Args {
     /// File to which each result is added at once. The tables show all that it has [default: a new one in target/bench].
     #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
-    /// First of the 13 ports of 127.0.0.1 that the servers use.
+    /// First of the 14 ports of 127.0.0.1 that the servers use.
     #[arg(long, default_value_t = 25901, value_parser = clap::value_parser!(u16).range(1..=i64::from(u16::MAX - PORTS)))]
     port: u16,
     /// Empty folder for the servers' data.
@@ -140,8 +142,12 @@ fn leave_out_missing(site: &Site, turns: &mut Vec<Turn>, results: &Writer) -> an
 }
 
 fn expected_s(turns: &[Turn], seconds: u64, reports: &[&str]) -> u64 {
-    let run =
-        |turn: &Turn| if turn.part == Part::Millions { MILLION_S } else { seconds + OVERHEAD_S };
+    let run = |turn: &Turn| match turn.part {
+        Part::Purchase => PURCHASES_S,
+        Part::Peak => PEAK_S,
+        Part::Millions => MILLION_S,
+        Part::Local | Part::Delayed | Part::Extras => seconds + OVERHEAD_S,
+    };
     let runs: u64 = turns.iter().map(|turn| run(turn) * turn.loads.len() as u64).sum();
     runs + REPORT_S * reports.len() as u64
 }
@@ -192,7 +198,7 @@ fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::
     let &Turn { part, round, design, .. } = turn;
     eprintln!("{part:?}, round {round}: {design}");
     let before = proxy::delayed_connections();
-    let servers = site.start(design, part == Part::Delayed)?;
+    let servers = site.start(design, part)?;
     if part == Part::Delayed {
         let links = proxy::delayed_connections() - before;
         anyhow::ensure!(links >= 2, "the proxy has recognised {links} connections of replicas");
@@ -208,6 +214,25 @@ fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::
         let output = servers.load(load.arguments)?;
         let printed = String::from_utf8_lossy(&output.stdout);
         let last = printed.lines().last().unwrap_or_default();
+        if part.has_purchases() {
+            // A run in which purchases failed belongs in the table too.
+            if let Ok(run) = serde_json::from_str::<Purchases>(last) {
+                eprintln!(
+                    "  {}: {:.0} µs, {} queries",
+                    load.name, run.total.cpu_us, run.total.queries
+                );
+                let load = load.name.to_owned();
+                results.write(&Line::Purchases(Measured {
+                    part,
+                    round: (began, round),
+                    load,
+                    design,
+                    run,
+                }))?;
+            }
+            servers::check(&output).context(load.arguments)?;
+            continue;
+        }
         // A run that sold a seat twice fails, and belongs in the table.
         let run = serde_json::from_str::<Run>(last);
         if run.is_ok() {

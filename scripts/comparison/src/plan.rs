@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Part {
+    /// Whole purchases in the shop, in several rounds.
+    Purchase,
+    /// Paid bookings at the peak rate, with a slow mail server, in several rounds.
+    Peak,
     /// All servers on loopback, in several rounds.
     Local,
     /// The same with a delay between replicas.
@@ -28,6 +32,12 @@ pub(crate) enum Design {
     /// PostgreSQL has one primary, and one log.
     OneShard,
     Redis,
+}
+
+impl Part {
+    pub(crate) const fn has_purchases(self) -> bool {
+        matches!(self, Self::Purchase | Self::Peak)
+    }
 }
 
 impl Design {
@@ -79,7 +89,17 @@ const EXTRA: [Load; 3] = [
 const MILLION: Load = load("", "on-sale", "onsale --clients 256 --events 100 --seconds 300");
 const MILLIONS: usize = 10;
 
-const PARTS: [(&str, Part); 4] = [
+const PURCHASES: [Load; 3] = [
+    load("", "whole purchase", "purchase"),
+    load("", "event page, 1,000 seats", "purchase --last-step event-page --seats 1000"),
+    load("", "event page, 100,000 seats", "purchase --last-step event-page --seats 100000"),
+];
+/// 10,000 bookings a minute.
+const PEAK: Load = load("", "peak", "purchase --rate 167 --seconds 60 --last-step payment");
+
+const PARTS: [(&str, Part); 6] = [
+    ("purchase", Part::Purchase),
+    ("peak", Part::Peak),
     ("local", Part::Local),
     ("delayed", Part::Delayed),
     ("millions", Part::Millions),
@@ -132,7 +152,15 @@ impl Only<'_> {
     fn loads(self, part: Part, design: Design) -> Vec<Load> {
         // These take long and have no counterpart in the other tables, so they run on request only.
         let previous = self.names("previous");
+        let names_load = load_words().any(|word| self.names(word));
         let loads = match (part, design) {
+            (Part::Purchase | Part::Peak, _)
+                if names_load && !self.names("purchase") && !self.names("peak") =>
+            {
+                Vec::new()
+            }
+            (Part::Purchase, Design::Rowlock | Design::Previous) => return PURCHASES.to_vec(),
+            (Part::Peak, Design::Rowlock) => return vec![PEAK],
             (Part::Local, Design::Rowlock | Design::Previous) => [&COMPARED[..], &[HTTP]].concat(),
             (Part::Local | Part::Delayed, Design::Postgres)
             | (Part::Delayed, Design::Rowlock)
@@ -167,7 +195,7 @@ pub(crate) fn turns(only: Only<'_>, rounds: usize) -> Vec<Turn> {
             .collect();
         // Rowlock runs between the two that it is compared with, so that the machine changes least within a pair.
         designs.sort_by_key(|(design, _)| *design != Design::Previous);
-        let rounds = if matches!(part, Part::Local | Part::Delayed) { rounds } else { 1 };
+        let rounds = if matches!(part, Part::Millions | Part::Extras) { 1 } else { rounds };
         for round in 1..=rounds {
             let turn = |(design, loads)| Turn { part, round, design, loads };
             turns.extend(designs.iter().cloned().map(turn));
@@ -191,8 +219,14 @@ mod tests {
     #[test]
     fn compared_designs_take_turns_and_the_rest_runs_once() {
         use Design::{OneShard, Postgres, Previous, Redis, Rowlock};
-        use Part::{Delayed, Extras, Local, Millions};
+        use Part::{Delayed, Extras, Local, Millions, Peak, Purchase};
         let expected = [
+            (Purchase, 1, Previous, 3),
+            (Purchase, 1, Rowlock, 3),
+            (Purchase, 2, Rowlock, 3),
+            (Purchase, 2, Previous, 3),
+            (Peak, 1, Rowlock, 1),
+            (Peak, 2, Rowlock, 1),
             (Local, 1, Previous, 6),
             (Local, 1, Rowlock, 6),
             (Local, 1, Postgres, 5),
@@ -220,5 +254,6 @@ mod tests {
         let delayed = [(Part::Delayed, 1, Design::Previous, 5)];
         assert_eq!(planned(&["delayed", "previous"], 1), delayed);
         assert_eq!(planned(&[REPORTS], 1), []);
+        assert!(planned(&["row"], 1).iter().all(|turn| !turn.0.has_purchases()));
     }
 }

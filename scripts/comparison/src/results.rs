@@ -24,6 +24,30 @@ pub(crate) struct Run {
     pub(crate) generator_us_per_hold: Option<f64>,
 }
 
+/// Fields of a run of `rowctl workload purchase` that are shown.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Purchases {
+    pub(crate) failed: u64,
+    pub(crate) purchases_per_s: f64,
+    pub(crate) total: Cost,
+    pub(crate) steps: Vec<Cost>,
+    pub(crate) hold_p99_ms: f64,
+    pub(crate) payment_p99_ms: f64,
+    pub(crate) email_lag_max_ms: f64,
+}
+
+/// The cost of one purchase, or of one of its steps.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Cost {
+    pub(crate) step: Option<String>,
+    pub(crate) cpu_us: f64,
+    pub(crate) api_cpu_us: f64,
+    pub(crate) commands: f64,
+    pub(crate) entries: f64,
+    pub(crate) queries: f64,
+    pub(crate) bytes: f64,
+}
+
 /// A run, and its place in the benchmark. It is written with all that the load generator printed, and read as a [`Run`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Measured<R = Run> {
@@ -41,6 +65,7 @@ pub(crate) enum Line<R = Run> {
     /// A sentence for the readers of the tables.
     Note(String),
     Measured(Measured<R>),
+    Purchases(Measured<Purchases>),
 }
 
 #[derive(Debug)]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 
-use crate::plan::Design;
+use crate::plan::{Design, Part};
 use crate::proxy::Proxy;
 
 pub(crate) const PROGRAMS: [&str; 3] = ["rowctl", "rowlock-node", "rowlock-api"];
@@ -30,7 +30,10 @@ const PRIMARY: u16 = 4;
 const REDIS: u16 = 7;
 /// Distance from a server's port to that of the proxy in front of it.
 const FRONT: u16 = 8;
-pub(crate) const PORTS: u16 = FRONT + PRIMARY + 1;
+const SMTP: u16 = FRONT + PRIMARY + 1;
+pub(crate) const PORTS: u16 = SMTP + 1;
+/// At 200 ms for each email, the peak needs 34 connections.
+const SMTP_CONNECTIONS: &str = "64";
 
 /// Programs, folder and ports that all turns share.
 #[derive(Debug)]
@@ -51,6 +54,8 @@ pub(crate) struct Servers<'a> {
     front: u16,
     /// Processes of PostgreSQL and Redis, with commas.
     pids: String,
+    /// The flag that names the port of the mail server, if emails are not written to files.
+    smtp: Option<String>,
 }
 
 impl Site {
@@ -98,7 +103,9 @@ impl Site {
         command
     }
 
-    pub(crate) fn start(&self, design: Design, is_delayed: bool) -> anyhow::Result<Servers<'_>> {
+    pub(crate) fn start(&self, design: Design, part: Part) -> anyhow::Result<Servers<'_>> {
+        let is_delayed = part == Part::Delayed;
+        let smtp = (part == Part::Peak).then(|| format!("--smtp-port={}", self.port + SMTP));
         let front = if is_delayed { FRONT } else { 0 };
         let port = |offset: u16| (self.port + offset).to_string();
         let mut pids = String::new();
@@ -108,14 +115,15 @@ impl Site {
             let shards = if design == Design::OneShard { "1" } else { "3" };
             // Each release starts its servers with the flags that they know.
             let mut start = self.rowctl(&programs.join("rowctl"));
-            start.args(["playground", "--detach", "--shards", shards]);
+            start.args(["playground", "--detach", "--shards", shards]).args(&smtp);
+            start.env("ROWLOCK_API_SMTP_CONNECTIONS", SMTP_CONNECTIONS);
             run(start.args(["--grpc-port", &port(NODES[0]), "--http-port", &port(API)]))?;
             std::thread::sleep(START_UP);
         } else {
             fs::create_dir(self.data.join("peers"))?;
             pids = run(self.peers("start").args([port(PRIMARY), port(PRIMARY + front)]))?;
         }
-        Ok(Servers { site: self, design, front, pids })
+        Ok(Servers { site: self, design, front, pids, smtp })
     }
 
     /// Returns a folder of programs whose nodes know each other by the proxy's addresses. A playground has no flag for
@@ -162,7 +170,9 @@ impl Servers<'_> {
         let mut command;
         if self.design.is_rowlock() {
             command = site.rowctl(&site.data.join("rowctl"));
-            command.args(["--output", "json", "workload", "--until-idle", "--keep"]);
+            command
+                .args(["--output", "json", "workload", "--until-idle", "--keep"])
+                .args(&self.smtp);
         } else {
             let port = site.port + PRIMARY + self.front;
             let primary = format!("host=127.0.0.1 port={port} user=bench dbname=postgres");

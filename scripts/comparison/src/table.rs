@@ -1,5 +1,7 @@
 //! The results as tables in Markdown.
 
+mod purchases;
+
 use std::io::Write as _;
 use std::path::PathBuf;
 
@@ -38,15 +40,17 @@ pub(crate) fn print(files: &[PathBuf]) -> anyhow::Result<()> {
 }
 
 fn markdown(lines: &[Line]) -> String {
-    let (mut notes, mut all) = (Vec::new(), Vec::new());
+    let (mut notes, mut all, mut bought) = (Vec::new(), Vec::new(), Vec::new());
     for line in lines {
         match line {
             Line::Note(note) => notes.push(note),
             Line::Measured(measured) => all.push(measured),
+            Line::Purchases(measured) => bought.push(measured),
         }
     }
     let notes = groups(&notes, |note| note);
     let mut text: String = notes.iter().map(|same| format!("- {}\n", same[0])).collect();
+    text += &purchases::markdown(&bought);
     if !all.is_empty() {
         text = text + "\n" + METHOD;
     }
@@ -57,6 +61,7 @@ fn markdown(lines: &[Line]) -> String {
                 ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
             }
             Part::Millions => ("One on-sale, in which no hold ends", millions(&runs)),
+            Part::Purchase | Part::Peak => continue,
             Part::Extras => ("Other designs and loads", figures(&runs)),
         };
         text += &format!("\n## {title}\n{tables}");

@@ -20,6 +20,21 @@ pub struct Found {
     pub lost: u64,
 }
 
+impl Found {
+    /// Describes each kind of violation that was found.
+    pub fn violations(self) -> Vec<String> {
+        let all = [
+            (self.double_sales, "seats were sold twice"),
+            (self.mismatches, "seats do not match their bookings"),
+            (self.lost, "acknowledged bookings are missing"),
+        ];
+        all.iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, what)| format!("{count} {what}"))
+            .collect()
+    }
+}
+
 /// Reads `events` back; `kept` are the bookings that were acknowledged.
 pub async fn audit(
     client: &Client,

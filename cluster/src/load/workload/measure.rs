@@ -19,7 +19,7 @@ use crate::load::workload::path::Caller;
 use crate::load::workload::run::{self, After, Seen, Shared, Source};
 use crate::load::workload::schedule::Schedule;
 use crate::load::workload::seats::{Cursor, InTurn, Order};
-use crate::load::workload::{Kind, Open, Summary, Via, audit, setup};
+use crate::load::workload::{Kind, Open, Summary, Via, audit, purchase, setup};
 use crate::signals::Signals;
 
 const ONSALE_SEATS: u32 = 20_000;
@@ -44,17 +44,17 @@ const END_WAIT_AFTER_FAILURE: Duration = Duration::from_secs(3);
 pub struct Args {
     /// The load to generate.
     #[arg(value_enum)]
-    kind: Kind,
-    /// Number of concurrent clients [default: 64, with --rate 10000].
+    pub(crate) kind: Kind,
+    /// Number of concurrent clients [default: 64, with --rate 10000; purchase: 16, with --rate all].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=CLIENTS_MAX))]
-    clients: Option<u64>,
+    pub(super) clients: Option<u64>,
     /// Send this number of requests a second, however long the answers take. Latency counts from the moment when a
     /// request was due. Without this flag, each client sends its next request when the last was answered.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=RATE_MAX))]
-    rate: Option<u64>,
+    pub(super) rate: Option<u64>,
     /// Seconds to measure. A workload that sells out ends earlier.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=SECONDS_MAX))]
-    seconds: u64,
+    pub(super) seconds: u64,
     /// Send requests to nodes with the client library, or to API servers over HTTP.
     #[arg(long, value_enum, default_value = "client")]
     via: Via,
@@ -73,13 +73,34 @@ pub struct Args {
     until_idle: bool,
     /// Leave the events on sale afterwards.
     #[arg(long)]
-    keep: bool,
+    pub(super) keep: bool,
     /// Don't ask before loading a cluster that is not a playground. Without a terminal, nothing is asked anyway.
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    pub(super) purchase: purchase::Args,
 }
 
 impl Args {
+    /// Refuses flags that belong to another kind of load.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        if self.release && self.kind != Kind::Hotseats {
+            usage!("--release applies only to the hotseats workload");
+        }
+        if self.ending.is_some() && self.kind != Kind::Onsale {
+            usage!("--ending applies only to the onsale workload");
+        }
+        if self.events.is_some() && !matches!(self.kind, Kind::Onsale | Kind::Besta) {
+            usage!("--events applies only to the onsale and besta workloads");
+        }
+        if self.purchase != purchase::Args::default() && self.kind != Kind::Purchase {
+            usage!(
+                "--purchases, --seats, --last-step and --smtp-port apply only to the purchase workload"
+            );
+        }
+        Ok(())
+    }
+
     /// Returns the number of clients. Those of an open loop wait most of the time, and must not be the bottleneck.
     fn clients(&self) -> u64 {
         let usual = if self.rate.is_some() { CLIENTS_MAX } else { 64 };
@@ -95,15 +116,6 @@ pub(crate) async fn run(
     confirm: impl FnOnce() -> anyhow::Result<()>,
     show: impl FnOnce(&Summary) -> anyhow::Result<()>,
 ) -> anyhow::Result<bool> {
-    if args.release && args.kind != Kind::Hotseats {
-        usage!("--release applies only to the hotseats workload");
-    }
-    if args.ending.is_some() && args.kind != Kind::Onsale {
-        usage!("--ending applies only to the onsale workload");
-    }
-    if args.events.is_some() && !matches!(args.kind, Kind::Onsale | Kind::Besta) {
-        usage!("--events applies only to the onsale and besta workloads");
-    }
     if args.until_idle && !context.endpoints.is_empty() {
         usage!("--until-idle requires a playground: name one with --data");
     }
@@ -219,6 +231,7 @@ async fn prepare(
         }
         Kind::Spread => (SPREAD_EVENTS, SPREAD_SEATS),
         Kind::Hotseats => (1, HOT_SEATS),
+        Kind::Purchase => anyhow::bail!("purchases are no load of holds"),
     };
     let events =
         setup::events(client, count, seats, &progress).await.context("create the test events")?;
@@ -233,7 +246,7 @@ async fn prepare(
             let turn = Arc::new(InTurn::new(events.clone()));
             return Ok((Source::Best(turn), After::Keep, events));
         }
-        Kind::Onsale => Order::EventByEvent,
+        Kind::Onsale | Kind::Purchase => Order::EventByEvent,
         Kind::Spread => Order::InTurn,
     };
     let cursor = Arc::new(Cursor::new(events.clone(), seats, order));
@@ -360,21 +373,12 @@ fn report(
     if seen.sold_out && *took < Duration::from_secs(args.seconds) {
         let way_on = match args.kind {
             Kind::Hotseats => "; use --release to keep the workload running",
-            Kind::Onsale | Kind::Spread | Kind::Besta => "",
+            Kind::Onsale | Kind::Spread | Kind::Besta | Kind::Purchase => "",
         };
         context.reporter.note(&format!("sold out after {seconds:.1} s{way_on}"));
     }
-    let mut clean = true;
-    for (count, what) in [
-        (found.double_sales, "seats were sold twice"),
-        (found.mismatches, "seats do not match their bookings"),
-        (found.lost, "acknowledged bookings are missing"),
-    ] {
-        if count > 0 {
-            context.reporter.note(&format!("{count} {what}"));
-            clean = false;
-        }
-    }
+    let violations = found.violations();
+    violations.iter().for_each(|what| context.reporter.note(what));
     for (count, what) in [
         (seen.unavailable, "calls failed because no node was available"),
         (seen.after_failed, "payments or releases failed"),
@@ -383,5 +387,5 @@ fn report(
             context.reporter.note(&format!("{count} {what}"));
         }
     }
-    Ok(Outcome { summary, is_clean: clean })
+    Ok(Outcome { summary, is_clean: violations.is_empty() })
 }

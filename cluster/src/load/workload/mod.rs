@@ -3,7 +3,7 @@
 //! Owns: the events to load ([`setup`]), which seats are asked for next ([`seats`]), the two ways to
 //! ask ([`path`]) and the sockets for HTTP ([`connections`]), the clients' loop ([`run`]), when requests of an open
 //! loop are due ([`schedule`]), holds that end together meanwhile ([`ending`]), the worst second ([`worst`]), the
-//! servers' CPU time ([`cpu`]) and verifying the bookings ([`audit`]).
+//! servers' CPU time ([`cpu`]) and verifying the bookings ([`audit`]). Whole purchases in the shop are in [`purchase`].
 //!
 //! Invariant: set-up and reading back lie outside the measured time.
 
@@ -13,6 +13,7 @@ pub mod cpu;
 pub mod ending;
 pub(crate) mod measure;
 pub mod path;
+pub mod purchase;
 pub mod run;
 pub mod schedule;
 pub mod seats;
@@ -35,6 +36,8 @@ pub enum Kind {
     Hotseats,
     /// Best-available pairs on the on-sale event.
     Besta,
+    /// Guests who buy in a playground's shop, from the event page to the door, with the cost of each step.
+    Purchase,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, Serialize)]
