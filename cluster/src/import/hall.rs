@@ -7,6 +7,8 @@ use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 
 /// Seats of the largest hall.
 pub const HALL_SEATS_MAX: u32 = 20_000;
+/// Seats of the largest hall of a workload.
+pub const LOAD_SEATS_MAX: u32 = 100_000;
 /// Below this a hall has stalls only.
 const TIERS_SEATS_MIN: u32 = 200;
 
@@ -26,7 +28,12 @@ const TIERS: [(&str, u32, u32); 3] =
 
 /// A hall with exactly `seats` seats, 1 to [`HALL_SEATS_MAX`].
 pub fn draw(seats: u32) -> Option<SeatMap> {
-    if seats == 0 || seats > HALL_SEATS_MAX {
+    draw_for_load(seats).filter(|_| seats <= HALL_SEATS_MAX)
+}
+
+/// Like [`draw`], with up to [`LOAD_SEATS_MAX`] seats. Such rows are too wide to look like a hall.
+pub fn draw_for_load(seats: u32) -> Option<SeatMap> {
+    if seats == 0 || seats > LOAD_SEATS_MAX {
         return None;
     }
     let tiers = if seats < TIERS_SEATS_MIN { &TIERS[..1] } else { &TIERS[..] };
@@ -104,6 +111,13 @@ fn center(map: &mut SeatMap) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn largest_hall_of_a_workload_is_a_valid_map() {
+        let map = draw_for_load(LOAD_SEATS_MAX).expect("a hall");
+        assert_eq!(map.seat_count(), 100_000);
+        map.encode().expect("a valid map");
+    }
 
     #[test]
     fn a_hall_has_the_seats_that_were_asked_for() {

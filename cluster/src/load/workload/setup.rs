@@ -36,8 +36,8 @@ pub async fn events_holding(
     hold_ttl_ms: u64,
     progress: &ProgressBar,
 ) -> anyhow::Result<Vec<EventId>> {
-    let map =
-        hall::draw(seats).with_context(|| format!("can't generate a hall of {seats} seats"))?;
+    let map = hall::draw_for_load(seats)
+        .with_context(|| format!("can't generate a hall of {seats} seats"))?;
     let (bytes, categories) = (map.encode()?, map.categories.len());
     let principal = subject::user_id(SUBJECT);
     let venue = key::venue_id();

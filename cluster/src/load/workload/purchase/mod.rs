@@ -30,6 +30,7 @@ use super::{Kind, audit, measure, setup};
 use crate::admin::token::{self, Role};
 use crate::context::{Context, state};
 use crate::error::{Usage, usage};
+use crate::import::hall::LOAD_SEATS_MAX;
 use crate::signals::Signals;
 
 const PURCHASES_DEFAULT: u32 = 400;
@@ -48,7 +49,7 @@ pub struct Args {
     #[arg(long, conflicts_with = "rate", value_parser = clap::value_parser!(u32).range(1..=i64::from(PURCHASES_MAX)))]
     purchases: Option<u32>,
     /// Purchase: seats of the hall [default: 20000].
-    #[arg(long, value_parser = clap::value_parser!(u32).range(100..=100_000))]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(100..=i64::from(LOAD_SEATS_MAX)))]
     seats: Option<u32>,
     /// Purchase: leave out the steps after this one.
     #[arg(long, value_enum, value_name = "STEP")]
