@@ -17,7 +17,7 @@ use flate2::write::GzEncoder;
 
 /// Smaller answers take only a few packets anyway.
 const LARGE_BYTES: u64 = 16 << 10;
-/// For answers that are compressed for one request. Level 1 has fixed Huffman codes, and leaves twice as many bytes.
+/// Level for answers that are compressed as they are sent. Level 1 uses fixed Huffman codes, which suit JSON badly.
 const QUICK: Compression = Compression::new(2);
 
 /// True if the request's `Accept-Encoding` allows gzip.

@@ -1,4 +1,4 @@
-//! What purchases cost a playground's servers: CPU time from the kernel, and calls from the nodes' metrics.
+//! Measures the servers' cost of purchases. It reads CPU time from the kernel, and counts of calls from the nodes' metrics.
 
 use std::ops::Add;
 
