@@ -1,10 +1,15 @@
 //! As much of a browser as the shop needs without scripts: cookies, and the fields of forms.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::Context as _;
-use reqwest::header::{ACCEPT_ENCODING, COOKIE, LOCATION, SET_COOKIE};
+use reqwest::header::{ACCEPT_ENCODING, COOKIE, LOCATION, RETRY_AFTER, SET_COOKIE};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
+
+/// Times that a request is repeated for an overloaded server, and the longest wait before each.
+const REPEATS_MAX: usize = 10;
+const PAUSE_S_MAX: u64 = 5;
 
 /// Names and values, as a form sends them.
 pub(super) type Fields = Vec<(String, String)>;
@@ -41,7 +46,7 @@ impl Browser {
     ) -> anyhow::Result<Response> {
         let cookies =
             Vec::from_iter(self.cookies.iter().map(|(name, value)| format!("{name}={value}")));
-        let response = request.header(COOKIE, cookies.join("; ")).send().await?;
+        let response = answer_to(request.header(COOKIE, cookies.join("; "))).await?;
         anyhow::ensure!(response.status() == status, "the answer was {}", response.status());
         for cookie in response.headers().get_all(SET_COOKIE) {
             let pair = cookie.to_str()?.split(';').next().and_then(|pair| pair.split_once('='));
@@ -90,6 +95,22 @@ impl Browser {
     }
 }
 
+/// Sends a request, and again whenever an overloaded server asks for that. The wait counts as its latency.
+pub(super) async fn answer_to(request: RequestBuilder) -> anyhow::Result<Response> {
+    for _ in 0..REPEATS_MAX {
+        let response = request.try_clone().context("copy the request")?.send().await?;
+        let pause_s =
+            response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());
+        match pause_s.filter(|_| response.status() == StatusCode::SERVICE_UNAVAILABLE) {
+            Some(pause_s) => {
+                tokio::time::sleep(Duration::from_secs(PAUSE_S_MAX.min(pause_s))).await
+            }
+            None => return Ok(response),
+        }
+    }
+    Ok(request.send().await?)
+}
+
 /// Returns the first value of an attribute. The shop writes all in double quotes, with these four escapes.
 pub(super) fn attribute(html: &str, name: &str) -> Option<String> {
     let (value, _) = html.split_once(&format!(" {name}=\""))?.1.split_once('"')?;
@@ -112,7 +133,38 @@ pub(super) fn preset_fields(html: &str, action: &str) -> Option<Fields> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::TcpListener;
+
     use super::*;
+
+    /// Returns the status that a request ends with, if the server gives these answers in turn.
+    async fn status_after(answers: Vec<&'static str>) -> u16 {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        std::thread::spawn(move || {
+            for answer in answers {
+                let (mut stream, _) = listener.accept().unwrap();
+                BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+                write!(
+                    stream,
+                    "HTTP/1.1 {answer}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+                )
+                .unwrap();
+            }
+        });
+        let http = crate::socket::http().build().unwrap();
+        answer_to(http.get(format!("http://{address}/"))).await.unwrap().status().as_u16()
+    }
+
+    #[tokio::test]
+    async fn request_is_repeated_while_an_overloaded_server_asks_for_it() {
+        const OVERLOADED: &str = "503 Busy\r\nRetry-After: 0";
+        assert_eq!(status_after(vec![OVERLOADED, OVERLOADED, "200 OK"]).await, 200);
+        assert_eq!(status_after(vec!["503 Broken", "200 OK"]).await, 503);
+        let for_ever = [vec![OVERLOADED; REPEATS_MAX + 1], vec!["200 OK"]].concat();
+        assert_eq!(status_after(for_ever).await, 503);
+    }
 
     #[test]
     fn preset_fields_are_the_hidden_and_checked_ones_of_one_form() {

@@ -12,7 +12,7 @@ use rowlock_proto::SeatId;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::browser::{Browser, Fields, attribute, preset_fields};
+use super::browser::{Browser, Fields, answer_to, attribute, preset_fields};
 
 /// In the order in which a buyer takes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, Serialize)]
@@ -161,7 +161,7 @@ impl Buyer {
             let token = self.browser.cookie("rowlock_order").context("the order has no token")?;
             let request = self.browser.request(Method::GET, &format!("/api/v1{}", self.order()?));
             let order: Value =
-                request.bearer_auth(token).send().await?.error_for_status()?.json().await?;
+                answer_to(request.bearer_auth(token)).await?.error_for_status()?.json().await?;
             let code = |index: usize| order["tickets"][index]["code"].as_str().map(str::to_owned);
             (0..self.seats.len())
                 .map(code)
